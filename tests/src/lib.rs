@@ -41,7 +41,7 @@ pub mod transcript;
 use std::time::Duration;
 
 /// The timeout for any wait in a test. It is far longer than a healthy server needs on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The polling interval.
 const BETWEEN_QUESTIONS: Duration = Duration::from_millis(50);
@@ -49,9 +49,9 @@ const BETWEEN_QUESTIONS: Duration = Duration::from_millis(50);
 /// Waits for `event`, which is described by `what` ("the answer to a ping").
 ///
 /// # Panics
-/// The event does not occur within [`PATIENCE`].
+/// The event does not occur within [`WAIT_TIMEOUT`].
 pub async fn within<T>(what: &str, event: impl Future<Output = T>) -> T {
-    match tokio::time::timeout(PATIENCE, event).await {
+    match tokio::time::timeout(WAIT_TIMEOUT, event).await {
         Ok(outcome) => outcome,
         Err(_) => panic!("waited in vain for {what}"),
     }
@@ -60,7 +60,7 @@ pub async fn within<T>(what: &str, event: impl Future<Output = T>) -> T {
 /// Polls `question` until it returns a value. Use it for conditions that emit no event, such as readiness or process exit.
 ///
 /// # Panics
-/// There is no value within [`PATIENCE`].
+/// There is no value within [`WAIT_TIMEOUT`].
 pub async fn until<T>(what: &str, mut question: impl AsyncFnMut() -> Option<T>) -> T {
     within(what, async {
         loop {

@@ -134,12 +134,12 @@ mod tests {
 
     #[tokio::test]
     async fn a_connection_sends_at_once_and_ends_when_its_peer_acknowledges_nothing() {
-        let (any, patience) = ("127.0.0.1:0".parse().expect("an address"), Duration::from_secs(7));
-        let listener = Listener::bind(any, Protocol::Starttls, 1, patience).expect("a port");
+        let (any, time_limit) = ("127.0.0.1:0".parse().expect("an address"), Duration::from_secs(7));
+        let listener = Listener::bind(any, Protocol::Starttls, 1, time_limit).expect("a port");
         let address = listener.address().expect("it is bound");
         let (client, accepted) = tokio::join!(TcpStream::connect(address), listener.socket.accept());
         let (stream, _) = accepted.expect("a connection");
         assert!(client.is_ok() && stream.nodelay().expect("told"));
-        assert_eq!(SockRef::from(&stream).tcp_user_timeout().expect("told"), Some(patience));
+        assert_eq!(SockRef::from(&stream).tcp_user_timeout().expect("told"), Some(time_limit));
     }
 }

@@ -27,8 +27,8 @@ struct Away {
     waves_left: u32,
 }
 
-/// Disconnects clients whose shard has had no reachable leader for `patience`. Runs until `stop`.
-pub(crate) async fn run(shared: Arc<Shared>, patience: Duration, stop: CancellationToken) {
+/// Disconnects clients whose shard has had no reachable leader for `time_limit`. Runs until `stop`.
+pub(crate) async fn run(shared: Arc<Shared>, time_limit: Duration, stop: CancellationToken) {
     let mut ticks = tokio::time::interval(EVERY);
     let mut away: HashMap<ShardId, Away> = HashMap::default();
     while stop.run_until_cancelled(ticks.tick()).await.is_some() {
@@ -38,7 +38,7 @@ pub(crate) async fn run(shared: Arc<Shared>, patience: Duration, stop: Cancellat
         for shard in unled {
             away.entry(shard).or_insert(Away { since: now, waves_left: WAVES });
         }
-        let is_overdue = |away: &Away| now.duration_since(away.since) >= patience;
+        let is_overdue = |away: &Away| now.duration_since(away.since) >= time_limit;
         // Mark the shards first, because a disconnected client may reconnect immediately.
         shared.uplink.give_up(away.iter().filter(|(_, away)| is_overdue(away)).map(|(shard, _)| *shard).collect());
         let mut asked = 0;

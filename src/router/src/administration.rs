@@ -18,7 +18,7 @@ use crate::clock;
 use crate::meta::state::{MetaCommand, MetaOutcome, Placement, RouterEntry, Standing};
 use crate::raft::{Group, Machine, ProposeError};
 use crate::router::Router;
-use crate::routing::commands::{LEADER_PATIENCE, LOOK_EVERY, unavailable};
+use crate::routing::commands::{LEADER_TIMEOUT, LOOK_EVERY, unavailable};
 use crate::shard::state::term_of;
 use crate::start::Acceptor;
 use crate::{cluster, meta};
@@ -213,7 +213,7 @@ impl Administration for RouterAdministration {
 
     #[instrument(name = "administration", skip_all, fields(rpc.method = "order"))]
     async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
-        let (router, deadline) = (&self.router, clock::instant() + LEADER_PATIENCE);
+        let (router, deadline) = (&self.router, clock::instant() + LEADER_TIMEOUT);
         loop {
             let leader = router.meta().and_then(|meta| meta.status().leader).filter(|node| *node != router.node());
             let outcome = match leader.and_then(|node| router.router(node)) {

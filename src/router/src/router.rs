@@ -26,7 +26,7 @@ pub(crate) const ASKED_MAX: usize = 8_192;
 /// A router that no peer has called for this long counts as unreachable.
 pub(crate) const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
 /// How long a stopping router waits for other routers to ack its forwarded stanzas.
-const STOP_PATIENCE: Duration = Duration::from_secs(2);
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A router node, with its replicas and shard leaderships.
 pub struct Router {
@@ -210,7 +210,7 @@ impl Router {
     /// Stops the router: flushes forwarded stanzas, ends leaderships, closes links and waits for all tasks.
     pub async fn stop(&self) {
         // A stanza that remains after the timeout is either a client's, which its manager retransmits, or presence.
-        let _ = tokio::time::timeout(STOP_PATIENCE, self.lanes.drained()).await;
+        let _ = tokio::time::timeout(STOP_TIMEOUT, self.lanes.drained()).await;
         self.cancel.cancel();
         for leading in self.held_shards() {
             leading.end().await;

@@ -19,7 +19,7 @@
 //! | `queue` | the queue of pending writes |
 //! | `writer` | group commit: many writes, one transaction, one fsync |
 //! | `checkpoint` | background checkpoints of SQLite's write-ahead log |
-//! | `patience` | the timeout for database outages |
+//! | `retry` | the timeout for database outages |
 //! | `database` | a common interface to SQLite and PostgreSQL |
 //! | `fault` | errors, classified by how to handle them |
 //! | [`metrics`] | durations, errors, the connection pool and the queues |
@@ -52,10 +52,10 @@ pub mod import;
 mod log;
 pub mod metrics;
 mod operation;
-mod patience;
 mod purge;
 mod queue;
 mod reader;
+mod retry;
 pub mod roles;
 pub mod search;
 mod sql;
@@ -83,9 +83,9 @@ pub use durability::Durability;
 use fault::Fault;
 pub use fault::OpenError;
 use log::prune::Pruner;
-use patience::Patience;
 use queue::{Queue, Room};
 use reader::Reader;
+use retry::RetryPolicy;
 use verifiers::Verifiers;
 use writer::Writer;
 
@@ -122,7 +122,7 @@ const POSTGRES_WRITERS: usize = 2;
 /// Connections for reads on SQLite.
 const SQLITE_READERS: u32 = 4;
 /// How long to wait for a full or failing disk, which seldom recovers by itself.
-const SQLITE_PATIENCE: Duration = Duration::from_secs(2);
+const SQLITE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long [`SqlStore::open_postgres`] waits for the first connection before it returns a store that is not ready yet.
 const FIRST_CONNECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The initial and maximum backoff between attempts to reach the database at startup. The delay doubles each time.
@@ -160,7 +160,7 @@ impl SqlStore {
     /// # Errors
     /// The file cannot be opened or written, or the schema migration fails.
     pub async fn open_sqlite(path: &Path) -> Result<Self, OpenError> {
-        let store = Self::start(Database::sqlite(path), 1, SQLITE_PATIENCE);
+        let store = Self::start(Database::sqlite(path), 1, SQLITE_RETRY_TIMEOUT);
         match store.first_readiness().await {
             Readiness::Ready => Ok(store),
             Readiness::Not(Fault::Broken(reason)) => Err(store.fail(OpenError::Migration(reason)).await),
@@ -214,10 +214,10 @@ impl SqlStore {
         }
     }
 
-    fn start(database: Database, writers: usize, patience: Duration) -> Self {
+    fn start(database: Database, writers: usize, retry_timeout: Duration) -> Self {
         let database = Arc::new(database);
         let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
-        let patience = Patience::new(patience, stop.clone());
+        let retry = RetryPolicy::new(retry_timeout, stop.clone());
         let (announce, readiness) = watch::channel(Readiness::Starting);
         tasks.spawn(make_ready(database.clone(), announce, stop.clone()));
         let checkpoint_due = Arc::new(Notify::new());
@@ -228,12 +228,12 @@ impl SqlStore {
         let writers = (0..writers)
             .map(|_| {
                 let (queue, writer) =
-                    Writer::new(database.clone(), patience.clone(), stop.clone(), room.clone(), checkpoint_due.clone());
+                    Writer::new(database.clone(), retry.clone(), stop.clone(), room.clone(), checkpoint_due.clone());
                 tasks.spawn(writer.indexing_if(is_indexed.clone()).run());
                 queue
             })
             .collect();
-        let reader = Reader::new(database.clone(), patience, readiness.clone());
+        let reader = Reader::new(database.clone(), retry, readiness.clone());
         let (verifiers, gatherer) = Verifiers::new(reader.clone(), stop.clone());
         tasks.spawn(gatherer.run());
         let opened = tokio::time::Instant::now();

@@ -10,19 +10,19 @@ use crate::Readiness;
 use crate::database::{Database, Row, Value};
 use crate::fault::Fault;
 use crate::metrics::METRICS;
-use crate::patience::Patience;
+use crate::retry::RetryPolicy;
 
 /// A handle for database reads. Clones share the database.
 #[derive(Clone)]
 pub(crate) struct Reader {
     database: Arc<Database>,
-    patience: Patience,
+    retry: RetryPolicy,
     readiness: watch::Receiver<Readiness>,
 }
 
 impl Reader {
-    pub(crate) fn new(database: Arc<Database>, patience: Patience, readiness: watch::Receiver<Readiness>) -> Self {
-        Self { database, patience, readiness }
+    pub(crate) fn new(database: Arc<Database>, retry: RetryPolicy, readiness: watch::Receiver<Readiness>) -> Self {
+        Self { database, retry, readiness }
     }
 
     /// The database, or an error if the schema is not migrated yet.
@@ -36,7 +36,7 @@ impl Reader {
 
     /// Runs a statement and returns all rows. A retry may run the statement twice.
     pub(crate) async fn rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
-        let mut waiting = self.patience.waiting();
+        let mut waiting = self.retry.waiting();
         loop {
             let started = Instant::now();
             let rows = self.ready()?.rows(sql, values).await;
@@ -56,7 +56,7 @@ impl Reader {
 
     /// Checks the database once, without retries, so that a health check does not wait out an outage.
     pub(crate) async fn ping(&self) -> Result<(), StoreError> {
-        let waiting = self.patience.waiting();
+        let waiting = self.retry.waiting();
         let answer = self.ready()?.row("SELECT 1 AS one", &[]).await;
         METRICS.up.set(answer.is_ok().into());
         waiting.note(answer.as_ref().err());
@@ -66,6 +66,6 @@ impl Reader {
 
     /// Whether no attempt has succeeded since one found the database unavailable.
     pub(crate) fn is_away(&self) -> bool {
-        self.patience.is_away()
+        self.retry.is_away()
     }
 }

@@ -24,8 +24,8 @@ use crate::fence::Fences;
 use crate::log::append::Pending;
 use crate::metrics::METRICS;
 use crate::operation::Operation;
-use crate::patience::Patience;
 use crate::queue::{Outcome, Queue, Room, Write};
+use crate::retry::RetryPolicy;
 
 /// The maximum number of writes per transaction.
 const BATCH_MAX: usize = 1024;
@@ -39,7 +39,7 @@ const GATHER: Duration = Duration::from_millis(2);
 pub(crate) struct Writer {
     database: Arc<Database>,
     is_indexed: Arc<AtomicBool>,
-    patience: Patience,
+    retry: RetryPolicy,
     queue: mpsc::Receiver<Write>,
     stop: CancellationToken,
     /// Present between two transactions, unless the last one left it in an unknown state.
@@ -65,7 +65,7 @@ impl Writer {
     /// Creates a writer and its queue. The writer exits once `stop` is cancelled and all queued writes are answered.
     pub(crate) fn new(
         database: Arc<Database>,
-        patience: Patience,
+        retry: RetryPolicy,
         stop: CancellationToken,
         room: Room,
         checkpoint_due: Arc<Notify>,
@@ -78,7 +78,7 @@ impl Writer {
             Self {
                 database,
                 is_indexed: Arc::default(),
-                patience,
+                retry,
                 queue,
                 stop,
                 connection: None,
@@ -131,7 +131,7 @@ impl Writer {
         self.is_again = false;
         let mut parts = vec![batch];
         while let Some(part) = parts.pop() {
-            match self.attempt_patiently(&part).await {
+            match self.attempt_with_retries(&part).await {
                 Ok(outcomes) => {
                     for (write, outcome) in part.into_iter().zip(outcomes) {
                         write.reply.send(outcome);
@@ -150,9 +150,9 @@ impl Writer {
     }
 
     /// Runs the transaction, retrying while the database is unavailable if a retry is safe.
-    async fn attempt_patiently(&mut self, part: &[Write]) -> Result<Vec<Outcome>, Failure> {
-        let patience = self.patience.clone();
-        let mut waiting = patience.waiting();
+    async fn attempt_with_retries(&mut self, part: &[Write]) -> Result<Vec<Outcome>, Failure> {
+        let retry = self.retry.clone();
+        let mut waiting = retry.waiting();
         loop {
             let started = Instant::now();
             let outcome = self.attempt(part).await;

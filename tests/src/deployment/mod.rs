@@ -66,7 +66,7 @@ impl Access {
             .with_server(address_of_manager.ip().to_string(), address_of_manager.port(), Security::StartTls)
             .with_trust(self.trust());
         config.resource = resource;
-        config.timeouts.negotiate = crate::PATIENCE;
+        config.timeouts.negotiate = crate::WAIT_TIMEOUT;
         config.reconnect = None;
         config
     }

@@ -18,7 +18,7 @@ use super::history::{self, Account, History, Row};
 use super::line::Line;
 use crate::deployment::{Access, DOMAIN};
 use crate::player::Player;
-use crate::{BETWEEN_QUESTIONS, PATIENCE, until, within};
+use crate::{BETWEEN_QUESTIONS, WAIT_TIMEOUT, until, within};
 
 /// How many accounts take part, and how they write.
 #[derive(Clone, Copy, Debug)]
@@ -270,7 +270,7 @@ impl Crew {
                 tokio::time::sleep(BETWEEN_QUESTIONS).await;
             }
         };
-        if tokio::time::timeout(PATIENCE, everybody).await.is_err() {
+        if tokio::time::timeout(WAIT_TIMEOUT, everybody).await.is_err() {
             panic!("members {:?} do not get through again; {} messages did", late(), self.counted() - all_before);
         }
     }
@@ -370,7 +370,7 @@ impl Crew {
                 seen.push(event);
             }
         };
-        if timeout(PATIENCE, reading).await.is_err() {
+        if timeout(WAIT_TIMEOUT, reading).await.is_err() {
             println!("{} messages for {number} are waited for in vain", open.len());
         }
         within("somebody to leave", client.close()).await;

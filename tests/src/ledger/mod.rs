@@ -49,7 +49,7 @@ pub async fn prove<T>(what: &str, mut sign: impl AsyncFnMut() -> Option<T>) -> T
             tokio::time::sleep(crate::BETWEEN_QUESTIONS).await;
         }
     };
-    match tokio::time::timeout(crate::PATIENCE, asking).await {
+    match tokio::time::timeout(crate::WAIT_TIMEOUT, asking).await {
         Ok(proof) => proof,
         Err(_) => panic!("the run is invalid: {what}"),
     }

@@ -21,7 +21,7 @@ use super::crew::alert;
 use super::history::{self, History, Row};
 use super::line::Line;
 use crate::deployment::{Access, DOMAIN};
-use crate::{PATIENCE, until, within};
+use crate::{WAIT_TIMEOUT, until, within};
 
 /// The first ledger number of a room. Lower numbers are accounts.
 const ROOMS_FROM: u32 = 1_000_000;
@@ -142,7 +142,7 @@ impl Rooms {
                     cry.wait_for(|last| *last >= sequence).await.expect("somebody reads");
                 }
             };
-            if timeout(PATIENCE, all_hear).await.is_err() {
+            if timeout(WAIT_TIMEOUT, all_hear).await.is_err() {
                 panic!("room {room}: in vain everybody was waited for to hear {line:?}: {}", deaf(inside, line));
             }
         };
@@ -231,7 +231,7 @@ async fn enter(address: &BareJid, number: u32, run: Arc<str>, access: &Access, k
     let management = Some(Management { resend: true, ..Management::default() });
     let config = alert(access, &format!("{account}/ledger"), number as usize);
     // No server hangs in this test. When thousands reconnect at once, each must wait for login admission instead of starting again.
-    let timeouts = Timeouts { negotiate: PATIENCE, ..config.timeouts };
+    let timeouts = Timeouts { negotiate: WAIT_TIMEOUT, ..config.timeouts };
     let config = Config { management, timeouts, known: known.clone(), ..config };
     let (client, events) = within("an occupant to log in", Client::connect(config)).await.expect("it is let in");
     let record = Arc::new(Record::default());

@@ -218,10 +218,10 @@ async fn live_through_partitions(routers: usize, partitions: &[Partition]) {
     let (database, url) = postgres::Server::start_on(network.host("database")).await;
     let redis = Redis::start_on(network.host("redis")).await;
     // Long timeouts, so that no fault lasts long enough for messages to be abandoned, even on a slow machine.
-    let patience = "storage.patience = '5 min'\nclients.leader_patience = '5 s'";
-    let patient = Options::with_overrides(&format!("{patience}\nredis.url = '{}'", redis.url()));
+    let timeouts = "storage.patience = '5 min'\nclients.leader_patience = '5 s'";
+    let options = Options::with_overrides(&format!("{timeouts}\nredis.url = '{}'", redis.url()));
     let place = |name: &str| Place { host: Some(network.host(name)), ..Place::default() };
-    let cluster = Cluster::start_at(routers, &patient, &url, place).await;
+    let cluster = Cluster::start_at(routers, &options, &url, place).await;
     let suffer = async |scene: &mut Scene, partition| scene.suffer_partition(&network, partition).await;
     // Use a slower pace: these faults last longer, and each one's backlog must clear before the next.
     let scene = Scene { redis: Some(redis), ..scene(cluster, database, url, 3 * PACE).await };

@@ -2,7 +2,7 @@
 //!
 //! Managers exchange their data once a second ([`Watch::run`]). The exchange also detects when the shared store fails or recovers.
 //! Connection admission uses the result of the last exchange. Only logins query the shared store directly, and they fall back to the local
-//! one after [`PATIENCE`].
+//! one after [`LOOKUP_TIMEOUT`].
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -19,11 +19,11 @@ use super::{Failures, OwnReputation, Reputation, Unavailable};
 use crate::metrics::Metrics;
 
 /// How long a login waits for the shared store.
-const PATIENCE: Duration = Duration::from_millis(40);
+const LOOKUP_TIMEOUT: Duration = Duration::from_millis(40);
 /// How often connection managers exchange their data.
 const EXCHANGE_EVERY: Duration = Duration::from_secs(1);
 /// Timeout of an exchange, after which the shared store counts as unavailable. No client waits for an exchange.
-const EXCHANGE_PATIENCE: Duration = Duration::from_secs(1);
+const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The shared reputation store, with a local fallback.
 #[derive(Debug)]
@@ -58,8 +58,8 @@ impl Watch {
     }
 
     async fn exchange(&self, shared: &dyn Reputation, here: Vec<(IpAddr, u32)>) {
-        let news = timeout(EXCHANGE_PATIENCE, shared.exchange(&here)).await;
-        let news = news.unwrap_or_else(|_| Err(Unavailable(format!("no answer within {EXCHANGE_PATIENCE:?}"))));
+        let news = timeout(EXCHANGE_TIMEOUT, shared.exchange(&here)).await;
+        let news = news.unwrap_or_else(|_| Err(Unavailable(format!("no answer within {EXCHANGE_TIMEOUT:?}"))));
         let before = self.is_there.lock().replace(news.is_ok());
         self.metrics.limits_shared.set(news.is_ok().into());
         match news {
@@ -71,7 +71,7 @@ impl Watch {
                 tracing::info!("limits are shared with the other connection managers");
                 // The shared store may have lost its data, so publish the bans again.
                 for (address, left) in self.own.bans() {
-                    let _ = timeout(EXCHANGE_PATIENCE, shared.ban(address, left)).await;
+                    let _ = timeout(EXCHANGE_TIMEOUT, shared.ban(address, left)).await;
                 }
             }
             Err(reason) => {
@@ -150,7 +150,7 @@ impl Watch {
 
 /// Returns the answer, or `None` on an error or a timeout.
 async fn soon<T>(answer: impl Future<Output = Result<T, Unavailable>>) -> Option<T> {
-    timeout(PATIENCE, answer).await.ok()?.ok()
+    timeout(LOOKUP_TIMEOUT, answer).await.ok()?.ok()
 }
 
 #[cfg(test)]
@@ -228,7 +228,7 @@ mod tests {
         shared.sleeps.store(true, Ordering::Relaxed);
         let asked = Instant::now();
         assert_eq!(two.failures(HOME, &juliet()).await.at_account, 1, "what it has seen itself");
-        assert_eq!(asked.elapsed(), PATIENCE, "by a paused clock");
+        assert_eq!(asked.elapsed(), LOOKUP_TIMEOUT, "by a paused clock");
         two.exchange(shared.as_ref(), Vec::new()).await;
         assert_eq!(two.metrics.limits_shared.get(), 0);
         let asked = Instant::now();

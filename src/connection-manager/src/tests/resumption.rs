@@ -255,12 +255,12 @@ fn nothing_is_resumed_for_a_client_that_has_gone_while_no_router_answers() {
         hasty.send(&resume(&id, 0)).await;
         let ToRouter::Resume { request, .. } = router.next().await else { panic!("not asked") };
         drop(hasty);
-        let mut patient = back(&world, &mut router).await;
+        let mut retrying = back(&world, &mut router).await;
         // The manager would retry the request if its client were still waiting.
         router.send(ToManager::NotLeader { request, leader: leader(1, 1) }).await;
-        patient.send(&resume(&id, 1)).await;
+        retrying.send(&resume(&id, 1)).await;
         let ToRouter::Resume { request, handled: 1, .. } = router.next().await else { panic!("asked for the first") };
         let_go_on(&router, request, 1, 0).await;
-        patient.expect(&resumed(&id, 0)).await;
+        retrying.expect(&resumed(&id, 0)).await;
     });
 }

@@ -25,7 +25,7 @@ const RETRY_FIRST: Duration = Duration::from_millis(50);
 const RETRY_MAX: Duration = Duration::from_secs(1);
 /// How long a login waits for a leader that has been unreachable for a long time. It is not zero, because clients would retry even faster
 /// when no other connection manager can serve them either.
-const GIVEN_UP_PATIENCE: Duration = Duration::from_secs(2);
+const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Uplink {
     /// Has an attempt verified. If no router answers in time, the verdict is `temporary-auth-failure` (RFC 6120 §6.5.11).
@@ -47,7 +47,7 @@ impl Uplink {
 
     async fn verify_once(&self, attempt: &Attempt, is_internal: bool, trace: Trace) -> (Verdict, Option<u64>) {
         let (account, unavailable) = (&attempt.account, (Verdict::Denied(SaslCondition::TemporaryAuthFailure), None));
-        let timeout = if self.is_given_up(account) { GIVEN_UP_PATIENCE } else { self.request_timeout };
+        let timeout = if self.is_given_up(account) { LEADERLESS_TIMEOUT } else { self.request_timeout };
         let is_simple = attempt.agent.is_none() && attempt.upgrades.is_empty();
         let reply = match &attempt.credential {
             Credential::Question(question) if is_internal && (is_simple || !self.supports_login_frames()) => {
@@ -222,7 +222,7 @@ impl Uplink {
 
     async fn request_within(
         &self,
-        patience: Duration,
+        time_limit: Duration,
         account: &BareJid,
         frame: impl Fn(RequestId) -> ToRouter,
     ) -> Option<Reply> {
@@ -240,7 +240,7 @@ impl Uplink {
                 let _ = tokio::time::timeout(backoff.next(), changes.changed()).await;
             }
         };
-        tokio::time::timeout(patience, Box::pin(attempts)).await.ok()
+        tokio::time::timeout(time_limit, Box::pin(attempts)).await.ok()
     }
 
     fn is_given_up(&self, account: &BareJid) -> bool {

@@ -78,7 +78,7 @@ impl<M: Machine> Group<M> {
         let voting = self.status().voters;
         let coming: Vec<_> = wanted.iter().copied().map(NodeId).filter(|node| !voting.contains(node)).collect();
         let have_caught_up = |metrics: &Metrics| coming.iter().all(|node| has_all_but_newest(metrics, *node));
-        self.wait_until(CATCH_UP_PATIENCE, have_caught_up).await?;
+        self.wait_until(CATCH_UP_TIMEOUT, have_caught_up).await?;
         if self.membership().voters != [wanted.iter().copied().map(NodeId).collect::<Vec<_>>()] {
             self.change(ChangeMembers::ReplaceAllVoters(wanted.clone())).await?;
         }
@@ -156,25 +156,25 @@ impl<M: Machine> Group<M> {
         if metrics.membership_config.voter_ids().all(|voter| voter != to.0) {
             return Err(ChangeError::Refused(format!("node {to} is not a voter")));
         }
-        let patience = self.inner.settings.election_timeout.1 * 2;
+        let time_limit = self.inner.settings.election_timeout.1 * 2;
         // Check that the target is alive. If it had just exited, the group would be leaderless until the voters noticed.
         let (refused, begun) = (|error: Fatal<Types>| ChangeError::Refused(error.to_string()), clock::instant());
         self.inner.raft.trigger().heartbeat().await.map_err(refused)?;
         let has_answered = |metrics: &Metrics| silence(metrics, to).is_some_and(|it| it < clock::instant() - begun);
-        self.wait_until(patience, |metrics| has_answered(metrics) && has_all_but_newest(metrics, to)).await?;
+        self.wait_until(time_limit, |metrics| has_answered(metrics) && has_all_but_newest(metrics, to)).await?;
         info!(group = self.inner.id.0, %to, "transferring Raft leadership");
         self.inner.handing_over.begin(metrics.current_term);
         last_things.await;
         self.inner.raft.trigger().transfer_leader(to.0).await.map_err(refused)?;
-        self.wait_until(patience, |metrics| metrics.current_leader == Some(to.0)).await
+        self.wait_until(time_limit, |metrics| metrics.current_leader == Some(to.0)).await
     }
 
     async fn wait_until(
         &self,
-        patience: Duration,
+        time_limit: Duration,
         condition: impl Fn(&Metrics) -> bool + Send,
     ) -> Result<(), ChangeError> {
-        let reached = self.inner.raft.wait(Some(patience)).metrics(condition, "change of members").await;
+        let reached = self.inner.raft.wait(Some(time_limit)).metrics(condition, "change of members").await;
         reached.map(drop).map_err(|_| ChangeError::Undecided)
     }
 }
@@ -194,4 +194,4 @@ fn has_all_but_newest(metrics: &Metrics, node: NodeId) -> bool {
 const NEARLY: u64 = 64;
 
 /// How long one call waits for new voters to catch up. The next call continues the wait.
-const CATCH_UP_PATIENCE: Duration = Duration::from_secs(4);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(4);

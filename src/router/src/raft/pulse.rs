@@ -60,7 +60,7 @@ pub(crate) async fn run<M: Machine>(
     settings: RaftSettings,
 ) {
     let mut server = raft.server_metrics();
-    let mut patience = Patience::after_start(&settings);
+    let mut election_timer = ElectionTimer::after_start(&settings);
     loop {
         let (state, is_alone) = {
             let server = server.borrow_and_update();
@@ -68,14 +68,14 @@ pub(crate) async fn run<M: Machine>(
         };
         let wait = match state {
             ServerState::Leader if !is_alone => until_beat(settings.heartbeat),
-            ServerState::Follower | ServerState::Candidate => patience.left(&heard, settings.lease()),
+            ServerState::Follower | ServerState::Candidate => election_timer.left(&heard, settings.lease()),
             ServerState::Leader | ServerState::Learner | ServerState::Shutdown => Duration::MAX,
         };
         tokio::select! {
             changed = server.changed() => match changed {
                 // The vote, the leader or the membership changed. Restart the election timeout.
                 Ok(()) => {
-                    patience = Patience::new(&settings);
+                    election_timer = ElectionTimer::new(&settings);
                     continue;
                 }
                 Err(_) => return,
@@ -85,15 +85,15 @@ pub(crate) async fn run<M: Machine>(
                     let server = server.borrow_watched();
                     server.membership_config.voter_ids().filter(|it| Some(*it) != server.current_leader).collect()
                 };
-                patience = Patience::in_turn(place(group, *raft.node_id(), &left), &settings);
+                election_timer = ElectionTimer::in_turn(place(group, *raft.node_id(), &left), &settings);
                 continue;
             }
             () = tokio::time::sleep(wait) => {}
         }
         let asked = if state == ServerState::Leader {
             raft.trigger().heartbeat().await
-        } else if patience.left(&heard, settings.lease()).is_zero() {
-            patience = Patience::new(&settings);
+        } else if election_timer.left(&heard, settings.lease()).is_zero() {
+            election_timer = ElectionTimer::new(&settings);
             raft.trigger().elect(true).await
         } else {
             continue;
@@ -105,27 +105,27 @@ pub(crate) async fn run<M: Machine>(
 }
 
 /// The election timeout of a replica that does not lead.
-struct Patience {
+struct ElectionTimer {
     since: Instant,
     timeout: Duration,
 }
 
-impl Patience {
+impl ElectionTimer {
     /// A new random timeout for each wait, so that two followers rarely start elections at the same time.
     fn new(settings: &RaftSettings) -> Self {
         let (shortest, longest) = settings.election_timeout;
-        Patience { since: clock::instant(), timeout: clock::between(shortest, longest) }
+        ElectionTimer { since: clock::instant(), timeout: clock::between(shortest, longest) }
     }
 
     /// A short timeout after start-up. An existing leader makes contact soon, and there is none if all nodes have just started.
     fn after_start(settings: &RaftSettings) -> Self {
-        Patience { since: clock::instant(), timeout: clock::between(Duration::ZERO, settings.heartbeat) }
+        ElectionTimer { since: clock::instant(), timeout: clock::between(Duration::ZERO, settings.heartbeat) }
     }
 
     /// A staggered timeout after the leader has exited. The first candidate waits until the others have noticed too, and each later one
     /// until its predecessor should have been elected.
     fn in_turn(place: u32, settings: &RaftSettings) -> Self {
-        Patience { since: clock::instant(), timeout: settings.heartbeat / 4 + settings.heartbeat / 2 * place }
+        ElectionTimer { since: clock::instant(), timeout: settings.heartbeat / 4 + settings.heartbeat / 2 * place }
     }
 
     /// The remaining time. The timeout starts only once the last leader's lease has expired.

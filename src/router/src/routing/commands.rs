@@ -16,7 +16,7 @@ use super::RouterCore;
 use crate::clock;
 
 /// How long a command waits for its account's shard to have a leader. Longer than an election takes.
-pub(crate) const LEADER_PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The first protocol version with [`ToManager::TraceAccount`].
 const TRACE_ACCOUNT_VERSION: u32 = 6;
 /// Interval between checks for a leader.
@@ -29,7 +29,7 @@ pub(crate) fn unavailable(text: impl Into<String>) -> AdministrationError {
 impl RouterCore {
     /// Runs a command on the leader of its account's shard, and waits for the shard to have one.
     pub(crate) async fn administer(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
-        let deadline = clock::instant() + LEADER_PATIENCE;
+        let deadline = clock::instant() + LEADER_TIMEOUT;
         loop {
             match self.pass_on(command.clone()).await {
                 Err(AdministrationError::NoLeader) if clock::instant() < deadline => {

@@ -12,9 +12,9 @@ use crate::clock;
 
 /// How long a stanza waits for a leader before it is bounced. The timer pauses while a leader has it, and while its own
 /// leader is suspended, whose successor would send it again out of order (P3).
-const PATIENCE: Duration = Duration::from_secs(10);
+const STANZA_TIMEOUT: Duration = Duration::from_secs(10);
 /// The same for a broadcast. It is longer than quorum recovery takes, because missed presence is never repeated.
-const BROADCAST_PATIENCE: Duration = Duration::from_secs(120);
+const BROADCAST_TIMEOUT: Duration = Duration::from_secs(120);
 /// How many broadcast messages get that timeout per shard. They are delivered at once, and must not overflow an outbox.
 pub const BROADCASTS_MAX: usize = 1_000;
 
@@ -34,12 +34,12 @@ impl Pending {
 
     fn has_waited(&self, time: Duration, now: Instant) -> bool {
         self.waited + now.saturating_duration_since(self.since) >= time
-            && self.parcel.guard().origin_acts_for(PATIENCE, now)
+            && self.parcel.guard().origin_acts_for(STANZA_TIMEOUT, now)
     }
 
     fn waits_too_long(&self, now: Instant, is_crowded: bool) -> bool {
         let is_broadcast = matches!(self.parcel, Parcel::Broadcast(_));
-        self.has_waited(if is_broadcast && !is_crowded { BROADCAST_PATIENCE } else { PATIENCE }, now)
+        self.has_waited(if is_broadcast && !is_crowded { BROADCAST_TIMEOUT } else { STANZA_TIMEOUT }, now)
     }
 
     /// A copy for the leader, with another guard.
@@ -128,7 +128,7 @@ impl Parcel {
 
 /// Takes the guards of overdue broadcasts, which stay queued while their senders are released.
 pub fn release(lane: &mut Lane<Pending>, now: Instant) -> Vec<AckGuard> {
-    let late = lane.idle_mut().filter(|it| it.has_waited(PATIENCE, now));
+    let late = lane.idle_mut().filter(|it| it.has_waited(STANZA_TIMEOUT, now));
     let guards = late.filter_map(|it| match &mut it.parcel {
         Parcel::Broadcast(broadcast) => Some(std::mem::take(&mut broadcast.guard)),
         Parcel::One(_) => None,
@@ -193,7 +193,7 @@ mod tests {
         }
         let now = clock::instant();
         assert_eq!(ids(give_up(&mut lane, now, false)), [""; 0]);
-        let late = now + PATIENCE;
+        let late = now + STANZA_TIMEOUT;
         assert_eq!(ids(give_up(&mut lane, late, false)), ["a", "b"], "Verona may yet take Romeo's second");
         lane.refused(3);
         lane.push(from("romeo", "3"));
@@ -220,14 +220,14 @@ mod tests {
         let mut lane = Lane::default();
         lane.push(said());
         lane.push(from("romeo", "1"));
-        let late = clock::instant() + PATIENCE;
+        let late = clock::instant() + STANZA_TIMEOUT;
         assert_eq!(ids(give_up(&mut lane, late, false)), ["1"]);
         assert_eq!(give_up(&mut lane, late, true).len(), 1);
         lane.push(said());
-        assert_eq!(give_up(&mut lane, clock::instant() + BROADCAST_PATIENCE, false).len(), 1);
+        assert_eq!(give_up(&mut lane, clock::instant() + BROADCAST_TIMEOUT, false).len(), 1);
         lane.push(of_room(StanzaType::Presence(PresenceType::Unavailable)));
         (0..=BROADCASTS_MAX).for_each(|_| lane.push(said()));
-        assert_eq!(give_up(&mut lane, clock::instant() + PATIENCE, false).len(), BROADCASTS_MAX + 1);
+        assert_eq!(give_up(&mut lane, clock::instant() + STANZA_TIMEOUT, false).len(), BROADCASTS_MAX + 1);
         assert_eq!(lane.pending(), 1, "who has gone is still to be told");
     }
 }

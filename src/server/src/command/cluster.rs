@@ -12,7 +12,7 @@ use vesta_wire::administration::{
 };
 use vesta_wire::grpc::AdministrationClient;
 
-use super::ctl::patiently;
+use super::ctl::with_wait_notice;
 use super::{Failure, output, period};
 use crate::config::quantity::Period;
 
@@ -64,10 +64,10 @@ pub struct Wait {
 /// Runs a subcommand that needs a running server.
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
-        Action::Status { json: false } => print_status(&patiently(server.cluster_status()).await?),
-        Action::Status { json: true } => output::json(&to_json(&patiently(server.cluster_status()).await?)),
+        Action::Status { json: false } => print_status(&with_wait_notice(server.cluster_status()).await?),
+        Action::Status { json: true } => output::json(&to_json(&with_wait_notice(server.cluster_status()).await?)),
         Action::Decommission { router, wait } => {
-            patiently(server.order(ClusterCommand::Decommission { router: router.clone() })).await?;
+            with_wait_notice(server.order(ClusterCommand::Decommission { router: router.clone() })).await?;
             output::line(format_args!(
                 "{router} is being relieved of its shards and ends then; `vesta ctl cluster status` shows how far it is."
             ));
@@ -80,7 +80,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
                     number.parse().map_err(|_| Failure::Usage(format!("{number:?} is neither a number nor `any`")))?,
                 ),
             };
-            patiently(server.order(ClusterCommand::Resize { size })).await?;
+            with_wait_notice(server.order(ClusterCommand::Resize { size })).await?;
             match size {
                 Some(size) => output::line(format_args!("The cluster is to have {size} routers at most.")),
                 None => output::line("The cluster takes as many routers as come."),

@@ -202,12 +202,12 @@ pub(super) async fn carry_out(
     account: BareJid,
     action: AccountAction,
 ) -> Result<(), Failure> {
-    patiently(server.administer(AccountCommand { account, action })).await?;
+    with_wait_notice(server.administer(AccountCommand { account, action })).await?;
     Ok(())
 }
 
 /// Awaits an answer, and prints a notice if it is slow. A router may be waiting for a shard's leader or for the database.
-pub(super) async fn patiently<T>(mut answer: impl Future<Output = T> + Unpin) -> T {
+pub(super) async fn with_wait_notice<T>(mut answer: impl Future<Output = T> + Unpin) -> T {
     /// The delay before the notice is printed.
     const SOON: Duration = Duration::from_secs(1);
     match tokio::time::timeout(SOON, &mut answer).await {
@@ -264,7 +264,7 @@ async fn list_users(server: &AdministrationClient, domain: &str) -> Result<(), F
     const PAGE: u32 = 1_000;
     let mut after: Option<BareJid> = None;
     loop {
-        let rows = patiently(server.users(domain, after.as_ref(), PAGE)).await?;
+        let rows = with_wait_notice(server.users(domain, after.as_ref(), PAGE)).await?;
         for row in &rows {
             output::line(&row.account);
         }
@@ -280,7 +280,7 @@ async fn session(server: &AdministrationClient, action: &SessionAction) -> Resul
     const ROWS: u32 = 10_000;
     match action {
         SessionAction::List { domain } => {
-            let rows = patiently(server.sessions(domain.as_deref(), ROWS)).await?;
+            let rows = with_wait_notice(server.sessions(domain.as_deref(), ROWS)).await?;
             for row in &rows {
                 let priority = row.priority.map_or_else(|| "-".to_owned(), |priority| priority.to_string());
                 let columns = [

@@ -10,7 +10,7 @@ use vesta_xmpp::BareJid;
 use vesta_xmpp::stanza_error::Condition;
 
 use super::Failure;
-use super::ctl::patiently;
+use super::ctl::with_wait_notice;
 
 /// The outer error is the connection's.
 pub(super) async fn send(
@@ -19,7 +19,7 @@ pub(super) async fn send(
     input: Input,
 ) -> Result<Result<Value, Error>, Failure> {
     let request = json!(Request { command: name.into(), input }).to_string();
-    serde_json::from_slice(&patiently(server.call(request.into())).await?)
+    serde_json::from_slice(&with_wait_notice(server.call(request.into())).await?)
         .map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))
 }
 

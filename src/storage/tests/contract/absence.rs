@@ -57,13 +57,13 @@ impl Relay {
 }
 
 /// Options that detect an unavailable database quickly, and wait for it to return.
-fn patient() -> PostgresOptions {
+fn long_timeout() -> PostgresOptions {
     PostgresOptions { connect_timeout: Duration::from_millis(300), ..PostgresOptions::default() }
 }
 
 /// Options that detect an unavailable database quickly, and give up.
-fn impatient() -> PostgresOptions {
-    PostgresOptions { patience: Duration::from_millis(300), ..patient() }
+fn short_timeout() -> PostgresOptions {
+    PostgresOptions { patience: Duration::from_millis(300), ..long_timeout() }
 }
 
 /// Pings until the database answers. Only the test runner's timeout bounds the wait.
@@ -77,7 +77,7 @@ async fn until_back(store: &SqlStore) {
 async fn a_store_starts_without_its_database_and_finds_it_later() {
     let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
-    let store = SqlStore::open_postgres(&url, impatient()).await.expect("absence is no error");
+    let store = SqlStore::open_postgres(&url, short_timeout()).await.expect("absence is no error");
     assert!(matches!(store.ping().await, Err(StoreError::Unavailable(_))));
     assert!(matches!(
         store.write(LEADER, &crate::place::jid("a@b"), Vec::new()).await,
@@ -96,7 +96,7 @@ async fn while_the_database_is_away_all_is_unavailable_and_then_well_again() {
     let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
     relay.up().await;
-    let store = SqlStore::open_postgres(&url, impatient()).await.expect("opens");
+    let store = SqlStore::open_postgres(&url, short_timeout()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
     let put = |value: &'static str| vec![Change::DataPut { key: "k".into(), value: value.into() }];
     assert_eq!(store.write(LEADER, &romeo, put("before")).await, Ok(()));
@@ -123,7 +123,7 @@ async fn a_short_absence_is_not_noticed_by_writes() {
     let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
     relay.up().await;
-    let store = SqlStore::open_postgres(&url, impatient()).await.expect("opens");
+    let store = SqlStore::open_postgres(&url, short_timeout()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
     // Cut the writer's connection. The next write notices and reconnects.
     relay.down().await;
@@ -141,7 +141,7 @@ async fn what_comes_while_the_database_is_away_is_done_when_it_is_back() {
     let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
     relay.up().await;
-    let store = SqlStore::open_postgres(&url, patient()).await.expect("opens");
+    let store = SqlStore::open_postgres(&url, long_timeout()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
     relay.down().await;
     let change = Change::DataPut { key: "k".into(), value: "v".into() };
@@ -170,7 +170,7 @@ async fn a_server_that_only_reads_is_as_good_as_away() {
     place.execute(role).await;
     let (mut relay, url) = Relay::before(&place).await;
     relay.up().await;
-    let store = SqlStore::open_postgres(&url.replace("vesta@", "follower@"), impatient()).await.expect("opens");
+    let store = SqlStore::open_postgres(&url.replace("vesta@", "follower@"), short_timeout()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
 
     place.execute("ALTER ROLE follower SET default_transaction_read_only = on").await;
@@ -198,7 +198,7 @@ async fn a_wrong_url_is_an_error_in_plain_words() {
         "postgres://one,two/db",
         "postgres://one:5432,two:5432/db",
     ] {
-        let error = SqlStore::open_postgres(url, impatient()).await.err().expect("an error");
+        let error = SqlStore::open_postgres(url, short_timeout()).await.err().expect("an error");
         assert!(matches!(error, OpenError::Url(_)), "{url}: {error}");
         assert!(error.to_string().contains("postgres://user:password@host:5432/database"));
     }
@@ -210,7 +210,7 @@ async fn a_database_that_does_not_exist_is_an_error_in_plain_words() {
     let url = place.url();
     let wrong =
         format!("{}/no_such_database", url.split('?').next().and_then(|it| it.rsplit_once('/')).expect("a path").0);
-    let error = SqlStore::open_postgres(&wrong, impatient()).await.err().expect("an error");
+    let error = SqlStore::open_postgres(&wrong, short_timeout()).await.err().expect("an error");
     assert!(matches!(&error, OpenError::Refused(reason) if reason.contains("no_such_database")), "{error}");
     place.remove().await;
 }

@@ -77,7 +77,7 @@ where
     let mut outbox = Outbox::<Out>::default();
     let mut company = pin!(sleep(ACKNOWLEDGE_WITHIN));
     let mut owner_left = false;
-    let mut patience = pin!(sleep(CALL_TIMEOUT));
+    let mut call_timer = pin!(sleep(CALL_TIMEOUT));
     loop {
         if owner_left && from_owner.is_empty() && outbox.frames.is_empty() {
             break;
@@ -96,7 +96,7 @@ where
                 Err(_) => {
                     owner_left = true;
                     from_owner.close();
-                    patience.as_mut().reset(Instant::now() + CALL_TIMEOUT);
+                    call_timer.as_mut().reset(Instant::now() + CALL_TIMEOUT);
                 }
             },
             count = from_owner.recv_many(&mut taken, room), if room > 0 => {
@@ -126,7 +126,7 @@ where
                 }
             }
             () = &mut company, if outbox.waits() => outbox.is_due = true,
-            () = &mut patience, if owner_left => break,
+            () = &mut call_timer, if owner_left => break,
             slot = wire.reserve(), if outbox.is_due || places.to_grant > 0 => {
                 let Ok(slot) = slot else { return Ok(()) };
                 slot.send(outbox.take(std::mem::take(&mut places.to_grant)));

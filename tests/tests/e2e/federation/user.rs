@@ -3,7 +3,7 @@
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use vesta_client::Config;
-use vesta_tests::PATIENCE;
+use vesta_tests::WAIT_TIMEOUT;
 use vesta_tests::player::Player;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::scan::Item;
@@ -74,7 +74,7 @@ impl User {
             if let Some(at) = self.unread.iter().map(xml).position(|it| parts.iter().all(|part| it.contains(part))) {
                 return self.unread.remove(at);
             }
-            let Ok(Some(stanza)) = tokio::time::timeout(PATIENCE, self.inbox.recv()).await else {
+            let Ok(Some(stanza)) = tokio::time::timeout(WAIT_TIMEOUT, self.inbox.recv()).await else {
                 panic!(
                     "{} waited for {parts:?} and has only {:#?}",
                     self.full,

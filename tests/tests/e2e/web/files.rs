@@ -125,7 +125,7 @@ fn uploads_that_wait_do_not_block_the_others_on_their_connection() {
         let (https, mut romeo) = (address(&mut server.process, "https").await, online(&server.access, "romeo").await);
         let root = reqwest::Certificate::from_der(&server.access.certificate.der).unwrap();
         let client = reqwest::Client::builder().no_proxy().resolve(DOMAIN, https).tls_certs_only([root]);
-        let client = client.timeout(vesta_tests::PATIENCE).build().unwrap();
+        let client = client.timeout(vesta_tests::WAIT_TIMEOUT).build().unwrap();
         let url = |path: &str| format!("https://{DOMAIN}:{}{path}", https.port());
         assert_eq!(client.get(url("/")).send().await.unwrap().version(), reqwest::Version::HTTP_2);
         let mut uploads = Vec::new();

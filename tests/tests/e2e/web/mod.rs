@@ -35,7 +35,7 @@ pub async fn address(process: &mut Process, scheme: &str) -> SocketAddr {
 }
 
 fn http() -> reqwest::Client {
-    reqwest::Client::builder().no_proxy().timeout(vesta_tests::PATIENCE).build().expect("a client")
+    reqwest::Client::builder().no_proxy().timeout(vesta_tests::WAIT_TIMEOUT).build().expect("a client")
 }
 
 /// Creates the account, and brings it online over TCP.

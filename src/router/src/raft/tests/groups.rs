@@ -53,14 +53,14 @@ impl Machine for Indexed {
 }
 
 /// Settings whose election timeout never expires during a test.
-fn patient() -> RaftSettings {
+fn long_timeouts() -> RaftSettings {
     let (hour, day) = (Duration::from_secs(3600), Duration::from_secs(86_400));
     RaftSettings { election_timeout: (hour, day), ..RaftSettings::default() }
 }
 
 #[tokio::test]
 async fn the_only_voter_leads_without_waiting_for_an_election_timeout() {
-    let cluster = Cluster::in_memory(1, 1, patient()).await;
+    let cluster = Cluster::in_memory(1, 1, long_timeouts()).await;
     assert_eq!(cluster.leader().await, 1);
     assert!(cluster.group(1).leads_now());
     assert_eq!(cluster.propose("bind").await, "1");
@@ -68,7 +68,7 @@ async fn the_only_voter_leads_without_waiting_for_an_election_timeout() {
 
 #[tokio::test]
 async fn the_only_voter_leads_at_once_after_a_restart_too() {
-    let mut cluster = Cluster::on_disk(1, patient()).await;
+    let mut cluster = Cluster::on_disk(1, long_timeouts()).await;
     cluster.propose("bind").await;
     cluster.stop(1).await;
     cluster.start(1).await;
@@ -78,7 +78,7 @@ async fn the_only_voter_leads_at_once_after_a_restart_too() {
 /// Followers do not wait out the lease of a leader whose process has exited.
 #[tokio::test]
 async fn when_a_leader_s_process_has_ended_the_others_elect_another_at_once() {
-    let mut cluster = Cluster::in_memory(3, 3, patient()).await;
+    let mut cluster = Cluster::in_memory(3, 3, long_timeouts()).await;
     cluster.propose("bind").await;
     let leader = cluster.leader().await;
     cluster.stop(leader).await;
@@ -89,7 +89,7 @@ async fn when_a_leader_s_process_has_ended_the_others_elect_another_at_once() {
 /// The followers cannot rule out that a partitioned leader is still leading.
 #[tokio::test]
 async fn a_leader_that_is_only_out_of_reach_keeps_its_lease() {
-    let cluster = Cluster::in_memory(3, 3, patient()).await;
+    let cluster = Cluster::in_memory(3, 3, long_timeouts()).await;
     cluster.propose("bind").await;
     let leader = cluster.leader().await;
     let term = cluster.group(leader).status().term;
@@ -131,7 +131,7 @@ async fn an_idle_group_keeps_its_leader_and_hears_of_it_at_each_heartbeat() {
 
 #[tokio::test]
 async fn concurrent_proposals_share_entries_and_each_gets_its_own_reply() {
-    let cluster = Cluster::in_memory(1, 1, patient()).await;
+    let cluster = Cluster::in_memory(1, 1, long_timeouts()).await;
     let group = cluster.group(cluster.leader().await);
     let before = group.status().last_log.unwrap();
     let replies = join_all((0..2000).map(|n| group.propose(Bytes::from(n.to_string())))).await;
@@ -145,7 +145,7 @@ async fn concurrent_proposals_share_entries_and_each_gets_its_own_reply() {
 
 #[tokio::test]
 async fn a_machine_that_names_things_by_index_gets_an_entry_for_each_command() {
-    let host = RaftHost::in_memory(patient(), no_failure());
+    let host = RaftHost::in_memory(long_timeouts(), no_failure());
     let group = host.open_group(GROUP, NodeId(1), Indexed, Arc::new(Nobody)).await.unwrap();
     group.initialize(&[router(1)]).await.unwrap();
     group.leadership().wait_for(|leadership| leadership.leading).await.unwrap();
@@ -158,7 +158,7 @@ async fn a_machine_that_names_things_by_index_gets_an_entry_for_each_command() {
 /// D1: a node's address may have been reassigned to a new node, which knows nothing of the old node's promises.
 #[tokio::test]
 async fn a_request_for_another_node_is_refused() {
-    let cluster = Cluster::in_memory(1, 1, patient()).await;
+    let cluster = Cluster::in_memory(1, 1, long_timeouts()).await;
     let ask = async |node| {
         let vote = Vote { term: 9, node: NodeId(7), committed: false };
         let receiver = Receiver { group: GROUP, node: NodeId(node) };
@@ -199,7 +199,7 @@ async fn a_follower_that_comes_back_gives_nobody_else_its_vote_before_the_lease_
 
 #[tokio::test]
 async fn a_group_is_initialized_once_and_opened_once() {
-    let cluster = Cluster::in_memory(1, 1, patient()).await;
+    let cluster = Cluster::in_memory(1, 1, long_timeouts()).await;
     assert!(!cluster.group(1).initialize(&[router(1)]).await.unwrap());
     let host = &cluster.nodes[&1].host;
     let again = host.open_group(GROUP, NodeId(1), Ledger::default(), Arc::new(Nobody)).await;
@@ -298,7 +298,7 @@ async fn everything_is_there_again_after_all_nodes_were_restarted() {
 
 #[tokio::test]
 async fn a_closed_group_can_be_opened_again_with_all_it_had() {
-    let cluster = Cluster::on_disk(1, patient()).await;
+    let cluster = Cluster::on_disk(1, long_timeouts()).await;
     for _ in 0..20 {
         cluster.propose("before").await;
     }

@@ -24,7 +24,7 @@ use crate::tests::world::{FENCE, HOST, LATER, NAMES, World, shard};
 /// How many connection managers there should be.
 pub(super) const MANAGERS: usize = 2;
 /// Timeout for all stanzas to be acked after the faults have healed.
-const PATIENCE: Duration = Duration::from_secs(300);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(300);
 /// How often waiting users poll their clients.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
@@ -124,7 +124,7 @@ impl<P: Person> Stage<P> {
 
     /// Reconnects all users and waits until all their stanzas are acked.
     pub(super) async fn all_is_counted(&mut self) {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + WAIT_TIMEOUT;
         loop {
             self.passes(LOOK_EVERY).await;
             let mut open: Vec<_> = (0..self.people.len()).collect();
@@ -138,7 +138,7 @@ impl<P: Person> Stage<P> {
     pub(super) async fn comes_to_rest(&mut self) {
         self.all_is_counted().await;
         self.passes(Duration::from_secs(10)).await;
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + WAIT_TIMEOUT;
         while !self.world.is_settled() {
             assert!(Instant::now() < end, "the routers never settle");
             self.passes(LOOK_EVERY).await;

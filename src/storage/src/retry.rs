@@ -19,7 +19,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// Tracks database outages and their timeout. Clones share the state.
 #[derive(Clone, Debug)]
-pub(crate) struct Patience {
+pub(crate) struct RetryPolicy {
     limit: Duration,
     known: Arc<Mutex<Known>>,
     /// Cancelled when the store closes, which ends all retries.
@@ -35,7 +35,7 @@ struct Known {
     well_at: Option<Instant>,
 }
 
-impl Patience {
+impl RetryPolicy {
     pub(crate) fn new(limit: Duration, stop: CancellationToken) -> Self {
         Self { limit, known: Arc::default(), stop }
     }
@@ -48,13 +48,13 @@ impl Patience {
     /// Creates the retry state for a new operation.
     pub(crate) fn waiting(&self) -> Waiting<'_> {
         let now = Instant::now();
-        Waiting { patience: self, begun: now, tried: now, pause: FIRST_PAUSE }
+        Waiting { retry: self, begun: now, tried: now, pause: FIRST_PAUSE }
     }
 }
 
 /// The retry state of one operation.
 pub(crate) struct Waiting<'a> {
-    patience: &'a Patience,
+    retry: &'a RetryPolicy,
     /// When the first attempt began. An outage counts from here, although it is noticed only when an attempt fails.
     begun: Instant,
     /// When the last attempt began.
@@ -66,7 +66,7 @@ impl Waiting<'_> {
     /// Updates the database's availability from an attempt's result. A failure while other attempts succeed is ignored, because the pool
     /// may just have been exhausted.
     pub(crate) fn note(&self, fault: Option<&Fault>) {
-        let mut known = self.patience.known.lock();
+        let mut known = self.retry.known.lock();
         match fault {
             Some(Fault::Away(_)) if known.well_at.is_some_and(|well_at| well_at > self.tried) => {}
             Some(Fault::Away(_)) => {
@@ -78,13 +78,13 @@ impl Waiting<'_> {
 
     /// Backs off after an attempt that found the database unavailable. Returns `false` if the operation must not be retried.
     pub(crate) async fn goes_on(&mut self) -> bool {
-        let away_since = self.patience.known.lock().away_since.unwrap_or(self.begun).min(self.begun);
-        if away_since.elapsed() >= self.patience.limit {
+        let away_since = self.retry.known.lock().away_since.unwrap_or(self.begun).min(self.begun);
+        if away_since.elapsed() >= self.retry.limit {
             return false;
         }
         let pause = self.pause;
         self.pause = (pause * 2).min(LONGEST_PAUSE);
-        let goes_on = self.patience.stop.run_until_cancelled(sleep(pause)).await.is_some();
+        let goes_on = self.retry.stop.run_until_cancelled(sleep(pause)).await.is_some();
         self.tried = Instant::now();
         goes_on
     }
@@ -96,8 +96,8 @@ mod tests {
 
     const LIMIT: Duration = Duration::from_secs(30);
 
-    fn patience() -> Patience {
-        Patience::new(LIMIT, CancellationToken::new())
+    fn retry() -> RetryPolicy {
+        RetryPolicy::new(LIMIT, CancellationToken::new())
     }
 
     fn away() -> Result<(), Fault> {
@@ -105,8 +105,8 @@ mod tests {
     }
 
     /// Retries an operation against a simulated database that recovers at `moment`.
-    async fn back_at(patience: &Patience, moment: Instant) -> Result<(), Fault> {
-        let mut waiting = patience.waiting();
+    async fn back_at(retry: &RetryPolicy, moment: Instant) -> Result<(), Fault> {
+        let mut waiting = retry.waiting();
         loop {
             let outcome = if Instant::now() < moment { away() } else { Ok(()) };
             waiting.note(outcome.as_ref().err());
@@ -119,47 +119,47 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_absence_is_not_noticed_while_it_is_shorter_than_allowed() {
         let begun = Instant::now();
-        assert_eq!(back_at(&patience(), begun + Duration::from_secs(29)).await, Ok(()));
+        assert_eq!(back_at(&retry(), begun + Duration::from_secs(29)).await, Ok(()));
         assert!(begun.elapsed() <= Duration::from_secs(29) + LONGEST_PAUSE);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_longer_one_fails_all_that_comes_until_it_is_over() {
-        let (patience, begun) = (patience(), Instant::now());
+        let (retry, begun) = (retry(), Instant::now());
         let back = begun + Duration::from_secs(60);
-        assert_eq!(back_at(&patience, back).await, away());
+        assert_eq!(back_at(&retry, back).await, away());
         assert!(begun.elapsed() <= LIMIT + LONGEST_PAUSE);
         let failed = Instant::now();
-        assert_eq!(back_at(&patience, back).await, away());
+        assert_eq!(back_at(&retry, back).await, away());
         assert_eq!(failed.elapsed(), Duration::ZERO, "at once");
-        assert!(patience.is_away());
+        assert!(retry.is_away());
 
         tokio::time::sleep_until(back).await;
-        assert_eq!(back_at(&patience, back).await, Ok(()));
-        assert!(!patience.is_away());
+        assert_eq!(back_at(&retry, back).await, Ok(()));
+        assert!(!retry.is_away());
         // The next outage gets a fresh timeout.
-        assert_eq!(back_at(&patience, Instant::now() + Duration::from_secs(20)).await, Ok(()));
+        assert_eq!(back_at(&retry, Instant::now() + Duration::from_secs(20)).await, Ok(()));
     }
 
     /// P3: offline messages are not looked up while the database is considered unavailable.
     #[tokio::test(start_paused = true)]
     async fn who_has_waited_in_vain_while_others_were_served_has_not_found_it_away() {
-        let patience = patience();
-        let in_vain = patience.waiting();
+        let retry = retry();
+        let in_vain = retry.waiting();
         tokio::time::advance(Duration::from_secs(3)).await;
-        patience.waiting().note(None);
+        retry.waiting().note(None);
         in_vain.note(away().as_ref().err());
-        assert!(!patience.is_away());
-        patience.waiting().note(away().as_ref().err());
-        assert!(patience.is_away());
+        assert!(!retry.is_away());
+        retry.waiting().note(away().as_ref().err());
+        assert!(retry.is_away());
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_store_that_is_closed_waits_no_longer() {
-        let patience = patience();
-        patience.stop.cancel();
+        let retry = retry();
+        retry.stop.cancel();
         let begun = Instant::now();
-        assert_eq!(back_at(&patience, begun + LIMIT).await, away());
+        assert_eq!(back_at(&retry, begun + LIMIT).await, away());
         assert_eq!(begun.elapsed(), Duration::ZERO);
     }
 }
