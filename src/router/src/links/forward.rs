@@ -18,7 +18,7 @@ use crate::router::Router;
 use crate::routing::AckGuard;
 use crate::routing::lane::Place;
 use crate::routing::lanes::{BATCH, Lanes};
-use crate::routing::parcel::{self, Parcel, Pending};
+use crate::routing::queued::{self, Forward, Pending};
 use crate::shard::leader::ShardLeader;
 
 /// The interval of timeouts, reconnections and retransmissions.
@@ -72,7 +72,7 @@ enum Sent {
 }
 
 impl Task {
-    /// Sends what waits for these shards, taking one parcel from each in turn. A broadcast's frames then follow each
+    /// Sends what waits for these shards, taking one stanza or broadcast from each in turn. A broadcast's frames then follow each
     /// other, and share the stanza on a link.
     fn go_on(&mut self, mut shards: Vec<ShardId>) {
         shards.sort_unstable();
@@ -91,7 +91,7 @@ impl Task {
     }
 
     fn submit_next(&mut self, leading: &Arc<ShardLeader>) -> Sent {
-        let is_taken = self.lanes.next_own(&**leading).is_some_and(|parcel| leading.take_parcel(parcel));
+        let is_taken = self.lanes.next_own(&**leading).is_some_and(|forward| leading.take_forward(forward));
         if is_taken { Sent::OnItsWay } else { Sent::NotNow }
     }
 
@@ -108,15 +108,15 @@ impl Task {
         let is_sent = self.lanes.with(shard, |lane| {
             let restarts = lane.restarts(node);
             let Some(pending) = lane.next_for(place) else { return false };
-            let (ingress, stanza, recipients, term) = match &pending.parcel {
-                Parcel::One(arrived) => (arrived.ingress, arrived.stanza.clone(), Vec::new(), Term(0)),
-                Parcel::Broadcast(broadcast) => {
+            let (ingress, stanza, recipients, term) = match &pending.forward {
+                Forward::One(arrived) => (arrived.ingress, arrived.stanza.clone(), Vec::new(), Term(0)),
+                Forward::Broadcast(broadcast) => {
                     (None, broadcast.stanza.clone(), broadcast.recipients.to_vec(), broadcast.term)
                 }
             };
             let Ok(permit) = sender.try_reserve() else { return false };
             peer.copies.sent(&stanza);
-            let trace = pending.parcel.guard().trace();
+            let trace = pending.forward.guard().trace();
             permit.send(ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace });
             if let Some(pending) = lane.take_next() {
                 lane.sent(place, number, pending.leaves());
@@ -180,13 +180,13 @@ impl Task {
             FromOwner::Done { numbers } => {
                 for number in numbers {
                     if let Some(pending) = self.answered(node, number) {
-                        pending.parcel.done();
+                        pending.forward.done();
                     }
                 }
             }
             FromOwner::Failed { number, error } => {
                 if let Some(pending) = self.answered(node, number) {
-                    pending.parcel.fail(&self.router, &error);
+                    pending.forward.fail(&self.router, &error);
                 }
             }
             // Retransmitted on the next tick, or immediately if the reply names a new leader.
@@ -224,10 +224,10 @@ impl Task {
             .with_text("The part of the server that is in charge does not answer. Try again later.");
         let is_crowded = self.lanes.is_crowded();
         let (released, given_up) =
-            self.lanes.with(shard, |lane| (parcel::release(lane, now), parcel::give_up(lane, now, is_crowded)));
+            self.lanes.with(shard, |lane| (queued::release(lane, now), queued::give_up(lane, now, is_crowded)));
         // Outside the lock, because completing a guard may touch a lane.
         released.into_iter().for_each(AckGuard::done);
-        given_up.into_iter().for_each(|pending| pending.parcel.fail(&self.router, &late));
+        given_up.into_iter().for_each(|pending| pending.forward.fail(&self.router, &late));
     }
 
     fn go_on_with_all(&mut self) {

@@ -26,8 +26,8 @@ use super::machine::{Machine, Replica, StateMachine};
 use super::network::Network;
 use super::pacer::Pacer;
 use super::proposals::{self, Proposal, ProposeError};
-use super::pulse::{self, Heard};
 use super::settings::{BadSettings, RaftSettings};
+use super::timers::{self, Heard};
 use super::types::{self, Metrics, Types};
 
 /// A replica of a group. Clones are handles to the same one; it runs until [`Group::stop`] or the host's stop.
@@ -134,8 +134,8 @@ impl<M: Machine> Group<M> {
             // An earlier process followed this leader. openraft forgets its acks at a restart, but the leader's lease relies on them.
             heard.now();
         }
-        let pulse = pulse::run(id, raft.clone(), heard.clone(), settings.clone());
-        tasks.spawn(stop.clone().run_until_cancelled_owned(pulse));
+        let timers = timers::run(id, raft.clone(), heard.clone(), settings.clone());
+        tasks.spawn(stop.clone().run_until_cancelled_owned(timers));
         tasks.close();
 
         let inner = Inner {

@@ -11,7 +11,7 @@
 //! ```
 //!
 //! This module adds to openraft: batching of proposals (`proposals`); a `leading` flag that holds only during the lease (`leadership`);
-//! timers instead of ticks (`pulse`); a log that refuses to run on damaged data (`marks`); and a leadership transfer with a timeout
+//! timers instead of ticks (`timers`); a log that refuses to run on damaged data (`marks`); and a leadership transfer with a timeout
 //! ([`Group::transfer_leadership`]).
 //!
 //! | file | subject |
@@ -23,7 +23,7 @@
 //! | `proposals` | batching of commands |
 //! | `pacer`, `load` | group commit across groups under load |
 //! | `leadership` | when this node may act as leader |
-//! | `pulse` | heartbeat and election timers |
+//! | `timers` | heartbeat and election timers |
 //! | `log` | the log of a group, for openraft |
 //! | `disk` | the writer thread of all groups; in simulations a disk that can crash |
 //! | `database`, `marks` | the key layout on disk, and detection of damage |
@@ -47,8 +47,8 @@ mod members;
 mod network;
 mod pacer;
 mod proposals;
-mod pulse;
 mod settings;
+mod timers;
 mod types;
 
 pub use failure::{FailureHandler, OpenError, abort};

@@ -13,7 +13,7 @@ use vesta_wire::ShardId;
 use vesta_xmpp::Jid;
 
 use super::lane::{Lane, Place};
-use super::parcel::{Parcel, Pending};
+use super::queued::{Forward, Pending};
 use super::{AckGuard, Arrived, LocalLeader};
 use crate::metrics::queues;
 
@@ -116,35 +116,35 @@ impl Lanes {
         std::iter::from_fn(|| questions.pop_first()).take(BATCH).collect()
     }
 
-    /// Queues a parcel, or returns it if the lanes are full.
-    pub fn push(&self, shard: ShardId, parcel: Parcel) -> Result<(), Parcel> {
+    /// Queues a stanza or broadcast, or returns it if the lanes are full.
+    pub fn push(&self, shard: ShardId, forward: Forward) -> Result<(), Forward> {
         if self.total.load(Ordering::SeqCst) >= PENDING_MAX {
             queues::FORWARD.overflowed();
-            return Err(parcel);
+            return Err(forward);
         }
-        self.with(shard, |lane| lane.push(Pending::new(parcel)));
+        self.with(shard, |lane| lane.push(Pending::new(forward)));
         self.stir(shard);
         Ok(())
     }
 
     /// Queues what an ended local leadership held, ahead of newer stanzas.
     pub fn push_left(&self, shard: ShardId, arrived: Arrived) {
-        self.with(shard, |lane| lane.push_left(Pending::new(Parcel::One(arrived))));
+        self.with(shard, |lane| lane.push_left(Pending::new(Forward::One(arrived))));
         self.stir(shard);
     }
 
-    /// Passes a parcel to the local leader, with a guard that has the lane retransmit it. Returns it if others must go
+    /// Passes a stanza or broadcast to the local leader, with a guard that has the lane retransmit it. Returns it if others must go
     /// first.
-    pub fn pass(self: &Arc<Self>, leading: &dyn LocalLeader, parcel: Parcel) -> Result<Parcel, Parcel> {
+    pub fn pass(self: &Arc<Self>, leading: &dyn LocalLeader, forward: Forward) -> Result<Forward, Forward> {
         self.with(leading.place().0, |lane| {
             if !lane.is_clear_for(own_place(leading)) {
-                return Err(parcel);
+                return Err(forward);
             }
-            Ok(self.send_own(leading, lane, Pending::new(parcel)))
+            Ok(self.send_own(leading, lane, Pending::new(forward)))
         })
     }
 
-    pub fn next_own(self: &Arc<Self>, leading: &dyn LocalLeader) -> Option<Parcel> {
+    pub fn next_own(self: &Arc<Self>, leading: &dyn LocalLeader) -> Option<Forward> {
         self.with(leading.place().0, |lane| {
             lane.next_for(own_place(leading))?;
             let pending = lane.take_next()?;
@@ -152,13 +152,13 @@ impl Lanes {
         })
     }
 
-    fn send_own(self: &Arc<Self>, leading: &dyn LocalLeader, lane: &mut Lane<Pending>, pending: Pending) -> Parcel {
+    fn send_own(self: &Arc<Self>, leading: &dyn LocalLeader, lane: &mut Lane<Pending>, pending: Pending) -> Forward {
         let number = OWN_NUMBERS + self.sent_own.fetch_add(1, Ordering::Relaxed);
         let (lanes, shard, is_let_go) = (Arc::downgrade(self), leading.place().0, AtomicBool::new(false));
-        let guard = AckGuard::of_lane(Own { lanes, shard, number, is_let_go }, pending.parcel.guard().trace());
-        let parcel = pending.for_leader(guard);
+        let guard = AckGuard::of_lane(Own { lanes, shard, number, is_let_go }, pending.forward.guard().trace());
+        let forward = pending.for_leader(guard);
         lane.sent(own_place(leading), number, pending.leaves());
-        parcel
+        forward
     }
 
     pub fn refused(&self, shard: ShardId, number: u64) {
@@ -170,7 +170,7 @@ impl Lanes {
 
     /// Drops the matching queued stanzas without completing their guards.
     pub fn discard(&self, is_it: impl Fn(&Arrived) -> bool) {
-        let is_it = |pending: &Pending| matches!(&pending.parcel, Parcel::One(arrived) if is_it(arrived));
+        let is_it = |pending: &Pending| matches!(&pending.forward, Forward::One(arrived) if is_it(arrived));
         // Repeated, because dropping a guard can put its cause back into a lane.
         while self.all().flat_map(|shard| self.with(shard, |lane| lane.take_if(is_it))).count() > 0 {}
     }
@@ -232,14 +232,14 @@ impl Own {
 
     pub fn done(&self) {
         if let Some(Some(pending)) = self.tell(|lane| lane.answered(self.number)) {
-            pending.parcel.done();
+            pending.forward.done();
         }
     }
 
     /// Removes it from the lane, and returns the guard that it had before.
     pub fn take_back(&self) -> AckGuard {
         let pending = self.tell(|lane| lane.answered(self.number)).flatten();
-        pending.map(|pending| pending.parcel.into_guard()).unwrap_or_default()
+        pending.map(|pending| pending.forward.into_guard()).unwrap_or_default()
     }
 
     /// It is retransmitted with the next tick or to the next leader.
@@ -272,7 +272,7 @@ mod tests {
         let probe = || Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Probe)));
         for _ in 0..=CROWD {
             let arrived = Arrived { stanza: probe(), ingress: None, guard: AckGuard::none() };
-            lanes.push(shard, Parcel::One(arrived)).expect("room");
+            lanes.push(shard, Forward::One(arrived)).expect("room");
         }
         let jid = |text: &str| Jid::parse(text).expect("a JID");
         let question = (jid("juliet@example.com/balcony"), jid("coven@rooms.example.com/firstwitch"));

@@ -13,7 +13,7 @@ use vesta_wire::{NodeId, ShardId, Term};
 use vesta_xmpp::{BareJid, Element};
 
 use super::managers::ManagerHandle;
-use super::{Parcel, RouterCore};
+use super::{Forward, RouterCore};
 
 /// How many shards a cluster may have.
 pub const SHARDS_MAX: u32 = 4096;
@@ -25,8 +25,8 @@ pub type AdminReply = oneshot::Sender<Result<Option<Element>, AdminError>>;
 pub trait LocalLeader: Any + Send + Sync {
     /// Its shard and term.
     fn place(&self) -> (ShardId, Term);
-    /// Takes a stanza or a broadcast. `false`: the leadership has ended, and the parcel is forwarded.
-    fn take(self: Arc<Self>, parcel: Parcel) -> bool;
+    /// Takes a stanza or a broadcast. `false`: the leadership has ended, and it goes to the next leader.
+    fn take(self: Arc<Self>, forward: Forward) -> bool;
     /// Queues an administrator's command.
     fn administer(
         self: Arc<Self>,

@@ -5,7 +5,7 @@
 //! | `core`, `leaders` | the shared state; the leader of each shard |
 //! | `stanzas`, `commands` | routing and bouncing stanzas; routing administrators' commands |
 //! | `ack_guard`, `answers` | tracks a frame until its work is done; acks it to the router that forwarded it |
-//! | `lanes`, `lane`, `parcel` | the queues for other shards, their order and their timeouts |
+//! | `lanes`, `lane`, `queued` | the queues for other shards, their order and their timeouts |
 //! | `message_id`, `broadcast` | a message's deduplication id; a stanza for many sessions |
 //! | `managers` | the frames queued for connection managers |
 
@@ -19,7 +19,7 @@ pub mod lanes;
 mod leaders;
 pub mod managers;
 mod message_id;
-pub mod parcel;
+pub mod queued;
 mod stanzas;
 
 pub use self::ack_guard::{AckGuard, Arrived, FrameOwner};
@@ -28,5 +28,5 @@ pub(crate) use self::core::UNAVAILABLE;
 pub use self::core::{Dialers, Parts, RouterCore};
 pub use self::leaders::{AdminReply, LocalLeader, SHARDS_MAX};
 pub use self::message_id::{MessageId, again};
-pub use self::parcel::Parcel;
+pub use self::queued::Forward;
 pub use self::stanzas::overloaded;

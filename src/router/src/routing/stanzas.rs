@@ -10,7 +10,7 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, Jid, Postmark, PresenceType, StanzaError, StanzaType};
 
-use super::{AckGuard, Arrived, Broadcast, MessageId, Parcel, RouterCore, again};
+use super::{AckGuard, Arrived, Broadcast, Forward, MessageId, RouterCore, again};
 
 impl RouterCore {
     /// Routes a stanza to the owner of its `to`. One that cannot be routed is bounced.
@@ -24,7 +24,7 @@ impl RouterCore {
         };
         self.metrics.routed();
         let shard = shard_of(to.bare_str(), self.shards());
-        self.send(shard, Parcel::One(arrived));
+        self.send(shard, Forward::One(arrived));
     }
 
     /// Routes a stanza that a plug-in or a rule has made. Nobody retransmits it if this router fails.
@@ -40,16 +40,16 @@ impl RouterCore {
         }
     }
 
-    fn send(self: &Arc<Self>, shard: ShardId, parcel: Parcel) {
+    fn send(self: &Arc<Self>, shard: ShardId, forward: Forward) {
         // Queued stanzas go first (P3). An ending leadership still takes stanzas, so that they stay behind the events
         // that it forwards.
         let leading = if self.lanes.is_idle(shard) { self.local_leader(shard, false) } else { None };
-        let Some(leading) = leading else { return self.forward(shard, parcel) };
+        let Some(leading) = leading else { return self.forward(shard, forward) };
         // A single process never has to forward.
-        let parcel = if self.config.is_alone() { Ok(parcel) } else { self.lanes.pass(&*leading, parcel) };
-        match parcel {
-            Ok(parcel) => drop(leading.take(parcel)),
-            Err(parcel) => self.forward(shard, parcel),
+        let forward = if self.config.is_alone() { Ok(forward) } else { self.lanes.pass(&*leading, forward) };
+        match forward {
+            Ok(forward) => drop(leading.take(forward)),
+            Err(forward) => self.forward(shard, forward),
         }
     }
 
@@ -70,7 +70,7 @@ impl RouterCore {
         for (shard, recipients) in by_shard {
             self.metrics.routed();
             let (stanza, recipients, guard) = (stanza.clone(), recipients.into(), guard.clone());
-            self.send(shard, Parcel::Broadcast(Broadcast { stanza, recipients, guard, term }));
+            self.send(shard, Forward::Broadcast(Broadcast { stanza, recipients, guard, term }));
         }
         guard.done();
     }
@@ -101,18 +101,18 @@ impl RouterCore {
             // A missed broadcast is in its source's archive.
             Some(_) if MessageId::to_account(&stanza).is_none() => guard.done(),
             Some(ingress) => {
-                self.forward(shard, Parcel::One(Arrived { stanza: again(stanza), ingress: Some(ingress), guard }));
+                self.forward(shard, Forward::One(Arrived { stanza: again(stanza), ingress: Some(ingress), guard }));
             }
             None => {}
         }
     }
 
-    /// Queues a parcel in its shard's lane.
-    pub fn forward(self: &Arc<Self>, shard: ShardId, parcel: Parcel) {
-        if let Err(parcel) = self.lanes.push(shard, parcel) {
+    /// Queues a stanza or broadcast in its shard's lane.
+    pub fn forward(self: &Arc<Self>, shard: ShardId, forward: Forward) {
+        if let Err(forward) = self.lanes.push(shard, forward) {
             let busy = StanzaError::new(Condition::ResourceConstraint)
                 .with_text("The server is too busy to pass this on. Try again later.");
-            parcel.fail(self, &busy);
+            forward.fail(self, &busy);
         }
     }
 

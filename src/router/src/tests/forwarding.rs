@@ -14,7 +14,7 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, MessageType, PresenceType, Sta
 use super::manager::Manager;
 use super::world::{NAMES, SHARDS, World, shard, soon};
 use crate::routing::lanes::PENDING_MAX;
-use crate::routing::parcel::Parcel;
+use crate::routing::queued::Forward;
 use crate::routing::{AckGuard, Arrived};
 use crate::shard::leader::WAITING_MAX;
 
@@ -166,7 +166,7 @@ async fn what_a_room_s_last_leader_says_is_shown_where_nobody_can_ask() {
     for number in 0..=PENDING_MAX / 4 {
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe));
         let arrived = Arrived { stanza: Arc::new(probe), ingress: None, guard: AckGuard::none() };
-        verona.lanes.push(of_others, Parcel::One(arrived)).expect("room");
+        verona.lanes.push(of_others, Forward::One(arrived)).expect("room");
         verona.lanes.put_off(somebody(number), recipient.clone().into());
     }
     sender.tells_late(&world, manager.jid(receiving)).await;

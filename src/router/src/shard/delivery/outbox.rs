@@ -22,7 +22,7 @@ use crate::routing::{AckGuard, MessageId};
 
 /// The limit (P7). A client that is further behind loses its session, and its stanzas are rerouted.
 pub const STANZAS_MAX: usize = 2_000;
-const _: () = assert!(STANZAS_MAX >= 2 * crate::routing::parcel::BROADCASTS_MAX);
+const _: () = assert!(STANZAS_MAX >= 2 * crate::routing::queued::BROADCASTS_MAX);
 /// The limit in bytes of [`Envelope::weight`].
 pub const BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The limit including [bulk stanzas](comes_in_bulk), which also have `BYTES_MAX` of their own.

@@ -11,15 +11,15 @@ use vesta_xmpp::stanza_error::Condition;
 
 use super::{NotNow, Refused, ShardLeader, Work};
 use crate::routing::commands::unavailable;
-use crate::routing::{AdminReply, Arrived, LocalLeader, Parcel};
+use crate::routing::{AdminReply, Arrived, Forward, LocalLeader};
 
 impl LocalLeader for ShardLeader {
     fn place(&self) -> (ShardId, Term) {
         (self.shard, self.state.term())
     }
 
-    fn take(self: Arc<Self>, parcel: Parcel) -> bool {
-        self.take_parcel(parcel)
+    fn take(self: Arc<Self>, forward: Forward) -> bool {
+        self.take_forward(forward)
     }
 
     fn administer(
@@ -41,17 +41,17 @@ impl LocalLeader for ShardLeader {
 
 impl ShardLeader {
     /// See [`LocalLeader::take`].
-    pub fn take_parcel(self: &Arc<Self>, parcel: Parcel) -> bool {
-        match parcel {
-            Parcel::One(arrived) => self.take_stanza(arrived),
-            Parcel::Broadcast(broadcast) => match self.broadcast(&broadcast) {
+    pub fn take_forward(self: &Arc<Self>, forward: Forward) -> bool {
+        match forward {
+            Forward::One(arrived) => self.take_stanza(arrived),
+            Forward::Broadcast(broadcast) => match self.broadcast(&broadcast) {
                 Ok(()) => {
                     broadcast.guard.done();
                     true
                 }
                 Err(NotNow) => {
                     if !broadcast.guard.comes_again() {
-                        self.router.forward(self.shard, Parcel::Broadcast(broadcast));
+                        self.router.forward(self.shard, Forward::Broadcast(broadcast));
                     }
                     false
                 }

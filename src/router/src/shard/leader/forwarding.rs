@@ -10,7 +10,7 @@ use vesta_xmpp::{Flags, Jid, PresenceType, StanzaType};
 
 use super::{ShardLeader, Work};
 use crate::routing::overloaded;
-use crate::routing::parcel::Parcel;
+use crate::routing::queued::Forward;
 use crate::routing::{AckGuard, Arrived, again};
 use crate::shard::delivery::Unconfirmed;
 use crate::shard::failover::Event;
@@ -152,6 +152,6 @@ impl ShardLeader {
     }
 
     fn pass(&self, arrived: Arrived) {
-        self.router.forward(self.shard, Parcel::One(arrived));
+        self.router.forward(self.shard, Forward::One(arrived));
     }
 }

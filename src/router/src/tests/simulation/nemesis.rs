@@ -54,7 +54,7 @@ pub(super) const ANY: Rows = [
 ];
 
 /// Faults under which no connected occupant misses a room's message. A room's fan-out waits ten seconds for a shard's leader and then
-/// skips some recipients (`links/parcel`). So no second router is partitioned while one is unavailable, and no router's responses are
+/// skips some recipients (`routing/queued`). So no second router is partitioned while one is unavailable, and no router's responses are
 /// withheld for long.
 pub(super) const FOR_ROOMS: Rows = [
     &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::Succession, Fault::Replace, Fault::Visit, Fault::Isolate],

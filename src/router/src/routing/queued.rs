@@ -20,7 +20,7 @@ pub const BROADCASTS_MAX: usize = 1_000;
 
 #[derive(Debug)]
 pub struct Pending {
-    pub parcel: Parcel,
+    pub forward: Forward,
     /// Since when it has been waiting. Meaningless while a leader has it.
     since: Instant,
     /// How long it had waited before.
@@ -28,29 +28,29 @@ pub struct Pending {
 }
 
 impl Pending {
-    pub fn new(parcel: Parcel) -> Self {
-        Self { parcel, since: clock::instant(), waited: Duration::ZERO }
+    pub fn new(forward: Forward) -> Self {
+        Self { forward, since: clock::instant(), waited: Duration::ZERO }
     }
 
     fn has_waited(&self, time: Duration, now: Instant) -> bool {
         self.waited + now.saturating_duration_since(self.since) >= time
-            && self.parcel.guard().origin_acts_for(STANZA_TIMEOUT, now)
+            && self.forward.guard().origin_acts_for(STANZA_TIMEOUT, now)
     }
 
     fn waits_too_long(&self, now: Instant, is_crowded: bool) -> bool {
-        let is_broadcast = matches!(self.parcel, Parcel::Broadcast(_));
+        let is_broadcast = matches!(self.forward, Forward::Broadcast(_));
         self.has_waited(if is_broadcast && !is_crowded { BROADCAST_TIMEOUT } else { STANZA_TIMEOUT }, now)
     }
 
     /// A copy for the leader, with another guard.
-    pub fn for_leader(&self, guard: AckGuard) -> Parcel {
-        match &self.parcel {
-            Parcel::One(Arrived { stanza, ingress, .. }) => {
-                Parcel::One(Arrived { stanza: stanza.clone(), ingress: *ingress, guard })
+    pub fn for_leader(&self, guard: AckGuard) -> Forward {
+        match &self.forward {
+            Forward::One(Arrived { stanza, ingress, .. }) => {
+                Forward::One(Arrived { stanza: stanza.clone(), ingress: *ingress, guard })
             }
-            Parcel::Broadcast(Broadcast { stanza, recipients, term, .. }) => {
+            Forward::Broadcast(Broadcast { stanza, recipients, term, .. }) => {
                 let (stanza, recipients, term) = (stanza.clone(), recipients.clone(), *term);
-                Parcel::Broadcast(Broadcast { stanza, recipients, guard, term })
+                Forward::Broadcast(Broadcast { stanza, recipients, guard, term })
             }
         }
     }
@@ -59,7 +59,7 @@ impl Pending {
     pub fn leaves(mut self) -> Self {
         self.waited += clock::instant().saturating_duration_since(self.since);
         // If it comes back, some recipients may have it.
-        if let Parcel::Broadcast(broadcast) = &mut self.parcel {
+        if let Forward::Broadcast(broadcast) = &mut self.forward {
             broadcast.mark_again();
         }
         self
@@ -67,7 +67,7 @@ impl Pending {
 
     /// It is queued again, and may have been processed in part.
     pub fn comes_back(&mut self) {
-        if let Parcel::One(Arrived { stanza, .. }) = &mut self.parcel {
+        if let Forward::One(Arrived { stanza, .. }) = &mut self.forward {
             Arc::make_mut(stanza).flags.set(Flags::REPEATED);
         }
         self.since = clock::instant();
@@ -75,38 +75,38 @@ impl Pending {
 }
 
 #[derive(Debug)]
-pub enum Parcel {
+pub enum Forward {
     One(Arrived),
     Broadcast(Broadcast),
 }
 
-impl Parcel {
+impl Forward {
     /// The sender and the recipient account, between which the order is kept.
     fn way(&self) -> Option<(Jid, BareJid)> {
         match self {
-            Parcel::One(Arrived { stanza, .. }) => Some((stanza.from.clone()?, stanza.to.as_ref()?.to_bare())),
-            Parcel::Broadcast(_) => None,
+            Forward::One(Arrived { stanza, .. }) => Some((stanza.from.clone()?, stanza.to.as_ref()?.to_bare())),
+            Forward::Broadcast(_) => None,
         }
     }
 
     fn is_broadcast_message(&self) -> bool {
         match self {
-            Parcel::One(_) => false,
-            Parcel::Broadcast(broadcast) => matches!(broadcast.stanza.kind, StanzaType::Message(_)),
+            Forward::One(_) => false,
+            Forward::Broadcast(broadcast) => matches!(broadcast.stanza.kind, StanzaType::Message(_)),
         }
     }
 
     pub fn guard(&self) -> &AckGuard {
         match self {
-            Parcel::One(arrived) => &arrived.guard,
-            Parcel::Broadcast(broadcast) => &broadcast.guard,
+            Forward::One(arrived) => &arrived.guard,
+            Forward::Broadcast(broadcast) => &broadcast.guard,
         }
     }
 
     pub fn into_guard(self) -> AckGuard {
         match self {
-            Parcel::One(arrived) => arrived.guard,
-            Parcel::Broadcast(broadcast) => broadcast.guard,
+            Forward::One(arrived) => arrived.guard,
+            Forward::Broadcast(broadcast) => broadcast.guard,
         }
     }
 
@@ -117,8 +117,8 @@ impl Parcel {
     /// Bounces a stanza, or drops a broadcast, which some recipients may have already.
     pub fn fail(self, router: &Arc<RouterCore>, error: &StanzaError) {
         match self {
-            Parcel::One(arrived) => router.fail(arrived, error),
-            Parcel::Broadcast(broadcast) => {
+            Forward::One(arrived) => router.fail(arrived, error),
+            Forward::Broadcast(broadcast) => {
                 tracing::warn!(%error, recipients = broadcast.recipients.len(), "broadcast dropped for some recipients; check `vesta ctl cluster status`");
                 broadcast.guard.done();
             }
@@ -129,9 +129,9 @@ impl Parcel {
 /// Takes the guards of overdue broadcasts, which stay queued while their senders are released.
 pub fn release(lane: &mut Lane<Pending>, now: Instant) -> Vec<AckGuard> {
     let late = lane.idle_mut().filter(|it| it.has_waited(STANZA_TIMEOUT, now));
-    let guards = late.filter_map(|it| match &mut it.parcel {
-        Parcel::Broadcast(broadcast) => Some(std::mem::take(&mut broadcast.guard)),
-        Parcel::One(_) => None,
+    let guards = late.filter_map(|it| match &mut it.forward {
+        Forward::Broadcast(broadcast) => Some(std::mem::take(&mut broadcast.guard)),
+        Forward::One(_) => None,
     });
     guards.filter(AckGuard::is_awaited).collect()
 }
@@ -139,18 +139,18 @@ pub fn release(lane: &mut Lane<Pending>, now: Instant) -> Vec<AckGuard> {
 /// Removes what has timed out, with all later stanzas between the same addresses (P3), unless a leader still has some
 /// of those. `is_crowded`: broadcasts get no longer timeout.
 pub fn give_up(lane: &mut Lane<Pending>, now: Instant, is_crowded: bool) -> Vec<Pending> {
-    let are_too_many = lane.idle().filter(|it| it.parcel.is_broadcast_message()).count() > BROADCASTS_MAX;
+    let are_too_many = lane.idle().filter(|it| it.forward.is_broadcast_message()).count() > BROADCASTS_MAX;
     let is_late =
-        |it: &Pending| it.waits_too_long(now, is_crowded || (are_too_many && it.parcel.is_broadcast_message()));
-    let late: Vec<_> = lane.idle().filter(|it| is_late(it)).map(|it| it.parcel.way()).collect();
+        |it: &Pending| it.waits_too_long(now, is_crowded || (are_too_many && it.forward.is_broadcast_message()));
+    let late: Vec<_> = lane.idle().filter(|it| is_late(it)).map(|it| it.forward.way()).collect();
     if late.is_empty() {
         return Vec::new();
     }
     let mut ways: HashSet<_> = late.into_iter().flatten().collect();
-    for way in lane.in_flight().filter_map(|it| it.parcel.way()) {
+    for way in lane.in_flight().filter_map(|it| it.forward.way()) {
         ways.remove(&way);
     }
-    lane.take_if(|it| match it.parcel.way() {
+    lane.take_if(|it| match it.forward.way() {
         Some(way) => ways.contains(&way),
         None => is_late(it),
     })
@@ -171,13 +171,13 @@ mod tests {
         let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
         (stanza.from, stanza.to) = (jid(&format!("{name}@example.com/phone")), jid("juliet@example.com"));
         stanza.id = Some(id.into());
-        Pending::new(Parcel::One(Arrived { stanza: Arc::new(stanza), ingress: None, guard: AckGuard::none() }))
+        Pending::new(Forward::One(Arrived { stanza: Arc::new(stanza), ingress: None, guard: AckGuard::none() }))
     }
 
     fn ids(pending: Vec<Pending>) -> Vec<String> {
-        let id = |it: &Pending| match &it.parcel {
-            Parcel::One(arrived) => arrived.stanza.id.as_deref().unwrap_or_default().to_owned(),
-            Parcel::Broadcast(_) => panic!("there is none"),
+        let id = |it: &Pending| match &it.forward {
+            Forward::One(arrived) => arrived.stanza.id.as_deref().unwrap_or_default().to_owned(),
+            Forward::Broadcast(_) => panic!("there is none"),
         };
         pending.iter().map(id).collect()
     }
@@ -205,8 +205,8 @@ mod tests {
     fn what_a_room_says_names_the_term_of_its_leader() {
         let stanza = Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Unavailable)));
         let broadcast = Broadcast { stanza, recipients: Arc::default(), guard: AckGuard::none(), term: Term(7) };
-        let parcel = Pending::new(Parcel::Broadcast(broadcast)).for_leader(AckGuard::none());
-        assert!(matches!(parcel, Parcel::Broadcast(Broadcast { term: Term(7), .. })), "{parcel:?}");
+        let forward = Pending::new(Forward::Broadcast(broadcast)).for_leader(AckGuard::none());
+        assert!(matches!(forward, Forward::Broadcast(Broadcast { term: Term(7), .. })), "{forward:?}");
     }
 
     /// P7: room messages stay queued for as long as there is space for them, here and at the clients.
@@ -214,7 +214,7 @@ mod tests {
     fn what_rooms_say_waits_for_longer() {
         let of_room = |kind| {
             let (stanza, recipients, guard) = (Arc::new(Envelope::new(kind)), Arc::default(), AckGuard::none());
-            Pending::new(Parcel::Broadcast(Broadcast { stanza, recipients, guard, term: Term(1) }))
+            Pending::new(Forward::Broadcast(Broadcast { stanza, recipients, guard, term: Term(1) }))
         };
         let said = || of_room(StanzaType::Message(MessageType::Groupchat));
         let mut lane = Lane::default();
