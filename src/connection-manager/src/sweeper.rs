@@ -50,7 +50,7 @@ fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
     shared.metrics.detached.set(all.detached as i64);
     CLIENT_WINDOW.report(windows);
     CLIENT_OUTPUT.report(outputs);
-    shared.turns.report();
+    shared.login_queue.report();
     shared.uplink.report();
 }
 

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`limits`] | connection admission and rate limits |
 //! | [`registrations`] | the rate limit on new accounts |
-//! | [`turns`] | login admission under load |
+//! | [`login_queue`] | login admission under load |
 //! | [`memory`] | the memory limit check |
 //! | [`transport`] | TCP, TLS, WebSocket or a pipe |
 //! | [`websocket`] | RFC 7395 frames, as a byte stream |
@@ -18,12 +18,12 @@ mod close;
 mod established;
 pub(crate) mod input;
 pub(crate) mod limits;
+mod login_queue;
 pub(crate) mod memory;
 mod negotiate;
 mod output;
 mod registrations;
 mod transport;
-mod turns;
 mod websocket;
 mod whitespace;
 
@@ -45,9 +45,9 @@ use crate::tls::Certificates;
 use crate::uplink::Uplink;
 use crate::uplink::session::ResumptionConfig;
 use limits::{Admission, Admitted};
+use login_queue::{LoginQueue, Step};
 use negotiate::Negotiation;
 pub(crate) use transport::{Encryption, Transport};
-use turns::{Step, Turns};
 pub(crate) use websocket::WebSocket;
 
 /// State shared by all connections.
@@ -64,7 +64,7 @@ pub(crate) struct Shared {
     pub(crate) peers: crate::peers::Peers,
     pub(crate) metrics: Metrics,
     pub(crate) admission: Arc<Admission>,
-    pub(crate) turns: Turns,
+    pub(crate) login_queue: LoginQueue,
     pub(crate) clock: Clock,
     /// The resumption settings granted to clients that request resumption.
     pub(crate) resumption: ResumptionConfig,
@@ -94,7 +94,7 @@ impl Shared {
             uplink,
             peers: crate::peers::Peers::new(config),
             admission: Admission::new(limits.clone(), metrics.clone(), watch),
-            turns: Turns::new(limits.clone(), metrics.clone()),
+            login_queue: LoginQueue::new(limits.clone(), metrics.clone()),
             metrics,
             limits,
             clock,
@@ -138,8 +138,8 @@ impl Shared {
         &self,
         party: Option<std::net::IpAddr>,
         work: impl Future<Output = T>,
-    ) -> Result<T, turns::Crowded> {
-        self.turns.work_if(Step::Handshake, || self.admission.budgets.handshakes.try_take(party, 1), work).await
+    ) -> Result<T, login_queue::Overloaded> {
+        self.login_queue.work_if(Step::Handshake, || self.admission.budgets.handshakes.try_take(party, 1), work).await
     }
 
     pub(crate) fn is_trusted_proxy(&self, address: std::net::IpAddr) -> bool {

@@ -38,8 +38,8 @@ pub(super) struct Management {
     /// The bytes that have come since.
     unasked_bytes: u32,
     /// The unacked queue, oldest first, up to the last frame received. It mirrors the router's outbox, which bounds it.
-    twin: VecDeque<Arc<Envelope>>,
-    /// The bytes of `twin`.
+    unacked_queue: VecDeque<Arc<Envelope>>,
+    /// The bytes of `unacked_queue`.
     unacked_bytes: usize,
     /// Sweeps that have found a backlog since the client last acknowledged a stanza.
     stalled_sweeps: u8,
@@ -70,14 +70,14 @@ impl Management {
     /// Continues counting on a resumed stream.
     pub(super) fn counting(counters: Counters, resumption: Resumption) -> Self {
         let asked = counters.acknowledged();
-        let (owes, awaits, twin, restoring) = (false, false, VecDeque::new(), None);
+        let (owes, awaits, unacked_queue, restoring) = (false, false, VecDeque::new(), None);
         Self {
             counters,
             owes,
             awaits,
             asked,
             unasked_bytes: 0,
-            twin,
+            unacked_queue,
             unacked_bytes: 0,
             stalled_sweeps: 0,
             is_inline: false,
@@ -176,12 +176,13 @@ impl Management {
         let before = self.counters.acknowledged();
         self.counters.acknowledge(handled, sent.0)?;
         let news = (self.counters.acknowledged() - before) as usize;
-        self.unacked_bytes -= self.twin.drain(..news.min(self.twin.len())).map(|stanza| stanza.weight()).sum::<usize>();
+        self.unacked_bytes -=
+            self.unacked_queue.drain(..news.min(self.unacked_queue.len())).map(|stanza| stanza.weight()).sum::<usize>();
         if news > 0 {
             self.stalled_sweeps = 0;
         }
-        if self.twin.is_empty() {
-            self.twin = VecDeque::new();
+        if self.unacked_queue.is_empty() {
+            self.unacked_queue = VecDeque::new();
         }
         self.awaits = false;
         Ok(())
@@ -197,12 +198,12 @@ impl Management {
         let weight = stanza.weight();
         self.unacked_bytes += weight;
         self.unasked_bytes = self.unasked_bytes.saturating_add(weight as u32);
-        self.twin.push_back(stanza);
+        self.unacked_queue.push_back(stanza);
     }
 
     /// Whether so much is unacked that the client's own stanzas should wait for its next ack.
     pub(super) fn has_backlog(&self) -> bool {
-        (self.unacked_bytes >= BACKLOG_BYTES || self.twin.len() >= BACKLOG_STANZAS)
+        (self.unacked_bytes >= BACKLOG_BYTES || self.unacked_queue.len() >= BACKLOG_STANZAS)
             && self.stalled_sweeps < STALLED_SWEEPS
     }
 
@@ -218,7 +219,7 @@ impl Management {
 
     /// Schedules the unacked stanzas up to `received` to be restored to a new leader. `None` means that the leader does not need them.
     pub(super) fn restore(&mut self, received: Option<Sequence>) {
-        self.restoring = received.filter(|_| !self.twin.is_empty());
+        self.restoring = received.filter(|_| !self.unacked_queue.is_empty());
     }
 
     /// Whether unacked stanzas remain to be restored.
@@ -229,21 +230,22 @@ impl Management {
     /// The next chunk to restore: the sequence number of its last stanza, and its stanzas, oldest first. The newest chunk comes first.
     pub(super) fn next_piece(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
         let last = self.restoring.take()?;
-        let end = usize::try_from(last.0.checked_sub(self.counters.acknowledged())?).ok()?.min(self.twin.len());
+        let end =
+            usize::try_from(last.0.checked_sub(self.counters.acknowledged())?).ok()?.min(self.unacked_queue.len());
         let mut bytes = 0;
         let begin = (0..end)
             .rev()
             .take(PIECE_STANZAS)
             .take_while(|at| {
                 let fits = bytes < PIECE_BYTES;
-                bytes += self.twin[*at].weight();
+                bytes += self.unacked_queue[*at].weight();
                 fits
             })
             .last()?;
         if begin > 0 {
             self.restoring = Some(Sequence(last.0 - (end - begin) as u64));
         }
-        Some((last, self.twin.range(begin..end).cloned().collect()))
+        Some((last, self.unacked_queue.range(begin..end).cloned().collect()))
     }
 }
 

@@ -65,7 +65,7 @@ pub(super) struct Session {
     heard: Heard,
     inbox: VecDeque<Envelope>,
     /// The stanzas that its client has not acknowledged, if it uses stream management (XEP-0198).
-    twin: Option<VecDeque<Arc<Envelope>>>,
+    unacked_queue: Option<VecDeque<Arc<Envelope>>>,
     /// Its connection is lost.
     is_detached: bool,
     closed: Option<StreamCondition>,
@@ -86,7 +86,7 @@ impl Session {
             entries: Entries::default(),
             heard: Heard::default(),
             inbox: VecDeque::new(),
-            twin: None,
+            unacked_queue: None,
             is_detached: false,
             closed: None,
             announced: None,
@@ -96,7 +96,7 @@ impl Session {
 
     /// The sequence number of the last stanza that its client has received.
     fn delivered(&self) -> u64 {
-        self.received - self.twin.as_ref().map_or(0, VecDeque::len) as u64
+        self.received - self.unacked_queue.as_ref().map_or(0, VecDeque::len) as u64
     }
 }
 
@@ -326,7 +326,7 @@ impl Manager {
     /// The same with another resumption time.
     pub(super) async fn counts_with_timeout(&mut self, id: SessionId, digest: Digest, seconds: u32) {
         let session = self.sessions.get_mut(&id).expect("a session");
-        session.twin = Some(VecDeque::new());
+        session.unacked_queue = Some(VecDeque::new());
         let sent_before = Sequence(session.received);
         self.submit(id, Inbound::Resumable(Resumable { digest, seconds, sent_before }));
         self.all_accepted(id).await;
@@ -335,14 +335,14 @@ impl Manager {
     /// Makes a client with stream management acknowledge `count` more stanzas.
     pub(super) fn acknowledges(&mut self, id: SessionId, count: usize) {
         let session = self.sessions.get_mut(&id).expect("a session");
-        session.twin.as_mut().expect("it counts").drain(..count);
+        session.unacked_queue.as_mut().expect("it counts").drain(..count);
         let (epoch, sequence) = (session.bound.epoch, Sequence(session.delivered()));
         self.send(id.shard, ToRouter::Delivered { session: id, epoch, sequence });
     }
 
     /// Makes a client with stream management acknowledge all stanzas so far.
     pub(super) fn acknowledges_all(&mut self, id: SessionId) {
-        let count = self.sessions[&id].twin.as_ref().map_or(0, VecDeque::len);
+        let count = self.sessions[&id].unacked_queue.as_ref().map_or(0, VecDeque::len);
         self.acknowledges(id, count);
     }
 
@@ -400,7 +400,7 @@ impl Manager {
         session.received = resumed.delivered.0;
         session.entries = resumed.entries.clone();
         session.heard = resumed.heard.clone();
-        session.twin = Some(VecDeque::new());
+        session.unacked_queue = Some(VecDeque::new());
         self.sessions.insert(resumed.bound.session, session);
     }
 

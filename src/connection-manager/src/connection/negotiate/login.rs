@@ -16,8 +16,8 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, FullJid, StanzaError, StreamError, ns};
 
 use super::{Negotiation, Over, crowded};
+use crate::connection::login_queue::{Overloaded, Step};
 use crate::connection::transport::Transport;
-use crate::connection::turns::{Crowded, Step};
 use crate::metrics::ResultLabel;
 
 /// A login, from the client's first SASL element to its session.
@@ -62,7 +62,7 @@ impl Negotiation {
             let question = Credential::Question(Question::Salt { account: account.clone(), hash });
             let verdict =
                 self.shared.uplink.verify(Box::new(Attempt::new(account.clone(), question)), true, self.login.trace);
-            match self.shared.turns.work(Step::Authenticate, verdict).await {
+            match self.shared.login_queue.work(Step::Authenticate, verdict).await {
                 Ok((Verdict::Denied(SaslCondition::InvalidMechanism), _)) => missing.push(hash),
                 Ok((Verdict::Salt { .. }, _)) => {}
                 _ => return Vec::new(),
@@ -89,7 +89,7 @@ impl Negotiation {
                 // The older request cannot add verifiers after a PLAIN login.
                 let only_verifies = self.machine.policy().scram && !self.machine.policy().partial_verifiers;
                 let verdict = self.shared.uplink.verify(attempt, only_verifies, self.login.trace);
-                self.shared.turns.work(Step::Authenticate, verdict).await
+                self.shared.login_queue.work(Step::Authenticate, verdict).await
             }
             Err(crowded) => Err(crowded),
         };
@@ -125,8 +125,8 @@ impl Negotiation {
     ) -> Result<Result<FullJid, StanzaError>, Over> {
         self.flush().await?;
         let bound = self.shared.uplink.bind(account, resource, self.stream, self.details(flags), self.login.trace);
-        let bound = self.unless_gone(self.shared.turns.work(Step::Bind, bound)).await?;
-        let bound = bound.map_err(|Crowded| Over::Failed(crowded()))?;
+        let bound = self.unless_gone(self.shared.login_queue.work(Step::Bind, bound)).await?;
+        let bound = bound.map_err(|Overloaded| Over::Failed(crowded()))?;
         match bound {
             Err(error) if error.condition == Condition::NotAuthorized => {
                 let reason = error.text.unwrap_or_default();
@@ -173,12 +173,12 @@ impl Negotiation {
         let span = Span::child_of(self.login.trace);
         let resumed =
             self.shared.uplink.resume(account.clone(), previous, handled, self.stream, self.details(Vec::new()));
-        let resumed = self.unless_gone(self.shared.turns.work(Step::Resume, resumed)).await?;
+        let resumed = self.unless_gone(self.shared.login_queue.work(Step::Resume, resumed)).await?;
         self.login.is_resumed = matches!(resumed, Ok(Ok(_)));
         span.end("resume", (!self.login.is_resumed).then_some("refused"), &[]);
         // Report overload as a stream error, because `<failed/>` would make the client abandon its session.
         let resumed = match resumed {
-            Err(Crowded) => {
+            Err(Overloaded) => {
                 self.shared.metrics.resumption_refused(&account, "overloaded");
                 return Err(Over::Failed(crowded()));
             }

@@ -28,8 +28,8 @@ use super::Shared;
 use super::close::{self, END_TAG};
 use super::established::Established;
 use super::limits::Admitted;
+use super::login_queue::{Overloaded, Step};
 use super::transport::{Encryption, Transport, framing_error};
-use super::turns::{Crowded, Step};
 use super::whitespace;
 use crate::metrics::{LimitLabel, ResultLabel};
 use crate::tls;
@@ -318,7 +318,7 @@ impl Negotiation {
             Ok(()) => shared.handshake(self.admitted.party(), async { Box::pin(self.proceed()).await }).await,
             Err(crowded) => Err(crowded),
         };
-        let bindings = bindings.unwrap_or_else(|Crowded| Err(self.refuse_tls(&crowded())))?;
+        let bindings = bindings.unwrap_or_else(|Overloaded| Err(self.refuse_tls(&crowded())))?;
         self.restart();
         Ok(bindings)
     }
@@ -354,9 +354,9 @@ impl Negotiation {
     }
 
     /// Enters login admission once per connection, before the first expensive step.
-    async fn enter(&mut self, first: Step) -> Result<(), Crowded> {
+    async fn enter(&mut self, first: Step) -> Result<(), Overloaded> {
         if !std::mem::replace(&mut self.has_entered, true) {
-            self.shared.turns.enter(first).await?;
+            self.shared.login_queue.enter(first).await?;
         }
         Ok(())
     }
@@ -364,7 +364,7 @@ impl Negotiation {
     /// Runs a direct TLS handshake. A client that sends only part of its hello holds no login slot (T8).
     async fn direct_tls(&mut self) -> Result<ChannelBindings, Over> {
         // Before TLS there is no way to send an error.
-        self.enter(Step::Handshake).await.map_err(|Crowded| Over::Lost)?;
+        self.enter(Step::Handshake).await.map_err(|Overloaded| Over::Lost)?;
         let hello = Box::pin(self.hello()).await?;
         let shared = self.shared.clone();
         let (party, accepted) = (self.admitted.party(), async { Box::pin(self.accept(hello)).await });
@@ -421,7 +421,7 @@ impl Negotiation {
         // The machine has checked that a `to` names the stream's host.
         let host = self.machine.host().cloned().ok_or(Over::Lost)?;
         let account = named_account(&host, &stanza).unwrap_or(host);
-        self.enter(Step::Authenticate).await.map_err(|Crowded| Over::Failed(crowded()))?;
+        self.enter(Step::Authenticate).await.map_err(|Overloaded| Over::Failed(crowded()))?;
         let preauth = stanza.payload_element().ok().flatten().filter(|payload| payload.is(ns::PREAUTH, "preauth"));
         let is_set = stanza.kind == StanzaType::Iq(IqType::Set) && preauth.is_none();
         if let (true, Some(invitation), Ok(Some(query))) = (is_set, &self.invitation, stanza.payload_element()) {
@@ -432,8 +432,9 @@ impl Negotiation {
             let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
             return stanza.error(&error).ok_or(Over::Lost);
         }
-        let registered = self.shared.turns.work(Step::Authenticate, self.shared.uplink.register(account, stanza)).await;
-        let answer = registered.map_err(|Crowded| Over::Failed(crowded()))?.ok_or(Over::Lost)?;
+        let registered =
+            self.shared.login_queue.work(Step::Authenticate, self.shared.uplink.register(account, stanza)).await;
+        let answer = registered.map_err(|Overloaded| Over::Failed(crowded()))?.ok_or(Over::Lost)?;
         if is_set && answer.kind == StanzaType::Iq(IqType::Error) {
             self.admitted.registration_failed(Instant::now());
         }

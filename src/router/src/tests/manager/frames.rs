@@ -138,7 +138,7 @@ impl Manager {
             Announced::Continues { term, .. } if term < known => {}
             Announced::Continues { accepted, lacks, .. } => {
                 session.announced = None;
-                let restored = session.twin.clone().filter(|_| lacks).unwrap_or_default();
+                let restored = session.unacked_queue.clone().filter(|_| lacks).unwrap_or_default();
                 let (last, is_detached) = (Sequence(session.received), session.is_detached);
                 while session.accepted < accepted.0 && session.window.pop_front().is_some() {
                     session.accepted += 1;
@@ -199,8 +199,8 @@ impl Manager {
         }
         session.inbox.push_back(stanza.clone());
         let epoch = session.bound.epoch;
-        if let Some(twin) = &mut session.twin {
-            twin.push_back(Arc::new(stanza.clone()));
+        if let Some(unacked_queue) = &mut session.unacked_queue {
+            unacked_queue.push_back(Arc::new(stanza.clone()));
         } else if !self.silent.contains(&id) {
             self.send(id.shard, ToRouter::Delivered { session: id, epoch, sequence });
         }

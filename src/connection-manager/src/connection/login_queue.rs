@@ -3,7 +3,7 @@
 //! Each login step needs a slot: a TLS handshake, a router request or a session start. If no slot is free, the step is queued. Later steps
 //! have priority, so started logins finish first. Resumptions go before new sessions, which cost the routers more. Clients are therefore
 //! served in sequence and in time, instead of all timing out together, and they wait before their first step, where they cost almost
-//! nothing. A client that would wait longer than [`LimitsConfig::login_wait`] is refused on arrival ([`Turns::enter`]).
+//! nothing. A client that would wait longer than [`LimitsConfig::login_wait`] is refused on arrival ([`LoginQueue::enter`]).
 //!
 //! A step that stalls on its client or on an unresponsive router loses its slot (T8). That happens once it has held the slot for
 //! [`USUAL_TIMES`] times the recent average for such a step, and for at least [`HELD_MIN`].
@@ -48,11 +48,11 @@ const STEPS: usize = 4;
 
 /// The login was refused because memory is short or the queue is too slow. The client should retry later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Crowded;
+pub(crate) struct Overloaded;
 
 /// The login slots and the queues for them.
 #[derive(Debug)]
-pub(crate) struct Turns {
+pub(crate) struct LoginQueue {
     limits: LimitsConfig,
     metrics: Metrics,
     memory: Memory,
@@ -102,7 +102,7 @@ impl Line {
     }
 }
 
-impl Turns {
+impl LoginQueue {
     pub(super) fn new(limits: LimitsConfig, metrics: Metrics) -> Self {
         let state = State {
             free: limits.logins_at_once.max(1),
@@ -116,10 +116,10 @@ impl Turns {
 
     /// Admits a login, subject to the login rate limit. Refuses it if memory is short or it would time out in the queue for its first
     /// `step`.
-    pub(super) async fn enter(&self, step: Step) -> Result<(), Crowded> {
+    pub(super) async fn enter(&self, step: Step) -> Result<(), Overloaded> {
         if self.memory.is_short(Instant::now()) {
             self.metrics.limit(LimitLabel::Memory);
-            return Err(Crowded);
+            return Err(Overloaded);
         }
         let wait = {
             let mut state = self.state.lock();
@@ -138,18 +138,18 @@ impl Turns {
     }
 
     /// Runs `work` once a slot is free.
-    pub(crate) async fn work<T>(&self, step: Step, work: impl Future<Output = T>) -> Result<T, Crowded> {
+    pub(crate) async fn work<T>(&self, step: Step, work: impl Future<Output = T>) -> Result<T, Overloaded> {
         self.work_if(step, || Some(()), work).await
     }
 
-    /// As [`Turns::work`], for work that a client can stall. Without a `permit`, its address is over its share of the places, and it
+    /// As [`LoginQueue::work`], for work that a client can stall. Without a `permit`, its address is over its share of the places, and it
     /// keeps its place only for [`HELD_OVER_SHARE`].
     pub(crate) async fn work_if<T, P>(
         &self,
         step: Step,
         permit: impl FnOnce() -> Option<P>,
         work: impl Future<Output = T>,
-    ) -> Result<T, Crowded> {
+    ) -> Result<T, Overloaded> {
         let place = self.place(step).await?;
         let (mut work, begun, permit) = (pin!(work), Instant::now(), permit());
         let is_over_share = permit.is_none();
@@ -169,7 +169,7 @@ impl Turns {
         Ok(done)
     }
 
-    async fn place(&self, step: Step) -> Result<Place<'_>, Crowded> {
+    async fn place(&self, step: Step) -> Result<Place<'_>, Overloaded> {
         let called = {
             let mut state = self.state.lock();
             if state.free > 0 {
@@ -181,7 +181,7 @@ impl Turns {
             }
             state.join(step)
         };
-        let mut call = Call { turns: self, called };
+        let mut call = Call { login_queue: self, called };
         match timeout(self.limits.login_wait, &mut call.called).await {
             Ok(Ok(())) => Ok(Place(self)),
             _ => Err(self.refuse()),
@@ -195,9 +195,9 @@ impl Turns {
         if line.waiting.len() < self.limits.logins_at_once { Duration::ZERO } else { line.expected() }
     }
 
-    fn refuse(&self) -> Crowded {
+    fn refuse(&self) -> Overloaded {
         self.metrics.limit(LimitLabel::Logins);
-        Crowded
+        Overloaded
     }
 
     /// Passes a released slot to the next waiter, or marks it free.
@@ -248,7 +248,7 @@ impl State {
 
 /// A login slot. Dropping it wakes the next waiter.
 #[derive(Debug)]
-struct Place<'a>(&'a Turns);
+struct Place<'a>(&'a LoginQueue);
 
 impl Drop for Place<'_> {
     fn drop(&mut self) {
@@ -258,7 +258,7 @@ impl Drop for Place<'_> {
 
 /// Waits for a slot. If dropped just after a slot was granted, it passes the slot to the next waiter.
 struct Call<'a> {
-    turns: &'a Turns,
+    login_queue: &'a LoginQueue,
     called: oneshot::Receiver<()>,
 }
 
@@ -266,7 +266,7 @@ impl Drop for Call<'_> {
     fn drop(&mut self) {
         self.called.close();
         if self.called.try_recv().is_ok() {
-            self.turns.release();
+            self.login_queue.release();
         }
     }
 }
@@ -280,73 +280,73 @@ mod tests {
     use super::*;
     use crate::config::Rate;
 
-    fn turns(change: impl FnOnce(&mut LimitsConfig)) -> Arc<Turns> {
+    fn login_queue(change: impl FnOnce(&mut LimitsConfig)) -> Arc<LoginQueue> {
         let mut limits = LimitsConfig { logins_at_once: 1, ..LimitsConfig::default() };
         change(&mut limits);
-        Arc::new(Turns::new(limits, Metrics::default()))
+        Arc::new(LoginQueue::new(limits, Metrics::default()))
     }
 
     /// Holds the only slot until the result is dropped.
-    async fn occupied(turns: &Turns) -> Place<'_> {
-        turns.place(Step::Handshake).await.expect("a place is free")
+    async fn occupied(login_queue: &LoginQueue) -> Place<'_> {
+        login_queue.place(Step::Handshake).await.expect("a place is free")
     }
 
     #[tokio::test]
     async fn who_has_come_further_goes_first_and_resumptions_before_new_sessions() {
-        let turns = turns(|_| ());
-        let place = occupied(&turns).await;
+        let login_queue = login_queue(|_| ());
+        let place = occupied(&login_queue).await;
         let done = Arc::new(Mutex::new(Vec::new()));
         let mut tasks = JoinSet::new();
         for step in [Step::Handshake, Step::Bind, Step::Authenticate, Step::Resume] {
-            let (turns, done) = (turns.clone(), done.clone());
-            tasks.spawn(async move { turns.work(step, async { done.lock().push(step) }).await });
+            let (login_queue, done) = (login_queue.clone(), done.clone());
+            tasks.spawn(async move { login_queue.work(step, async { done.lock().push(step) }).await });
             yield_now().await;
         }
-        turns.report();
-        assert_eq!(turns.metrics.logins_waiting.get(), 4);
+        login_queue.report();
+        assert_eq!(login_queue.metrics.logins_waiting.get(), 4);
         drop(place);
         while let Some(outcome) = tasks.join_next().await {
             assert_eq!(outcome.expect("it does not panic"), Ok(()));
         }
         assert_eq!(*done.lock(), [Step::Resume, Step::Bind, Step::Authenticate, Step::Handshake]);
-        turns.report();
-        assert_eq!((turns.metrics.logins_waiting.get(), turns.metrics.logins_waiting_peak.get()), (0, 4));
+        login_queue.report();
+        assert_eq!((login_queue.metrics.logins_waiting.get(), login_queue.metrics.logins_waiting_peak.get()), (0, 4));
     }
 
     #[tokio::test(start_paused = true)]
     async fn nobody_waits_longer_than_the_limit() {
-        let turns = turns(|limits| limits.login_wait = Duration::from_secs(3));
-        let _place = occupied(&turns).await;
+        let login_queue = login_queue(|limits| limits.login_wait = Duration::from_secs(3));
+        let _place = occupied(&login_queue).await;
         let begun = Instant::now();
-        assert_eq!(turns.work(Step::Bind, async {}).await, Err(Crowded));
+        assert_eq!(login_queue.work(Step::Bind, async {}).await, Err(Overloaded));
         assert_eq!(begun.elapsed(), Duration::from_secs(3), "by a paused clock");
     }
 
     /// Each step takes half a second, so twenty fit into ten seconds.
     #[tokio::test(start_paused = true)]
     async fn who_would_wait_in_vain_is_told_at_once() {
-        let turns = turns(|limits| limits.login_wait = Duration::from_secs(10));
+        let login_queue = login_queue(|limits| limits.login_wait = Duration::from_secs(10));
         let mut tasks = JoinSet::new();
         for _ in 0..200 {
-            let turns = turns.clone();
+            let login_queue = login_queue.clone();
             tasks.spawn(async move {
-                turns.work(Step::Handshake, async { tokio::time::sleep(HELD_MIN / 2).await }).await.is_ok()
+                login_queue.work(Step::Handshake, async { tokio::time::sleep(HELD_MIN / 2).await }).await.is_ok()
             });
         }
         // Wait until the queue's speed has been measured.
         tokio::time::sleep(5 * HELD_MIN).await;
         let now = Instant::now();
-        assert_eq!(turns.enter(Step::Handshake).await, Err(Crowded));
+        assert_eq!(login_queue.enter(Step::Handshake).await, Err(Overloaded));
         assert_eq!(now.elapsed(), Duration::ZERO, "by a paused clock");
         let served = tasks.join_all().await.into_iter().filter(|is_served| *is_served).count();
         assert!((20..=21).contains(&served), "{served} of 200 were served");
-        assert_eq!(turns.enter(Step::Handshake).await, Ok(()), "the line is gone");
+        assert_eq!(login_queue.enter(Step::Handshake).await, Ok(()), "the line is gone");
     }
 
     #[tokio::test(start_paused = true)]
     async fn whoever_waits_for_others_gives_its_place_back() {
-        let turns = turns(|_| ());
-        let (one, two) = (turns.clone(), turns.clone());
+        let login_queue = login_queue(|_| ());
+        let (one, two) = (login_queue.clone(), login_queue.clone());
         let mut tasks = JoinSet::new();
         tasks.spawn(async move { one.work(Step::Handshake, std::future::pending::<()>()).await });
         yield_now().await;
@@ -355,52 +355,52 @@ mod tests {
 
     #[tokio::test]
     async fn a_place_is_not_lost_with_whom_it_was_given_to() {
-        let turns = turns(|_| ());
-        let place = occupied(&turns).await;
-        let other = turns.clone();
+        let login_queue = login_queue(|_| ());
+        let place = occupied(&login_queue).await;
+        let other = login_queue.clone();
         let mut tasks = JoinSet::new();
         tasks.spawn(async move { other.work(Step::Bind, std::future::pending::<()>()).await });
         yield_now().await;
         drop(place);
         // The waiter is cancelled after it was granted the slot, but before it was polled.
         tasks.shutdown().await;
-        assert_eq!(turns.work(Step::Bind, async {}).await, Ok(()));
+        assert_eq!(login_queue.work(Step::Bind, async {}).await, Ok(()));
     }
 
     #[tokio::test]
     async fn nobody_is_let_in_without_memory_and_those_who_are_there_go_on() {
-        let turns = turns(|limits| limits.memory = Some(1));
-        assert_eq!(turns.enter(Step::Handshake).await, Err(Crowded));
-        assert_eq!(turns.work(Step::Resume, async {}).await, Ok(()));
+        let login_queue = login_queue(|limits| limits.memory = Some(1));
+        assert_eq!(login_queue.enter(Step::Handshake).await, Err(Overloaded));
+        assert_eq!(login_queue.work(Step::Resume, async {}).await, Ok(()));
     }
 
     #[tokio::test(start_paused = true)]
     async fn who_may_begin_at_once_does() {
-        let turns = turns(|_| ());
+        let login_queue = login_queue(|_| ());
         tokio::time::advance(Duration::from_micros(100)).await;
         let begun = Instant::now();
-        assert_eq!(turns.enter(Step::Handshake).await, Ok(()));
+        assert_eq!(login_queue.enter(Step::Handshake).await, Ok(()));
         assert_eq!(begun.elapsed(), Duration::ZERO, "by a paused clock");
     }
 
     #[tokio::test(start_paused = true)]
     async fn logins_begin_at_the_rate_allowed() {
         let rate = Rate { per_second: 1.0, burst: 2.0 };
-        let turns = turns(|limits| (limits.login_rate, limits.login_wait) = (rate, Duration::from_secs(2)));
+        let login_queue = login_queue(|limits| (limits.login_rate, limits.login_wait) = (rate, Duration::from_secs(2)));
         let begun = Instant::now();
         for _ in 0..3 {
-            assert_eq!(turns.enter(Step::Handshake).await, Ok(()));
+            assert_eq!(login_queue.enter(Step::Handshake).await, Ok(()));
         }
         assert_eq!(begun.elapsed(), Duration::from_secs(1), "by a paused clock");
     }
 
     #[tokio::test(start_paused = true)]
     async fn stalled_handshakes_over_their_share_give_their_places_back_early() {
-        let (turns, mut tasks, start) = (turns(|_| ()), JoinSet::new(), Instant::now());
-        let staller = turns.clone();
+        let (login_queue, mut tasks, start) = (login_queue(|_| ()), JoinSet::new(), Instant::now());
+        let staller = login_queue.clone();
         tasks.spawn(async move { staller.work_if(Step::Handshake, || None::<()>, std::future::pending::<()>()).await });
         yield_now().await;
-        assert_eq!(turns.work(Step::Handshake, async {}).await, Ok(()));
+        assert_eq!(login_queue.work(Step::Handshake, async {}).await, Ok(()));
         assert_eq!(start.elapsed(), HELD_OVER_SHARE);
     }
 }
