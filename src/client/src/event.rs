@@ -71,7 +71,7 @@ pub enum Event {
     /// The last event. The client has ended without [`Client::close`](crate::Client::close), or was closed with stanzas still
     /// unacknowledged.
     Ended {
-        /// Why.
+        /// The error that ended the connection.
         reason: Error,
         /// The unacknowledged messages and presence, in order. They may or may not have arrived.
         unacknowledged: Vec<Envelope>,

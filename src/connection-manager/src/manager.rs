@@ -39,7 +39,7 @@ pub enum StartError {
     Listen {
         /// The listen address.
         address: SocketAddr,
-        /// Why.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// A certificate can't be used.

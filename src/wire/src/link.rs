@@ -47,7 +47,7 @@ pub enum LinkError {
     /// The address is unreachable.
     #[error("{address} cannot be reached: {reason}")]
     Unreachable {
-        /// Where.
+        /// The network address.
         address: String,
         /// The transport's error message.
         reason: String,
@@ -55,7 +55,7 @@ pub enum LinkError {
     /// The other side refuses the link because of a wrong certificate, role or version.
     #[error("{address} refuses the link: {reason}")]
     Refused {
-        /// Where.
+        /// The network address.
         address: String,
         /// The other side's error message.
         reason: String,

@@ -149,7 +149,7 @@ pub struct TooMany {
 pub enum Refusal {
     /// `<failed/>`: the client may bind a new resource.
     Failed {
-        /// Why.
+        /// The error condition that the peer sent.
         condition: Condition,
         /// How many of the client's stanzas were handled, if still known.
         handled: Option<u32>,

@@ -36,7 +36,7 @@ pub enum RoomEvent {
     Missed {
         /// The archive id of the last known message.
         since: String,
-        /// Why.
+        /// The error that the room returned.
         error: StanzaError,
     },
     /// A groupchat message, including the echo of our own.
@@ -68,7 +68,7 @@ pub enum RoomEvent {
     Gone {
         /// The occupant's nickname.
         nick: String,
-        /// Why.
+        /// The reason for leaving.
         departure: Departure,
     },
     /// The client is no longer in the room, or could not rejoin.

@@ -35,7 +35,7 @@ pub enum TlsError {
     File {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// A file contains no PEM section of the expected kind.
@@ -61,7 +61,7 @@ pub enum TlsError {
     SelfSigned {
         /// The virtual host.
         host: String,
-        /// Why.
+        /// The cause, as text for the operator.
         reason: String,
     },
 }

@@ -18,7 +18,7 @@ use crate::data::writes::{AccountLog, NEWEST, NEWEST_MAX};
 /// Caches of one account. May be dropped at any time between two events, unless [`Account::has_pending_writes`], and is then loaded again.
 #[derive(Debug)]
 pub struct Account {
-    /// Whose.
+    /// The account's JID.
     pub jid: BareJid,
     exists: Option<bool>,
     roster: Option<Roster>,

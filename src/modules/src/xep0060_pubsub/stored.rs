@@ -19,7 +19,7 @@ pub struct WholeNode {
     pub name: String,
     /// Who has created it.
     pub creator: BareJid,
-    /// When.
+    /// The creation time.
     pub created: Timestamp,
     /// Its options. Missing and unknown fields get their defaults.
     pub options: Form,

@@ -62,14 +62,14 @@ pub struct Situation {
 pub enum Step {
     /// Change a shard's voters.
     Move {
-        /// Which.
+        /// The affected shard.
         shard: ShardId,
         /// The new voters.
         to: Vec<NodeId>,
     },
     /// Transfer a shard's leadership to another of its voters.
     HandOver {
-        /// Which.
+        /// The affected shard.
         shard: ShardId,
         /// By whom.
         to: NodeId,

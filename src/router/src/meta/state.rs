@@ -80,21 +80,21 @@ pub enum MetaCommand {
     Resize(Option<u32>),
     /// Starts changing a shard's voters.
     Move {
-        /// Which.
+        /// The affected shard.
         shard: ShardId,
         /// The complete set of target voters.
         to: Vec<NodeId>,
     },
     /// Records that a shard's voters have changed.
     Moved {
-        /// Which.
+        /// The affected shard.
         shard: ShardId,
         /// The complete set of current voters.
         voters: Vec<NodeId>,
     },
     /// Starts quorum recovery of a leaderless shard. Only the state on the recovering router survives.
     Reopen {
-        /// Which.
+        /// The affected shard.
         shard: ShardId,
         /// Greater than any earlier generation.
         generation: u64,

@@ -62,7 +62,7 @@ pub enum OpenError {
     Start {
         /// The group.
         group: GroupId,
-        /// Why.
+        /// The cause, as text for the operator.
         reason: String,
     },
 }

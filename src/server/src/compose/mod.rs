@@ -52,9 +52,9 @@ pub enum ComposeError {
     /// A directory cannot be created or removed.
     #[error("cannot create or remove the directory {path}: {reason}")]
     Directory {
-        /// Which.
+        /// The path that could not be used.
         path: PathBuf,
-        /// Why.
+        /// The underlying I/O error.
         reason: std::io::Error,
     },
     /// A listener cannot bind its address.
@@ -62,9 +62,9 @@ pub enum ComposeError {
     Listen {
         /// The key.
         key: &'static str,
-        /// Which.
+        /// The network address.
         address: String,
-        /// Why.
+        /// The underlying I/O error.
         reason: std::io::Error,
     },
     /// The configuration is invalid.

@@ -17,19 +17,19 @@ pub enum ConfigError {
     /// The file can't be read.
     #[error("the configuration {path} can't be read: {reason}")]
     File {
-        /// Which.
+        /// The path that could not be used.
         path: PathBuf,
-        /// Why.
+        /// The underlying I/O error.
         reason: std::io::Error,
     },
     /// The file is not valid TOML. The message omits the offending line, which may contain a secret.
     #[error("the configuration {path} is not valid TOML in line {line}: {reason}")]
     Syntax {
-        /// Which.
+        /// The path that could not be used.
         path: PathBuf,
         /// The line number, starting at 1.
         line: usize,
-        /// Why.
+        /// The cause, as text for the operator.
         reason: String,
     },
     /// A key is unknown.

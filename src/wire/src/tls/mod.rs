@@ -53,15 +53,15 @@ pub enum TlsError {
     /// A file can't be read.
     #[error("{path} cannot be read: {reason}")]
     File {
-        /// Which.
+        /// The path that could not be used.
         path: PathBuf,
-        /// Why.
+        /// The underlying I/O error.
         reason: io::Error,
     },
     /// A file lacks the required content.
     #[error("{path} holds no usable {expected} in PEM form")]
     Content {
-        /// Which.
+        /// The path that could not be used.
         path: PathBuf,
         /// The kind of content that was expected.
         expected: &'static str,
@@ -71,7 +71,7 @@ pub enum TlsError {
     Identity {
         /// The certificate's path.
         path: PathBuf,
-        /// Why.
+        /// The reason that the certificate or key was rejected.
         reason: IdentityError,
     },
     /// The certificate, the key and the CA certificate do not match.

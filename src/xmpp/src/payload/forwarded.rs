@@ -7,7 +7,7 @@ use crate::{Element, Envelope, ns};
 /// `<forwarded/>`: a complete stanza as a payload, with the time at which it was sent or received (§3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Forwarded {
-    /// When.
+    /// The time at which the stanza was originally sent.
     pub delay: Option<Delay>,
     /// The original stanza.
     pub stanza: Envelope,

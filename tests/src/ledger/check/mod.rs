@@ -77,7 +77,7 @@ impl Rule {
 /// A rule that was broken.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Which.
+    /// The rule that was violated.
     pub rule: Rule,
     /// How.
     pub what: String,

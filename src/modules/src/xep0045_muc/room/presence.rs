@@ -35,7 +35,7 @@ pub(in super::super) struct Entering<'a> {
     pub(in super::super) join: Join,
     /// The children of the presence that are broadcast to other occupants.
     pub(in super::super) presence: Bytes,
-    /// When.
+    /// The current time.
     pub(in super::super) now: Timestamp,
 }
 
