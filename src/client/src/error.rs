@@ -59,7 +59,7 @@ pub enum Error {
     #[error("the connection is closed")]
     Closed,
     /// There is currently no connection.
-    #[error("there is no connection just now")]
+    #[error("the client is not connected")]
     NotConnected,
     /// The named operation timed out.
     #[error("{0} took too long")]

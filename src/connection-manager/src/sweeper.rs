@@ -58,7 +58,8 @@ fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
 fn look_after(session: &Session, config: &LivenessConfig, now_s: u32) -> bool {
     let silent = u64::from(session.silent_s(now_s));
     if config.close_after.is_some_and(|after| silent >= after.as_secs()) {
-        let error = StreamError::new(StreamCondition::ConnectionTimeout).with_text("nothing was heard for too long");
+        let error =
+            StreamError::new(StreamCondition::ConnectionTimeout).with_text("The connection was idle for too long.");
         session.end_with(EndReason::Lost, error);
         return true;
     }

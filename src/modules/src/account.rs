@@ -15,7 +15,7 @@ impl TryFrom<String> for Account {
 
     fn try_from(text: String) -> Result<Self, String> {
         let account = BareJid::parse(&text).ok().filter(|jid| jid.local().is_some());
-        account.map(Self).ok_or_else(|| format!("{text:?} is no account: write it as \"juliet@example.com\""))
+        account.map(Self).ok_or_else(|| format!("{text:?} is not an account: write it as \"juliet@example.com\""))
     }
 }
 

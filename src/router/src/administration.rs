@@ -73,7 +73,7 @@ impl Router {
             Ok(_) => Err(AdministrationError::Invalid("the last router can't leave: stop it instead".into())),
             Err(ProposeError::NotLeader(_)) => Err(AdministrationError::NoLeader),
             Err(ProposeError::Undecided) => {
-                Err(unavailable("the routers can't agree just now: it may have been done or not"))
+                Err(unavailable("the routers have no quorum; the command may or may not have been applied"))
             }
         }
     }
@@ -227,9 +227,7 @@ impl Administration for RouterAdministration {
                 }
                 Err(error) => return Err(unavailable(error.to_string())),
                 Ok(Err(AdministrationError::NoLeader)) => {
-                    return Err(unavailable(
-                        "no majority of the routers that decide for the cluster answers just now: see `vesta ctl cluster status`",
-                    ));
+                    return Err(unavailable("the routers have no quorum: see `vesta ctl cluster status`"));
                 }
                 Ok(outcome) => return outcome,
             }

@@ -104,7 +104,7 @@ pub enum AdministrationError {
     Invalid(String),
     /// No router leads the account's shard. Nothing was done.
     #[error(
-        "the account's shard has no leader just now, nothing was done: see `vesta ctl cluster status`, and try again"
+        "the account's shard currently has no leader, so nothing was done: see `vesta ctl cluster status`, and try again"
     )]
     NoLeader,
     /// The cluster or the database is temporarily unavailable.

@@ -88,9 +88,11 @@ impl Access {
     /// # Panics
     /// The command fails permanently.
     pub async fn administer(&self, arguments: &[&str], input: &str) -> String {
-        crate::until("the server to obey", async || {
+        const TEMPORARY: [&str; 4] =
+            ["no quorum", "temporarily unavailable", "is overloaded", "currently has no leader"];
+        crate::until("the command to succeed", async || {
             let output = self.ctl(arguments, input).await;
-            let later = output.errors.contains("just now");
+            let later = TEMPORARY.iter().any(|phrase| output.errors.contains(phrase));
             (!later).then(|| output.success())
         })
         .await

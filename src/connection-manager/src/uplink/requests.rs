@@ -256,5 +256,5 @@ impl Uplink {
 }
 
 fn unavailable() -> StanzaError {
-    StanzaError::new(Condition::ResourceConstraint).with_text("no server can do that just now; try again")
+    StanzaError::new(Condition::ResourceConstraint).with_text("The server is temporarily unavailable. Try again later.")
 }

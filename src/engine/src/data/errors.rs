@@ -18,7 +18,7 @@ impl From<StoreError> for StanzaError {
             StoreError::Unavailable(_) | StoreError::Fenced => StanzaError::new(Condition::ResourceConstraint),
             StoreError::Broken(_) => StanzaError::new(Condition::InternalServerError),
         }
-        .with_text("the server can't do this just now")
+        .with_text("The server is temporarily unavailable.")
     }
 }
 
@@ -29,7 +29,7 @@ impl From<Undecided> for StanzaError {
         tracing::debug!(%error, "leadership lost; the next leader handles the stanza");
         StanzaError::new(Condition::ResourceConstraint)
             .with_type(ErrorType::Wait)
-            .with_text("the server can't do this just now")
+            .with_text("The server is temporarily unavailable.")
     }
 }
 

@@ -194,5 +194,5 @@ impl dyn Ports + '_ {
 
 /// The shard could not commit in time. The change may still happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the shard has no leader or can't reach its majority just now")]
+#[error("the shard has no leader or no quorum")]
 pub struct Undecided;

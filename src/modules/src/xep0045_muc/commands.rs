@@ -75,7 +75,7 @@ pub(super) async fn carry_out(
         }
     };
     if room.domain() != context.account.jid.domain() || room.local().is_none() {
-        return Err(StanzaError::new(Condition::ItemNotFound).with_text("That is no room of this service."));
+        return Err(StanzaError::new(Condition::ItemNotFound).with_text("This service has no such room."));
     }
     let asker = Asker::of(stanza, &command).ok_or(Condition::BadRequest)?;
     let request = Envelope::iq(IqType::Set, &asker.to_id(), Some(&request.to_element()));
@@ -137,13 +137,13 @@ fn question(name: &str, title: &str) -> Form {
     let form = Form { title: Some(title.into()), ..Form::new(FormKind::Form) };
     match name {
         "create" => form
-            .with(field(WHERE, FieldKind::TextSingle, "Its address: what stands before the @", true))
-            .with(field(OWNER, FieldKind::JidSingle, "The account that owns it", true))
+            .with(field(WHERE, FieldKind::TextSingle, "Room address (the part before the @)", true))
+            .with(field(OWNER, FieldKind::JidSingle, "Owner's account", true))
             .with(field(NAME, FieldKind::TextSingle, "Its name", false)),
         _ => form.with(field(WHERE, FieldKind::JidSingle, "The room", true)).with(field(
             REASON,
             FieldKind::TextSingle,
-            "Why, for those who are there",
+            "Reason shown to the occupants",
             false,
         )),
     }
@@ -161,7 +161,7 @@ async fn creation(context: &Context<'_>, form: &Form) -> Result<(BareJid, Query)
     let owner = BareJid::parse(filled_in(form, OWNER)?).map_err(|_| Condition::JidMalformed)?;
     let (listing, generation) = (context.store().data(&room, ROOM).await?, context.generation());
     if listing.and_then(|listing| Listing::parse(&listing)).is_some_and(|it| it.holds_in(generation)) {
-        return Err(StanzaError::new(Condition::Conflict).with_text(format!("There is a room {room}.")));
+        return Err(StanzaError::new(Condition::Conflict).with_text(format!("The room {room} exists already.")));
     }
     let name = form.value(NAME).unwrap_or_default();
     let configuration = Form::of_type(FormKind::Submit, ns::MUC_CONFIGURATION_FORM)
@@ -178,7 +178,7 @@ async fn all_rooms(context: &Context<'_>, title: &str) -> Result<Form, StanzaErr
     let label = |name, label: &str| Field { label: Some(label.into()), ..Field::new(name, Vec::<String>::new()) };
     Ok(Form {
         title: Some(title.into()),
-        instructions: more.then(|| "There are more.".to_owned()).into_iter().collect(),
+        instructions: more.then(|| "The list is incomplete.".to_owned()).into_iter().collect(),
         reported: vec![label(WHERE, "Address"), label(NAME, "Name")],
         items: rooms.into_iter().map(row).collect(),
         ..Form::new(FormKind::Result)

@@ -193,7 +193,7 @@ impl Rooms {
             Creation::Nobody => false,
         };
         if !may_create && !self.is_administrator(context, from) {
-            return Err(StanzaError::new(Condition::NotAllowed).with_text("You may not make rooms here."));
+            return Err(StanzaError::new(Condition::NotAllowed).with_text("You are not allowed to create rooms here."));
         }
         let maker = from.to_bare();
         self.check_rooms_of(context, &maker).await?;
@@ -213,7 +213,7 @@ impl Rooms {
             let is_there = |value| Listing::parse(value).is_some_and(|it| it.holds_in(generation));
             count += found.iter().filter(|(_, value)| is_there(value)).count();
             if count >= most {
-                let text = format!("You have made {most} rooms. Do away with one of them first.");
+                let text = format!("You have created {most} rooms. Destroy one of them first.");
                 return Err(StanzaError::new(Condition::NotAllowed).with_text(text));
             }
             if found.len() < ROOMS_AT_ONCE as usize {

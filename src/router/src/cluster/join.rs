@@ -182,7 +182,7 @@ impl Mark {
             (Some(cluster), Some(disk), Some(token)) => {
                 Ok(Self { cluster: ClusterId(cluster), disk, token: Secret::new(token) })
             }
-            _ => Err(StoreError::Broken("the mark of the cluster's founder is too short".into())),
+            _ => Err(StoreError::Broken("the cluster's bootstrap marker is too short".into())),
         }
     }
 }

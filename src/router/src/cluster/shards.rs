@@ -30,7 +30,7 @@ use crate::shard::state::{ShardMachine, ShardState, term_of};
 pub(super) const LET_GO: &str = "let-go";
 
 /// How long a leadership transfer waits for connection managers to ack outstanding deliveries.
-const TAKEOVER_TIMEOUT: Duration = Duration::from_millis(250);
+const DELIVERY_ACK_TIMEOUT: Duration = Duration::from_millis(250);
 /// Delay before proposing a group's initial state again.
 const TRY_AGAIN: Duration = Duration::from_millis(500);
 
@@ -301,7 +301,7 @@ async fn all_taken(leading: &Arc<ShardLeader>) {
     set_acting(&leading.router, leading, false);
     let links = leading.router.managers.links();
     let taken = futures_util::future::join_all(links.iter().map(|link| link.all_taken()));
-    if tokio::time::timeout(TAKEOVER_TIMEOUT, taken).await.is_err() {
+    if tokio::time::timeout(DELIVERY_ACK_TIMEOUT, taken).await.is_err() {
         tracing::warn!(shard = %leading.shard, "a connection manager has not confirmed all deliveries; transferring the shard's leadership anyway");
     }
 }

@@ -221,7 +221,7 @@ impl Task {
 
     fn expire(&self, shard: ShardId, now: Instant) {
         let late = StanzaError::new(Condition::ResourceConstraint)
-            .with_text("The part of the server that is in charge does not answer. Try again later.");
+            .with_text("The responsible server node does not respond. Try again later.");
         let is_crowded = self.lanes.is_crowded();
         let (released, given_up) =
             self.lanes.with(shard, |lane| (queued::release(lane, now), queued::give_up(lane, now, is_crowded)));

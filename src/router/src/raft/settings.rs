@@ -43,7 +43,7 @@ impl Default for RaftSettings {
 
 /// The settings contradict each other.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the times of Raft contradict each other: {0}")]
+#[error("the Raft timeouts are inconsistent: {0}")]
 pub struct BadSettings(String);
 
 impl RaftSettings {

@@ -77,7 +77,7 @@ impl RouterCore {
             return Err(AdministrationError::Invalid(text));
         }
         if account.local().is_none() && !is_asked {
-            return Err(AdministrationError::Invalid(format!("{account} has no localpart: user@domain is wanted")));
+            return Err(AdministrationError::Invalid(format!("{account} has no localpart; write it as user@domain")));
         }
         let shard = shard_of(account.as_str(), self.shards());
         let leading = self.local_leader(shard, true).ok_or(AdministrationError::NoLeader)?;
@@ -86,7 +86,9 @@ impl RouterCore {
         match outcome.await {
             Ok(Ok(answer)) => Ok(answer.map_or(Outcome::Done, Outcome::Answered)),
             Ok(Err(error)) => Err(translate(error)),
-            Err(_) => Err(unavailable("the account's shard has lost its leader: it may have been done or not")),
+            Err(_) => Err(unavailable(
+                "the account's shard has lost its leader; the command may or may not have been applied",
+            )),
         }
     }
 
@@ -113,7 +115,9 @@ fn translate(error: AdminError) -> AdministrationError {
         AdminError::UnknownHost(_) | AdminError::Password(_) | AdminError::Refused(_) => {
             AdministrationError::Invalid(error.to_string())
         }
-        AdminError::Store(StoreError::Fenced) => unavailable("the account's shard has just got another leader"),
+        AdminError::Store(StoreError::Fenced) => {
+            unavailable("the leader of the account's shard has just changed; try again")
+        }
         AdminError::Store(_) | AdminError::Undecided(_) => unavailable(error.to_string()),
     }
 }

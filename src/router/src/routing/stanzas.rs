@@ -111,7 +111,7 @@ impl RouterCore {
     pub fn forward(self: &Arc<Self>, shard: ShardId, forward: Forward) {
         if let Err(forward) = self.lanes.push(shard, forward) {
             let busy = StanzaError::new(Condition::ResourceConstraint)
-                .with_text("The server is too busy to pass this on. Try again later.");
+                .with_text("The server is too busy to route this stanza. Try again later.");
             forward.fail(self, &busy);
         }
     }
@@ -151,6 +151,5 @@ impl RouterCore {
 
 /// The error for a stanza whose account's queue is full.
 pub fn overloaded() -> StanzaError {
-    StanzaError::new(Condition::ResourceConstraint)
-        .with_text("This account has too much to do just now. Try again later.")
+    StanzaError::new(Condition::ResourceConstraint).with_text("This account is overloaded. Try again later.")
 }

@@ -13,7 +13,7 @@ use crate::config::{environment, load};
 /// The word that the operator must type to confirm.
 const WORD: &str = "recover";
 /// The connect timeout when checking whether a router is still running.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 const EXPLANATION: &str = "\
 The cluster needs a majority of the routers that vote in `meta`. If those routers are only stopped or unreachable, bring them back
@@ -30,7 +30,7 @@ pub async fn run(config: Option<&Path>, data: &Path) -> Result<(), Failure> {
     for name in &settings.cluster.join {
         // A name may resolve to several addresses.
         for address in tokio::net::lookup_host(name).await.into_iter().flatten() {
-            if matches!(tokio::time::timeout(RESPONSE_TIMEOUT, TcpStream::connect(address)).await, Ok(Ok(_))) {
+            if matches!(tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await, Ok(Ok(_))) {
                 let text =
                     format!("a router runs at {address}: stop all of them first, or see `vesta ctl cluster status`");
                 return Err(Failure::Usage(text));

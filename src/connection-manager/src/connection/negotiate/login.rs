@@ -183,7 +183,7 @@ impl Negotiation {
                 return Err(Over::Failed(crowded()));
             }
             Ok(Err(Refusal::Failed { condition: Condition::ResourceConstraint, .. })) => {
-                let text = "This session can't be resumed just now. Try again soon.";
+                let text = "This session cannot be resumed at the moment. Try again soon.";
                 return Err(Over::Failed(StreamError::new(StreamCondition::ResourceConstraint).with_text(text)));
             }
             Ok(resumed) => resumed,

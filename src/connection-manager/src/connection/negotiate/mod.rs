@@ -237,7 +237,7 @@ impl Negotiation {
             if self.received > ELEMENTS_BEFORE * self.shared.limits.stanza_bytes_before {
                 self.shared.metrics.limit(LimitLabel::Authentication);
                 let error = StreamError::new(StreamCondition::PolicyViolation);
-                return Err(Over::Failed(error.with_text("too much was sent before authentication")));
+                return Err(Over::Failed(error.with_text("Too much data was sent before authentication.")));
             }
         }
         Ok(())
@@ -446,13 +446,12 @@ impl Negotiation {
 }
 
 fn too_late() -> StreamError {
-    StreamError::new(StreamCondition::ConnectionTimeout).with_text("it took too long to log in")
+    StreamError::new(StreamCondition::ConnectionTimeout).with_text("The login timed out.")
 }
 
 /// The overload error (RFC 6120 §4.9.3.17). Clients reconnect with increasing backoff.
 fn crowded() -> StreamError {
-    StreamError::new(StreamCondition::ResourceConstraint)
-        .with_text("too many log in just now; come back a little later")
+    StreamError::new(StreamCondition::ResourceConstraint).with_text("Too many logins are in progress. Try again later.")
 }
 
 /// Runs one phase of a TLS handshake under the handshake timeout.

@@ -245,7 +245,7 @@ impl Session {
         let overflows = is_written && !state.outgoing.has_room(limits);
         if overflows {
             // The client may resume the session once it reads again.
-            let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("too much waits to be read");
+            let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
             state.end_with(EndReason::Lost, error);
             if !state.takes_frames() {
                 return Delivery::Overflow { is_kept: false };

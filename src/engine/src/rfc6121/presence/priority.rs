@@ -19,7 +19,7 @@ pub(super) fn of(presence: &Envelope) -> Result<i8, StanzaError> {
     if priorities.next().is_some() {
         return Err(bad("more than one priority"));
     }
-    priority.text().trim().parse().map_err(|_| bad("the priority is no integer from -128 to 127"))
+    priority.text().trim().parse().map_err(|_| bad("The priority must be an integer from -128 to 127."))
 }
 
 #[cfg(test)]

@@ -108,7 +108,7 @@ async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), 
 fn check(context: &Context<'_>, wanted: &Item) -> Result<(), StanzaError> {
     let refused = |text: &str| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
     if wanted.jid.bare_str() == context.account.jid.as_str() {
-        return Err(StanzaError::new(Condition::NotAllowed).with_text("an account is no contact of itself"));
+        return Err(StanzaError::new(Condition::NotAllowed).with_text("An account cannot be its own contact."));
     }
     if wanted.name.as_ref().is_some_and(|name| name.len() > NAME_BYTES_MAX) {
         return refused("the name is too long");

@@ -228,7 +228,7 @@ fn party(context: &Context<'_>, stanza: &Envelope) -> Option<String> {
 }
 
 pub(super) fn overloaded() -> StanzaError {
-    StanzaError::new(Condition::ResourceConstraint).with_text("the database is behind: try again later")
+    StanzaError::new(Condition::ResourceConstraint).with_text("The database is overloaded. Try again later.")
 }
 
 /// Counts a message that is stored offline from now on.

@@ -113,27 +113,27 @@ const ARCHIVING: &str = "muc#roomconfig_enablearchiving";
 
 #[rustfmt::skip]
 const FIELDS: &[(&str, &str, Place)] = &[
-    ("muc#roomconfig_roomname",              "Name of the room",                              Text(|it| &mut it.name)),
-    ("muc#roomconfig_roomdesc",              "What it is about",                              Text(|it| &mut it.description)),
-    ("muc#roomconfig_lang",                  "Language that is spoken",                       Text(|it| &mut it.language)),
-    ("muc#roomconfig_pubsub",                "Node for publications that belongs to it",      Text(|it| &mut it.pubsub)),
+    ("muc#roomconfig_roomname",              "Room name",                              Text(|it| &mut it.name)),
+    ("muc#roomconfig_roomdesc",              "Description",                              Text(|it| &mut it.description)),
+    ("muc#roomconfig_lang",                  "Language",                       Text(|it| &mut it.language)),
+    ("muc#roomconfig_pubsub",                "Associated pubsub node",      Text(|it| &mut it.pubsub)),
     ("muc#roomconfig_publicroom",            "List the room publicly",                        Flag(|it| &mut it.is_public)),
-    ("muc#roomconfig_persistentroom",        "Keep the room when nobody is in it",            Flag(|it| &mut it.is_persistent)),
-    ("muc#roomconfig_membersonly",           "Only members may enter",                        Flag(|it| &mut it.is_members_only)),
-    ("muc#roomconfig_moderatedroom",         "Only those who were given voice may speak",     Flag(|it| &mut it.is_moderated)),
-    ("muc#roomconfig_whois",                 "Who sees real addresses",                       AnyoneOrModerators(|it| &mut it.is_non_anonymous)),
-    (PROTECTED,                              "A password is needed to enter",                 Flag(|it| &mut it.has_password)),
+    ("muc#roomconfig_persistentroom",        "Keep the room when it is empty",            Flag(|it| &mut it.is_persistent)),
+    ("muc#roomconfig_membersonly",           "Only members can join",                        Flag(|it| &mut it.is_members_only)),
+    ("muc#roomconfig_moderatedroom",         "Only occupants with voice can speak (moderated)",     Flag(|it| &mut it.is_moderated)),
+    ("muc#roomconfig_whois",                 "Who can see real addresses",                       AnyoneOrModerators(|it| &mut it.is_non_anonymous)),
+    (PROTECTED,                              "Require a password",                 Flag(|it| &mut it.has_password)),
     (SECRET,                                 "The password",                                  Private(|it| &mut it.secret)),
-    (LOGGING,                                "Tell occupants that what is said is kept",      Flag(|it| &mut it.is_logged)),
-    (ARCHIVING,                              "Keep what is said",                             Flag(|it| &mut it.is_archived)),
-    ("muc#maxhistoryfetch",                  "How much of it those who enter are told at most", Count(|it| &mut it.history_max)),
+    (LOGGING,                                "Tell occupants that the room is logged",      Flag(|it| &mut it.is_logged)),
+    (ARCHIVING,                              "Archive messages",                             Flag(|it| &mut it.is_archived)),
+    ("muc#maxhistoryfetch",                  "Maximum number of history messages for joining users", Count(|it| &mut it.history_max)),
     ("muc#roomconfig_changesubject",         "Participants may change the subject",           Flag(|it| &mut it.participants_change_subject)),
-    ("muc#roomconfig_allowinvites",          "Members may bring others into a room for members", Flag(|it| &mut it.members_invite)),
+    ("muc#roomconfig_allowinvites",          "Members can invite others to a members-only room", Flag(|it| &mut it.members_invite)),
     ("muc#roomconfig_allowpm",               "Who may send private messages",                 LeastRole(|it| &mut it.private_messages_from)),
-    ("muc#roomconfig_slow_mode_duration",    "Seconds between two messages of a speaker",     Count(|it| &mut it.slow_mode_s)),
-    ("muc#roomconfig_maxusers",              "How many occupants there may be",               Limit(|it| &mut it.occupants_max)),
-    ("muc#roomconfig_presencebroadcast",     "Whose coming and going is told",                Roles(|it| &mut it.told_roles)),
-    ("muc#roomconfig_getmemberlist",         "Who may read the list of members",              Roles(|it| &mut it.member_list_for)),
+    ("muc#roomconfig_slow_mode_duration",    "Seconds between two messages of one user (slow mode)",     Count(|it| &mut it.slow_mode_s)),
+    ("muc#roomconfig_maxusers",              "Maximum number of occupants",               Limit(|it| &mut it.occupants_max)),
+    ("muc#roomconfig_presencebroadcast",     "Roles whose presence is broadcast",                Roles(|it| &mut it.told_roles)),
+    ("muc#roomconfig_getmemberlist",         "Roles that can read the member list",              Roles(|it| &mut it.member_list_for)),
 ];
 
 impl RoomConfig {
@@ -142,7 +142,7 @@ impl RoomConfig {
         let mut config = self.clone();
         let mut form = Form::of_type(kind, ns::MUC_CONFIGURATION_FORM);
         if kind == FormKind::Form {
-            form.title = Some("Configuration of the room".into());
+            form.title = Some("Room configuration".into());
         }
         form.fields.extend(FIELDS.iter().map(|(name, label, place)| {
             let values = place.read(&mut config);
@@ -181,7 +181,7 @@ impl RoomConfig {
             config.has_password = !config.secret.is_empty();
         }
         if config.has_password && config.secret.is_empty() {
-            return Err(refused("the room is to have a password, which is missing".into()));
+            return Err(refused("A password-protected room needs a password.".into()));
         }
         Ok(config)
     }

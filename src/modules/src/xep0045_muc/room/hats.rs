@@ -40,11 +40,11 @@ pub(super) struct Hat {
 /// Each command's node suffix after `urn:xmpp:hats:commands:`, and its human-readable name.
 const COMMANDS: [(&str, &str); 6] = [
     ("create", "Make a hat"),
-    ("destroy", "Do away with a hat"),
-    ("assign", "Give a hat to somebody"),
-    ("unassign", "Take a hat from somebody"),
+    ("destroy", "Delete a hat"),
+    ("assign", "Assign a hat to a user"),
+    ("unassign", "Remove a hat from a user"),
     ("list", "Hats"),
-    ("list-assigned", "Who wears which hat"),
+    ("list-assigned", "List the assigned hats"),
 ];
 
 impl Room {
@@ -126,8 +126,8 @@ impl Room {
         match name {
             "create" => form
                 .with(field(TITLE, FieldKind::TextSingle, "Its name", true))
-                .with(field(URI, FieldKind::TextSingle, "Its URI, which no other hat has", true))
-                .with(field(HUE, FieldKind::TextSingle, "Its colour, from 0 to 360", false)),
+                .with(field(URI, FieldKind::TextSingle, "Unique URI of the hat", true))
+                .with(field(HUE, FieldKind::TextSingle, "Hue, from 0 to 360", false)),
             "destroy" => form.with(which()),
             _ => form.with(field(WHO, FieldKind::JidSingle, "The account", true)).with(which()),
         }

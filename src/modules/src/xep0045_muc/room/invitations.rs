@@ -40,7 +40,8 @@ impl Room {
                 Some(_) => self.decide_on_voice(stanza, form),
                 None => self.ask_for_voice(stanza),
             },
-            _ => Err(StanzaError::new(Condition::BadRequest).with_text("to speak to all, the type is groupchat")),
+            _ => Err(StanzaError::new(Condition::BadRequest)
+                .with_text("A message to the room must have the type groupchat.")),
         }
     }
 
@@ -57,7 +58,7 @@ impl Room {
             return Err(Condition::Forbidden.into());
         }
         if invitations.len() > INVITED_MAX {
-            return Err(StanzaError::new(Condition::PolicyViolation).with_text("too many are invited at once"));
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text("The message has too many invitations."));
         }
         // Only a non-anonymous room reveals the inviter's real JID. Other rooms use the occupant JID.
         let from: Jid = match self.config.is_non_anonymous {
@@ -67,7 +68,7 @@ impl Room {
         let to = |invitation: &Invitation| invitation.to.clone().ok_or(StanzaError::new(Condition::JidMalformed));
         let invited: Vec<Jid> = invitations.iter().map(to).collect::<Result<_, _>>()?;
         if invited.iter().any(|to| self.affiliation(to) == Affiliation::Outcast) {
-            return Err(StanzaError::new(Condition::Forbidden).with_text("who is invited is banned"));
+            return Err(StanzaError::new(Condition::Forbidden).with_text("The invited user is banned from this room."));
         }
         let mut effects = Effects::default();
         for (invitation, to) in invitations.iter().zip(&invited) {

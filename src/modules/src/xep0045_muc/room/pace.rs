@@ -185,7 +185,7 @@ impl Paces {
         let now = self.clock.at(now);
         let said_at = &mut self.of(account).said_at;
         if said_at.is_some_and(|at| now.0 < at.0 + u64::from(seconds) * 1_000) {
-            return Err(too_fast(format!("Between two messages there have to be {seconds} seconds in this room.")));
+            return Err(too_fast(format!("This room is in slow mode. Wait {seconds} seconds between messages.")));
         }
         *said_at = Some(now);
         Ok(())

@@ -37,7 +37,7 @@ impl Room {
         let nick = self.reserved_nick(asker).map(str::to_owned);
         let field = Field {
             kind: Some(FieldKind::TextSingle),
-            label: Some("The nick that is to be yours".into()),
+            label: Some("Nickname".into()),
             required: true,
             ..Field::new(NICK, nick.clone())
         };
@@ -139,9 +139,9 @@ impl Room {
         };
         let mut form = Form::of_type(FormKind::Form, ns::MUC_REGISTRATION_FORM)
             .with(field(WHO, FieldKind::JidSingle, "Who", person.as_str()))
-            .with(field(NICK, FieldKind::TextSingle, "The nick that is wanted", nick))
-            .with(field(ALLOW, FieldKind::Boolean, "Make this person a member", "0"));
-        form.title = Some("Somebody wants to be a member".into());
+            .with(field(NICK, FieldKind::TextSingle, "Requested nickname", nick))
+            .with(field(ALLOW, FieldKind::Boolean, "Approve the membership", "0"));
+        form.title = Some("Membership request".into());
         let mut message = Envelope::new(StanzaType::Message(MessageType::Normal)).with_from(self.jid.clone());
         let text = format!("{person} wants to be a member of {}, as {nick}.", self.jid);
         message.append(&Element::new(ns::CLIENT, "body").with_text(text));

@@ -30,7 +30,7 @@ impl LocalLeader for ShardLeader {
     ) -> Result<(), AdministrationError> {
         self.submit(account, Work::Administer { command, reply }).map_err(|refused| match refused {
             Refused::Over(_) => AdministrationError::NoLeader,
-            Refused::Full(_) => unavailable("the account has too much to do just now"),
+            Refused::Full(_) => unavailable("the account is overloaded; try again later"),
         })
     }
 

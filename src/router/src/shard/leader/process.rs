@@ -291,7 +291,7 @@ async fn bind(
             let jid = leader.state.session(key).map_or(jid, |session| session.jid.clone());
             Ok(Some(BoundSession { session, epoch: Epoch(key.epoch), jid, term: leader.state.term() }))
         }
-        Ok(_) => Err(refused(Condition::ResourceConstraint, "This account has as many sessions as it may have.")),
+        Ok(_) => Err(refused(Condition::ResourceConstraint, "This account has reached its limit of sessions.")),
         Err(Undecided) => Ok(None),
     }
 }
