@@ -20,7 +20,7 @@ pub async fn send(client: &Client, device: Jid, path: &Path) -> Result<(), Box<d
 /// Saves the next file that is offered.
 pub async fn receive(client: &Client, directory: &Path) -> Result<PathBuf, Box<dyn Error>> {
     let mut offers = client.file_offers();
-    client.set_presence(None, None, 0).await?;
+    client.set_available().await?;
     let offer = offers.next().await.ok_or("the client has ended")?;
     Ok(offer.save_in(directory, &Options::default()).await?)
 }

@@ -2,7 +2,7 @@ use vesta_client::{Client, Error};
 
 pub async fn react(client: &Client) -> Result<(), Error> {
     let mut messages = client.new_messages();
-    client.set_presence(None, None, 0).await?;
+    client.set_available().await?;
     while let Some(message) = messages.next().await {
         // Sending fails between two sessions, and the bot must outlive that.
         if message.body.is_some()

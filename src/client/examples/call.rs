@@ -16,7 +16,7 @@ use vesta_client::calls::{Call, CallEvent, Incoming};
 async fn main() -> common::Result<()> {
     let (ip, (client, events)) = (common::argument(1, "LOCAL_IP")?.parse()?, Client::connect(common::config()?).await?);
     let mut calls = client.incoming_calls();
-    client.set_presence(None, None, 0).await?;
+    client.set_available().await?;
     println!("waiting for calls");
     let answer = async {
         while let Some(incoming) = calls.next().await {

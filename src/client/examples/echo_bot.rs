@@ -14,7 +14,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let (client, events) = Client::connect(config).await?;
     let mut messages = client.new_messages();
-    client.set_presence(None, None, 0).await?;
+    client.set_available().await?;
 
     let answer = async {
         while let Some(message) = messages.next().await {

@@ -10,7 +10,7 @@ use vesta_client::{Client, Event, RoomEvent};
 async fn main() -> common::Result<()> {
     let (client, mut events) = Client::connect(common::config()?).await?;
     let mut messages = client.new_messages();
-    let room = client.enter(&BareJid::parse(&common::argument(1, "ROOM")?)?, "Bot", Join::default()).await?;
+    let room = client.join(&BareJid::parse(&common::argument(1, "ROOM")?)?, "Bot", Join::default()).await?;
     let unlock = async {
         while let Some(event) = events.next().await {
             if let Event::Room { event: RoomEvent::Entered { is_new: true, .. }, .. } = event {

@@ -110,7 +110,7 @@ impl Client {
         let joins = self.bookmarks().await?.into_iter().filter(|it| it.autojoin).map(async |bookmark| {
             let nick = bookmark.nick.as_deref().or(own.local()).unwrap_or(own.domain());
             let outcome =
-                self.enter(&bookmark.room, nick, Join { password: bookmark.password.clone(), ..Join::default() }).await;
+                self.join(&bookmark.room, nick, Join { password: bookmark.password.clone(), ..Join::default() }).await;
             (bookmark, outcome)
         });
         Ok(join_all(joins).await)

@@ -119,12 +119,12 @@ impl Connection {
 
     /// Retries until a connection succeeds. The `silent` endpoint, which stopped responding, is used only if all others fail.
     async fn reconnect(&mut self, mut error: Error, silent: Option<Endpoint>) -> Result<(Stream, Beginning), End> {
-        if self.config.reconnect.is_some() && error.may_pass() {
+        if self.config.reconnect.is_some() && error.is_transient() {
             self.undelivered.push_back(Event::Disconnected(error.clone()));
         }
         let mut attempt = 0;
         loop {
-            let backoff = self.config.reconnect.as_ref().filter(|_| error.may_pass());
+            let backoff = self.config.reconnect.as_ref().filter(|_| error.is_transient());
             let Some(pause) = backoff.and_then(|backoff| backoff.pause(attempt, random::number())) else {
                 return Err(End::Lost(error));
             };

@@ -76,8 +76,14 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the error is transient, so that a retry may succeed. Wrong credentials and replacement by a newer session are permanent.
+    /// The former name of [`Error::is_transient`].
+    #[deprecated(note = "renamed to `is_transient`")]
     pub fn may_pass(&self) -> bool {
+        self.is_transient()
+    }
+
+    /// Whether the error is transient, so that a retry may succeed. Wrong credentials and replacement by a newer session are permanent.
+    pub fn is_transient(&self) -> bool {
         let condition = match self {
             Error::Stream(error) | Error::Negotiation(Failure::Stream(error)) => Some(error.condition),
             _ => None,

@@ -33,7 +33,7 @@ pub enum Event {
     },
     /// A presence of any type arrived.
     Presence(Envelope),
-    /// An event in a joined room ([`Client::enter`](crate::Client::enter)).
+    /// An event in a joined room ([`Client::join`](crate::Client::join)).
     Room {
         /// The room.
         room: BareJid,

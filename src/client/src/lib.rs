@@ -12,19 +12,19 @@
 //!     client.set_presence(None, Some("Say something"), 0).await?;
 //!     let mut missed = client.archive().catch_up(last_seen.as_deref());
 //!     while let Some(archived) = missed.next().await? {
-//!         say_back(&client, &archived.message).await?;
+//!         reply(&client, &archived.message).await?;
 //!     }
 //!     while let Some(event) = events.next().await {
 //!         match event {
-//!             Event::Message(message) => say_back(&client, &message).await?,
-//!             // The connection was lost, and so was the session: what may not have arrived is sent again.
+//!             Event::Message(message) => reply(&client, &message).await?,
+//!             // The session could not be resumed: resend the unacknowledged stanzas.
 //!             Event::NewSession { unacknowledged, .. } => {
 //!                 client.set_presence(None, Some("Say something"), 0).await?;
 //!                 for stanza in unacknowledged {
 //!                     client.send(stanza).await?;
 //!                 }
 //!             }
-//!             // The connection was lost, and the session was not: nothing is to be done.
+//!             // The client reconnects and resumes by itself.
 //!             Event::Disconnected(_) | Event::Resumed => {}
 //!             _ => {}
 //!         }
@@ -32,7 +32,7 @@
 //!     Ok(())
 //! }
 //!
-//! async fn say_back(client: &Client, message: &Envelope) -> Result<(), vesta_client::Error> {
+//! async fn reply(client: &Client, message: &Envelope) -> Result<(), vesta_client::Error> {
 //!     match (&message.from, stanza::body(message)) {
 //!         (Some(from), Some(body)) => client.chat(from.clone(), &body).await,
 //!         _ => Ok(()),

@@ -54,6 +54,14 @@ impl Client {
         self.send(stanza::available(show, status, priority)).await
     }
 
+    /// Becomes available, with no status and the default priority. [`Client::set_presence`] sets those too.
+    ///
+    /// # Errors
+    /// As [`Client::send`].
+    pub async fn set_available(&self) -> Result<(), Error> {
+        self.set_presence(None, None, 0).await
+    }
+
     /// Becomes unavailable without ending the session (RFC 6121 §4.5).
     ///
     /// # Errors

@@ -100,7 +100,7 @@ impl Stream {
     ///
     /// # Errors
     /// The server cannot be found or reached, or refuses the login. The error is that of the last endpoint tried. After a permanent error
-    /// (see [`Error::may_pass`]), no further endpoint is tried.
+    /// (see [`Error::is_transient`]), no further endpoint is tried.
     pub async fn connect(config: &Config) -> Result<(Self, Established), Error> {
         let endpoints = discovery::endpoints(config).await?;
         let (stream, beginning) = Self::begin(config, endpoints, None).await?;
@@ -140,7 +140,7 @@ impl Stream {
             };
             match begun.await {
                 Ok(begun) => return Ok(begun),
-                Err(error) if !Error::may_pass(&error) => return Err(error),
+                Err(error) if !Error::is_transient(&error) => return Err(error),
                 Err(error) => last = error,
             }
         }

@@ -176,7 +176,7 @@ impl Crew {
         within("a member's roster", client.roster(None)).await.expect("a roster");
         client.approve_subscription(&contact).await.expect("there is a session");
         client.subscribe(&contact).await.expect("there is a session");
-        client.set_presence(None, None, 0).await.expect("there is a session");
+        client.set_available().await.expect("there is a session");
         self.members.push(Member { number, client, record });
     }
 
@@ -355,7 +355,7 @@ impl Crew {
     async fn come_late(&self, number: u32, mut open: HashSet<Line>) -> Vec<history::Event> {
         let (client, mut events) =
             within("somebody to log in", Client::connect(self.config(number))).await.expect("it is let in");
-        client.set_presence(None, None, 0).await.expect("there is a session");
+        client.set_available().await.expect("there is a session");
         let last = Line { from: number, to: number, sequence: 1 };
         client.send(message(account(number).into(), last, &self.run)).await.expect("there is a session");
         let mut seen = vec![history::Event::Sent(last)];
@@ -533,7 +533,7 @@ async fn read(
                 let lines = resent.iter().filter_map(|stanza| stanza.id.as_deref().and_then(Line::from_id));
                 lines.for_each(|line| record.add(history::Event::Resent(line)));
                 // If this session is already lost too, the next one triggers this event again.
-                let _ = client.set_presence(None, None, 0).await;
+                let _ = client.set_available().await;
             }
             Event::Ended { reason, unacknowledged } => {
                 panic!("the contact of {contact} has given up with {} messages open: {reason}", unacknowledged.len());

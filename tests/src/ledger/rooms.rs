@@ -236,9 +236,9 @@ async fn enter(address: &BareJid, number: u32, run: Arc<str>, access: &Access, k
     let (client, events) = within("an occupant to log in", Client::connect(config)).await.expect("it is let in");
     let record = Arc::new(Record::default());
     let reading = JoinSet::from_iter([read(events, run, record.clone())]);
-    client.set_presence(None, None, 0).await.expect("there is a session");
+    client.set_available().await.expect("there is a session");
     let nick = format!("occupant-{number}");
-    let entering = client.enter(address, &nick, Join::default());
+    let entering = client.join(address, &nick, Join::default());
     let room = within("an occupant to enter", entering).await.expect("it is let in");
     Occupant { number, room, client, record, _reading: reading }
 }

@@ -91,7 +91,7 @@ impl Prosody {
         let reconnect = Some(Backoff { first: Duration::from_millis(50), ..Backoff::default() });
         let config = Config { reconnect, answer_receipts: true, ..config };
         let (client, events) = within("a login", Client::connect(config)).await.expect("logs in");
-        client.set_presence(None, None, 0).await.expect("there is a session");
+        client.set_available().await.expect("there is a session");
         let mut player = Player { client, events, resumptions: 0 };
         player.wait_for("its own presence", |event| matches!(event, Event::Presence(_)).then_some(())).await;
         player
@@ -194,7 +194,7 @@ fn prosody_forgets_sessions_when_it_is_restarted() {
             .await;
         assert_eq!(unacknowledged, []);
         juliet.chat("juliet@localhost", "after").await;
-        juliet.client.set_presence(None, None, 0).await.expect("there is a session");
+        juliet.client.set_available().await.expect("there is a session");
         assert_eq!(juliet.read_until("after").await, ["after"]);
         juliet.client.close().await;
     });

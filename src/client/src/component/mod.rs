@@ -295,7 +295,7 @@ impl Component {
                 Err(error) => error,
             };
             self.handlers.disconnect.iter().for_each(|handler| handler(&error));
-            let backoff = self.config.reconnect.as_ref().filter(|_| error.may_pass());
+            let backoff = self.config.reconnect.as_ref().filter(|_| error.is_transient());
             let Some(pause) = backoff.and_then(|backoff| backoff.pause(attempt, random::number())) else {
                 return Err(error);
             };

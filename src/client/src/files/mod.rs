@@ -9,7 +9,7 @@
 //! use vesta_client::files::Options;
 //!
 //! let mut offers = client.file_offers();
-//! client.set_presence(None, None, 0).await?;
+//! client.set_available().await?;
 //! while let Some(offer) = offers.next().await {
 //!     if offer.from.bare_str() == "romeo@example.com" {
 //!         println!("saved {:?}", offer.save_in("downloads".as_ref(), &Options::default()).await?);

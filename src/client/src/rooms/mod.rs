@@ -1,4 +1,4 @@
-//! Multi-user chat (XEP-0045). [`Client::enter`] returns a handle to a room, and the room's [`RoomEvent`]s arrive in order with all other
+//! Multi-user chat (XEP-0045). [`Client::join`] returns a handle to a room, and the room's [`RoomEvent`]s arrive in order with all other
 //! events.
 //!
 //! The client stays in a room for as long as the session lasts, across reconnections. When the session is lost, the client rejoins with
@@ -132,14 +132,23 @@ impl Client {
     /// # Errors
     /// The room refuses ([`Error::Refused`]): `conflict` if the nickname is taken, `not-authorized` without the password,
     /// `registration-required` for a non-member, or `forbidden` for a banned user. Otherwise as [`Client::request`].
-    pub async fn enter(&self, room: &BareJid, nick: &str, join: Join) -> Result<Room, Error> {
+    pub async fn join(&self, room: &BareJid, nick: &str, join: Join) -> Result<Room, Error> {
         let address = room.with_resource(nick).map_err(|error| Error::Malformed(error.to_string()))?;
         let (reply, entered) = tokio::sync::oneshot::channel();
         self.command(Command::Enter(Entering { address, join, reply })).await?;
         let limit = self.timeouts().request;
-        let outcome = tokio::time::timeout(limit, entered).await.map_err(|_| Error::TimedOut("entering the room"))?;
+        let outcome = tokio::time::timeout(limit, entered).await.map_err(|_| Error::TimedOut("joining the room"))?;
         outcome.map_err(|_| Error::Closed)??;
         Ok(Room { client: self.clone(), jid: room.clone() })
+    }
+
+    /// The former name of [`Client::join`].
+    ///
+    /// # Errors
+    /// As [`Client::join`].
+    #[deprecated(note = "renamed to `join`")]
+    pub async fn enter(&self, room: &BareJid, nick: &str, join: Join) -> Result<Room, Error> {
+        self.join(room, nick, join).await
     }
 }
 
@@ -153,7 +162,7 @@ impl Room {
     ///
     /// # Errors
     /// As [`Client::send`].
-    pub async fn say(&self, body: &str) -> Result<(), Error> {
+    pub async fn send(&self, body: &str) -> Result<(), Error> {
         self.client.send(stanza::message(MessageType::Groupchat, self.jid.clone(), body)).await
     }
 
@@ -161,9 +170,27 @@ impl Room {
     ///
     /// # Errors
     /// As [`Client::send`], or `nick` is not a valid nickname.
-    pub async fn whisper(&self, nick: &str, body: &str) -> Result<(), Error> {
+    pub async fn send_private(&self, nick: &str, body: &str) -> Result<(), Error> {
         let to = self.jid.with_resource(nick).map_err(|error| Error::Malformed(error.to_string()))?;
         self.client.send(stanza::chat(to, body)).await
+    }
+
+    /// The former name of [`Room::send`].
+    ///
+    /// # Errors
+    /// As [`Room::send`].
+    #[deprecated(note = "renamed to `send`")]
+    pub async fn say(&self, body: &str) -> Result<(), Error> {
+        self.send(body).await
+    }
+
+    /// The former name of [`Room::send_private`].
+    ///
+    /// # Errors
+    /// As [`Room::send_private`].
+    #[deprecated(note = "renamed to `send_private`")]
+    pub async fn whisper(&self, nick: &str, body: &str) -> Result<(), Error> {
+        self.send_private(nick, body).await
     }
 
     /// Sets the subject.

@@ -69,7 +69,7 @@ async fn a_wrong_password_is_not_authorized_and_not_worth_another_attempt() {
     let error = failure(log_in(server(identity), config, true).await);
     let Error::Negotiation(Failure::Authentication(refusal)) = &error else { panic!("{error}") };
     assert_eq!(refusal.condition, SaslCondition::NotAuthorized);
-    assert!(!error.may_pass());
+    assert!(!error.is_transient());
 }
 
 /// RFC 5802 §5.1. The cached salted password does not let a different password log in.
@@ -171,7 +171,7 @@ async fn a_lost_connection_is_made_again() {
     });
     let (client, mut events) = Client::connect(config).await.expect("logs in");
     let first = client.jid().expect("a session");
-    client.set_presence(None, None, 0).await.expect("connected");
+    client.set_available().await.expect("connected");
     assert!(matches!(events.next().await, Some(Event::Disconnected(_))));
     let Some(Event::NewSession { jid, .. }) = events.next().await else { panic!("no second connection") };
     assert_eq!((client.jid(), &first), (Some(jid.clone()), &jid));

@@ -133,7 +133,7 @@ impl SendArguments {
             {
                 return Err(format!("the room {} does not exist", to.to_bare()).into());
             }
-            client.enter(&to.to_bare(), nick, Join::default()).await?;
+            client.join(&to.to_bare(), nick, Join::default()).await?;
         }
         if let Some(text) = text {
             client.send(stanza::message(kind, to.clone(), &text)).await?;

@@ -103,7 +103,7 @@ async fn profile(server: &Server, romeo: &User, juliet: &User) -> Outcome {
 
 async fn rooms(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     let address = server.jid("garden@rooms.").to_bare();
-    let room = romeo.enter(&address, "Romeo", Join::default()).await?;
+    let room = romeo.join(&address, "Romeo", Join::default()).await?;
     room.set_options(&[("muc#roomconfig_roomname", "The garden")]).await?;
     assert_eq!(room.configuration().await?.field("muc#roomconfig_roomname").expect("a name").values, ["The garden"]);
     room.set_affiliation(&juliet.account, Affiliation::Member, None).await?;
@@ -116,7 +116,7 @@ async fn rooms(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     // The other two come without moderation.
     if server.make == "vesta" {
         let mut messages = romeo.messages();
-        joined?.say("Spam").await?;
+        joined?.send("Spam").await?;
         let spam = loop {
             if let it = next(&mut messages).await
                 && it.body.is_some()

@@ -60,7 +60,7 @@ fn the_manuals_functions_for_files_rooms_and_the_archive_work() {
         assert_eq!(std::fs::read(within("the transfer", both).await.0.unwrap()).unwrap(), b"Dear Romeo");
 
         let address = server.jid("garden@rooms.").to_bare();
-        romeo.enter(&address, "Romeo", Join::default()).await.unwrap().set_options(&[]).await.unwrap();
+        romeo.join(&address, "Romeo", Join::default()).await.unwrap().set_options(&[]).await.unwrap();
         room::greet(&juliet, &address).await.unwrap();
         while next(&mut messages).await.body.as_deref() != Some("Hello") {}
     }));

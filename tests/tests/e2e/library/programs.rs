@@ -56,14 +56,14 @@ fn the_examples_run() {
         echoes(&server, |arguments| example(&server, "echo_bot", arguments), &romeo).await;
 
         let (address, mut messages) = (server.jid("garden@rooms."), romeo.messages());
-        let room = romeo.enter(&address.to_bare(), "Romeo", Join::default()).await.unwrap();
+        let room = romeo.join(&address.to_bare(), "Romeo", Join::default()).await.unwrap();
         room.set_options(&[]).await.unwrap();
         let mut joins = romeo.stanzas(|it| {
             it.kind == Presence(Available) && it.from.as_ref().is_some_and(|from| from.as_str().ends_with("/Bot"))
         });
         let _bot = example(&server, "room_bot", &[address.as_str()]);
         next(&mut joins).await;
-        room.say("!ping").await.unwrap();
+        room.send("!ping").await.unwrap();
         while next(&mut messages).await.body.as_deref() != Some("pong") {}
 
         let (mut offers, mut received) = (romeo.file_offers(), Vec::new());
@@ -158,7 +158,7 @@ fn vesta_send_delivers_or_says_why_not() {
             next(&mut offers).await.accept(&mut received, &Options::default()).await
         });
         assert_eq!((sent.code, accepted.unwrap(), &received[..]), (Some(0), (), &b"Dear Romeo"[..]));
-        let room = romeo.enter(&server.jid("garden@rooms.").to_bare(), "Romeo", Join::default()).await.unwrap();
+        let room = romeo.join(&server.jid("garden@rooms.").to_bare(), "Romeo", Join::default()).await.unwrap();
         room.set_options(&[]).await.unwrap();
         send(PASSWORD, &[room.jid().as_str(), "--nick", "Cron", "Done"], "").await.success();
         while next(&mut messages).await.body.as_deref() != Some("Done") {}

@@ -123,7 +123,7 @@ impl User {
     pub async fn announce(&self) {
         let own = self.jid.clone();
         let mut presence = self.stanzas(move |it| it.from.as_ref() == Some(&own));
-        self.set_presence(None, None, 0).await.expect("a session");
+        self.set_available().await.expect("a session");
         next(&mut presence).await;
     }
 }
