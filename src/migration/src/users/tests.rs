@@ -1,3 +1,5 @@
+//! Tests of the import of user lists.
+
 use super::*;
 
 fn parse(bytes: &[u8]) -> Result<(Vec<String>, String)> {

@@ -1,3 +1,5 @@
+//! Tests of the publish-subscribe service.
+
 use vesta_engine::engine::AdminCommand;
 use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::ns;

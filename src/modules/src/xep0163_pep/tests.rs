@@ -1,3 +1,5 @@
+//! Tests of personal eventing (PEP).
+
 use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::ns;
 use vesta_xmpp::sasl::{Hash, encode_base64};

@@ -1,3 +1,5 @@
+//! Tests of HTTP upload slots.
+
 use vesta_engine::engine::AdminCommand;
 use vesta_engine::testing::{Actor, World};
 

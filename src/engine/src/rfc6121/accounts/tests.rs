@@ -1,3 +1,5 @@
+//! Tests of account administration.
+
 use std::sync::Arc;
 
 use async_trait::async_trait;

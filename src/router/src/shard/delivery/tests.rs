@@ -1,3 +1,5 @@
+//! Tests of delivery to a shard's sessions.
+
 use futures_util::FutureExt;
 use tokio::sync::mpsc;
 use vesta_engine::log::LogId;

@@ -1,3 +1,5 @@
+//! Tests of a shard's replicated state.
+
 use vesta_engine::SessionChange;
 
 use super::*;

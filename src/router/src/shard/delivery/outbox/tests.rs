@@ -1,3 +1,5 @@
+//! Tests of a session's outbox.
+
 use vesta_xmpp::PresenceType;
 
 use super::*;
