@@ -35,7 +35,7 @@ pub enum Error {
     #[error("TLS can't be set up: {0}")]
     Tls(String),
     /// Plaintext data arrived after the server's `<proceed/>`, which suggests a man-in-the-middle attack (T6).
-    #[error("the server sent data in clear where TLS was to begin")]
+    #[error("the server sent plaintext where the TLS handshake should begin")]
     DataBeforeTls,
     /// Stream negotiation or login failed.
     #[error(transparent)]
@@ -65,7 +65,7 @@ pub enum Error {
     #[error("{0} took too long")]
     TimedOut(&'static str),
     /// More than [`PENDING_MAX`](crate::PENDING_MAX) requests are waiting for a response.
-    #[error("too many requests wait for their answers")]
+    #[error("too many requests are awaiting a response")]
     TooManyRequests,
     /// A request was answered with an error.
     #[error(transparent)]

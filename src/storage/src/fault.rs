@@ -28,7 +28,7 @@ pub enum OpenError {
         reason: String,
     },
     /// The schema migration failed.
-    #[error("the tables of the database can't be brought up to date: {0}")]
+    #[error("the database schema cannot be migrated: {0}")]
     Migration(String),
 }
 

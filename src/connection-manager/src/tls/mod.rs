@@ -57,7 +57,7 @@ pub enum TlsError {
         reason: String,
     },
     /// A self-signed certificate could not be made.
-    #[error("no certificate could be made for {host}: {reason}")]
+    #[error("cannot generate a certificate for {host}: {reason}")]
     SelfSigned {
         /// The virtual host.
         host: String,

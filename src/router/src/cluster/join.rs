@@ -51,7 +51,7 @@ pub enum JoinError {
     Identity(#[from] std::io::Error),
     /// The Raft log belongs to another router.
     #[error(
-        "the log on disk belongs to the router {found:?}, the configuration says {configured:?}: use the right directory"
+        "the log on disk belongs to the router {found:?}, the configuration says {configured:?}: use this router's data directory"
     )]
     WrongDisk {
         /// The name on the disk.

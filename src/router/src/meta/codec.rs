@@ -13,7 +13,7 @@ use super::state::{MetaCommand, MetaOutcome, MetaState, Placement, RouterEntry, 
 
 /// The bytes are not a valid command, outcome or snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the log of meta holds what this version can't read: {0}")]
+#[error("the meta group's Raft log has an entry that this version cannot read: {0}")]
 pub struct MetaCodecError(String);
 
 impl From<prost::DecodeError> for MetaCodecError {

@@ -226,11 +226,11 @@ pub(crate) enum ReadError {
     Record(#[from] Damaged),
     #[error("the journal can't be recovered")]
     Tripped,
-    #[error("batch {durable} was durable, but what can be read ends at batch {reached}")]
+    #[error("batch {durable} was durable, but the readable data ends at batch {reached}")]
     Lost { durable: u64, reached: u64 },
-    #[error("what is stored is not what was written")]
+    #[error("the stored data is corrupt")]
     Changed,
-    #[error("entry {found} stands where entry {expected} belongs")]
+    #[error("found entry {found} where entry {expected} was expected")]
     Hole { expected: u64, found: u64 },
 }
 

@@ -56,7 +56,7 @@ pub struct Services {
 
 /// The server stopped for a reason other than shutdown.
 #[derive(Debug, thiserror::Error)]
-#[error("the node can no longer be called: {0}")]
+#[error("the connection to the node is closed: {0}")]
 pub struct ServeError(#[from] tonic::transport::Error);
 
 /// Serves nodes and administrators until `shutdown`. Then closes all links and waits up to a few seconds for calls in flight.

@@ -43,7 +43,7 @@ pub enum ClientError {
     #[error("the server asks for {0} iterations")]
     Iterations(u32),
     /// The server offered other mechanisms or channel bindings than the client received (XEP-0474), so the list was tampered with.
-    #[error("the server's list of mechanisms or channel bindings was changed on its way")]
+    #[error("the server's list of mechanisms or channel bindings was altered in transit")]
     Downgrade,
     /// The server's signature is wrong or missing, so the server has not proved that it holds the account's credentials.
     #[error("the server could not prove that it knows the account")]

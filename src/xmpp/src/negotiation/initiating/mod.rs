@@ -131,7 +131,7 @@ pub enum Failure {
     #[error("the server closed the stream")]
     Closed,
     /// The server violated RFC 6120.
-    #[error("the server does not keep to the protocol: {0}")]
+    #[error("the server violated the protocol: {0}")]
     Protocol(&'static str),
 }
 

@@ -22,7 +22,7 @@ use super::{Checkpoint, Command, Entities, FLAG_SLOT, Outcome, Redelivery, Shard
 
 /// Undecodable bytes: a bug, or a node that is too old.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a shard's log holds what this version can't read: {0}")]
+#[error("a shard's Raft log has an entry that this version cannot read: {0}")]
 pub struct CodecError(String);
 
 fn missing(what: &str) -> CodecError {
