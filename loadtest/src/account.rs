@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_account_reads_as_it_was_written() {
+    fn account_line_round_trips() {
         let salted = Salted::derive(Hash::Sha256, &"secret".into(), b"salt".to_vec(), 1);
         let account = Account { name: "load1".into(), password: "secret".into(), salted: Some(salted) };
         let line = account.to_line().expect("it has keys");

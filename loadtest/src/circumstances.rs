@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_tells_its_machine_and_its_time() {
+    fn report_includes_machine_and_start_time() {
         let report = Circumstances::now(Some("vesta".into())).add_to(Report::new("idle")).to_json();
         for part in ["\"label\":\"vesta\"", "\"cores\":", "\"kernel\":\"", "Z\"", "\"version\":\""] {
             assert!(report.contains(part), "{report}");

@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn medians_stand_side_by_side_and_what_exceeds_the_spread_is_marked() {
+    fn comparison_shows_medians_and_marks_changes_beyond_the_spread() {
         let text = compare(&of("vesta", &[2.0, 2.1, 1.9]), &of("vesta", &[1.0, 1.1, 0.9]));
         assert!(text.starts_with("vesta, chat: pairs 100 (runs: 3 and 3)\n"), "{text}");
         let words: Vec<_> = line_of(&text, "p99 ms").split_whitespace().collect();
@@ -160,19 +160,19 @@ mod tests {
     }
 
     #[test]
-    fn a_single_run_is_said_to_tell_no_spread() {
+    fn single_run_is_marked_as_having_unknown_spread() {
         let text = compare(&of("vesta", &[2.0]), &of("vesta", &[1.0, 1.1]));
         assert!(line_of(&text, "p99 ms").ends_with('?'), "{text}");
     }
 
     #[test]
-    fn one_label_a_file_is_compared_whatever_it_is_called() {
+    fn files_with_one_label_each_are_compared_even_if_labels_differ() {
         let text = compare(&of("main", &[2.0]), &of("faster", &[1.0]));
         assert!(text.starts_with("main → faster, chat"), "{text}");
     }
 
     #[test]
-    fn what_only_one_side_has_is_named() {
+    fn series_present_on_only_one_side_are_listed() {
         let before = [of("vesta", &[2.0]), of("ejabberd", &[9.0])].concat();
         let after = [of("vesta", &[2.0]), of("prosody", &[9.0])].concat();
         let text = compare(&before, &after);
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_in_per_cent_of_what_was() {
+    fn change_is_a_percentage_of_the_baseline() {
         assert_eq!([change(4.0, 5.0), change(0.0, 0.0), change(0.0, 2.0)], ["+25.0 %", "0.0 %", "new"]);
     }
 }

@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sectors_are_found_among_the_counts_of_a_disk() {
+    fn sectors_written_are_parsed_from_disk_stats() {
         assert_eq!(
             sectors_written(" 1646467 23583 91720642 2244174 3253345 361973 319365672 3990337 0\n"),
             Some(319_365_672)
@@ -40,7 +40,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_device_is_no_disk() {
+    fn path_without_a_device_has_no_write_count() {
         assert_eq!(written_to(Path::new("/nowhere")), None);
     }
 }

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_managed_stream_begins_behind_what_came_before() {
+    async fn enabling_stream_management_skips_earlier_stanzas() {
         let says = "<message/><enabled xmlns='urn:xmpp:sm:3' resume='true' id='x'/>";
         let (id, asked) = told(says, async |stream| enable(stream, true).await).await;
         assert_eq!(asked, "<enable xmlns='urn:xmpp:sm:3' resume='true'/>");
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stream_goes_on_with_a_count_or_not_at_all() {
+    async fn resume_returns_the_handled_count_or_a_refusal() {
         let resume = async |stream: &mut Stream| resume(stream, "x", 7).await;
         let (resumed, asked) = told("<resumed xmlns='urn:xmpp:sm:3' previd='x' h='3'/>", resume).await;
         assert_eq!(asked, "<resume xmlns='urn:xmpp:sm:3' h='7' previd='x'/>");
@@ -191,7 +191,7 @@ mod tests {
                              <a xmlns=\"urn:xmpp:sm:3\" h=\"9\"/>";
 
     #[test]
-    fn stanzas_questions_and_answers_are_found_wherever_the_bytes_are_cut() {
+    fn stanzas_ack_requests_and_acks_are_found_at_any_chunk_size() {
         for size in 1..=TRAFFIC.len() {
             let mut counter = Counter::default();
             let news: u32 = TRAFFIC.chunks(size).map(|piece| counter.take(piece)).sum();
@@ -202,13 +202,13 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_without_a_count_says_nothing() {
+    fn ack_without_a_count_is_ignored() {
         let mut counter = Counter::default();
         assert_eq!(counter.take(b"<a h=><a h=''/><a xmlns='urn:xmpp:sm:3'/>"), 0);
     }
 
     #[test]
-    fn counts_begin_anew_after_two_to_the_thirty_second() {
+    fn ack_count_wraps_around_at_u32_max() {
         let mut counter = Counter { acknowledged: u32::MAX - 1, ..Counter::default() };
         assert_eq!(counter.take(b"<a xmlns='urn:xmpp:sm:3' h='3'/>"), 5);
     }

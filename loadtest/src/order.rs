@@ -50,13 +50,13 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_in_order_is_fine() {
+    fn in_order_delivery_counts_no_errors() {
         assert_eq!(after(&[0, 1, 2]), Order { next: 3, ..Order::default() });
         assert_eq!(after(&[0, 1, 2]).lost(3), 0);
     }
 
     #[test]
-    fn losses_doubles_and_overtaking_are_told_apart() {
+    fn losses_duplicates_and_reordering_are_counted_separately() {
         let order = after(&[0, 2, 1, 1, 5]);
         assert_eq!((order.overtaken, order.doubled, order.lost(7)), (1, 1, 3));
     }

@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn an_acknowledgement_covers_all_that_was_sent_before_and_is_timed_for_each() {
+    fn cumulative_ack_records_a_latency_for_each_message() {
         let (mut acknowledging, recorder) = (sent(&[0, 0, 0]), Recorder::default());
         recorder.begin();
         let begun_us = recorder.now_us();
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_acknowledges_more_than_was_sent_is_told_of() {
+    fn ack_for_more_than_was_sent_is_an_error() {
         let taken = sent(&[1]).take(b"<a xmlns='urn:xmpp:sm:3' h='2'/>", &Recorder::default());
         assert!(matches!(taken, Err(Error::Unexpected { .. })));
     }

@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn probes_are_found_wherever_the_bytes_are_cut() {
+    fn probes_are_found_at_any_chunk_size() {
         let (probes, bytes) = written(&Writer::messages("juliet@localhost/load", 300), 4);
         assert_found_in_any_pieces(Reader::messages, &probes, &bytes);
         let (probes, bytes) = written(&Writer::presences(), 4);
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn each_kind_is_found_by_its_own_reader_only() {
+    fn message_reader_ignores_presence_probes() {
         let (_, bytes) = written(&Writer::presences(), 4);
         Reader::messages().take(&bytes, |probe| panic!("{probe:?}"));
     }

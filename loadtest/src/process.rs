@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_counts_with_its_children_and_only_once() {
+    fn process_tree_includes_each_child_once() {
         let mut child = std::process::Command::new("sleep").arg("60").spawn().expect("of every system");
         let own = Processes::own();
         assert!(own.family().contains(&child.id()));
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_read_by_their_whole_name() {
+    fn proc_fields_are_matched_by_their_full_name() {
         let status = "voluntary_ctxt_switches:\t12\nnonvoluntary_ctxt_switches:\t3\n";
         assert_eq!(value(status, "voluntary_ctxt_switches:"), 12);
         assert_eq!(value("Rss:   5 kB\nPss:                 7 kB\nPss_Dirty: 1 kB\n", "Pss:"), 7);

@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_tells_stage_counts_rate_and_time() {
+    fn progress_line_shows_stage_counts_rate_and_time() {
         let one = Snapshot { stage: "logging in".into(), done: 500, of: 1000 };
         let both = Snapshot::sum(&[one.clone(), Snapshot { done: 20, ..one }]);
         assert_eq!(both.text(51.4, Duration::from_millis(7900)), "logging in: 520 of 2000 (51/s), 7 s");

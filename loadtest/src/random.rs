@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_row_depends_on_the_seed_alone() {
+    fn random_sequence_is_determined_by_seed_and_stream_number() {
         let row = |seed, row| {
             let mut random = Random::new(seed, row);
             std::iter::repeat_with(move || random.next()).take(4).collect::<Vec<_>>()

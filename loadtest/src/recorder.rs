@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_meant_for_the_stretch_is_timed_however_late_it_comes() {
+    fn message_scheduled_in_the_measurement_window_is_timed_even_if_late() {
         let recorder = over(1_000_000, 3_000_000);
         recorder.take(900_000, [800_000]);
         recorder.take(1_500_000, [900_000, 1_400_000]);
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn times_of_another_kind_are_no_events() {
+    fn named_latencies_do_not_count_as_events() {
         let recorder = over(1_000_000, 3_000_000);
         recorder.take_named("acknowledged", 1_500_000, [900_000, 1_400_000]);
         recorder.take_named("acknowledged", 9_000_000, [2_999_999, 3_000_000]);
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_recorded_before_it_begins() {
+    fn nothing_is_recorded_before_measurement_starts() {
         let recorder = Recorder::default();
         recorder.take(5, [4]);
         recorder.take_named("acknowledged", 5, [4]);

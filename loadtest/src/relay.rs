@@ -108,7 +108,7 @@ mod tests {
     use tokio::io::AsyncWriteExt as _;
 
     #[test]
-    fn a_hello_is_read_as_it_was_written() {
+    fn relay_hello_line_round_trips() {
         for hello in [Hello { pair: 42, side: Side::A }, Hello { pair: u64::MAX, side: Side::B }] {
             let line = hello.to_string();
             assert_eq!((line.len(), Hello::parse(line.as_bytes())), (Hello::BYTES, Some(hello)));
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_one_end_sends_the_other_gets() {
+    async fn relay_forwards_bytes_between_paired_connections() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("it is bound");
         let ends = async {

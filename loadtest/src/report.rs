@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_plotted_is_for_programs_only() {
+    fn histogram_and_timeline_appear_only_in_json() {
         let mut tally = Tally { timeline: vec![5, 7], ..Tally::default() };
         tally.latencies.record(1000);
         let report = Report::default().with_latencies(&tally.latencies).with_timeline(&tally);
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn times_of_another_kind_have_their_name_before_them() {
+    fn named_latency_keys_are_prefixed_with_their_name() {
         let mut tally = Tally::default();
         assert_eq!(Report::default().with_named_latencies("acknowledged", &tally).to_json(), "{}");
         tally.named.entry("acknowledged".into()).or_default().record(1000);

@@ -64,7 +64,7 @@ mod tests {
     const FAST: Schedule = Schedule { start_us: 0, tick_us: 250, rate: 100_003, pairs: 64 };
 
     #[test]
-    fn a_message_is_due_from_the_tick_for_which_it_is_meant() {
+    fn message_becomes_due_at_its_scheduled_tick() {
         for schedule in [SLOW, FAST] {
             for number in 0..5_000 {
                 let meant_us = schedule.meant_us(number);
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rate_is_kept_to_the_message() {
+    fn schedule_matches_the_rate_exactly() {
         for schedule in [SLOW, FAST] {
             for seconds in [1, 60, 3600] {
                 let last_tick_us = schedule.start_us + seconds * SECOND_US - schedule.tick_us;
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn the_turns_of_all_pairs_make_up_the_schedule() {
+    fn per_pair_schedules_add_up_to_the_whole_schedule() {
         for schedule in [SLOW, FAST] {
             for now_us in (0..2_000_000).step_by(3_333) {
                 let turns = (0..schedule.pairs).map(|pair| schedule.of_pair(pair).due(now_us));
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_of_silence_makes_a_second_of_messages_due() {
+    fn one_second_stall_makes_one_second_of_messages_due() {
         let (before, after) = (FAST.due(1_000_000), FAST.due(2_000_000));
         assert_eq!(after - before, FAST.rate);
         assert_eq!(FAST.meant_us(before), 1_000_250);

@@ -145,14 +145,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_merged_into_nothing_stays_as_it_is() {
+    fn merging_into_an_empty_tally_preserves_the_values() {
         let mut sum = Tally::default();
         sum.merge(tally(7, &[1, 1000], &[2]));
         assert_eq!(sum, tally(7, &[1, 1000], &[2]));
     }
 
     #[test]
-    fn buckets_are_few_and_hold_everything_below_their_bound() {
+    fn histogram_has_few_buckets_and_covers_every_sample() {
         let mut latencies = Latencies::default();
         (0..100_000_000).step_by(997).for_each(|time_us| latencies.record(time_us));
         (0..1000).for_each(|time_us| latencies.record(time_us));

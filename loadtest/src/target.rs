@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn several_servers_are_one_target_or_one_each() {
+    fn target_with_several_servers_splits_into_one_per_server() {
         let line = ["", "--server", "127.0.0.1:1", "--server", "127.0.0.1:2", "--security", "clear"];
         let target = Line::try_parse_from(line).expect("well-formed").target;
         let each: Vec<_> = target.each().map(|one| (one.servers, one.security)).collect();

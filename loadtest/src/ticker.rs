@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn ticks_come_and_end_with_the_ticker() {
+    async fn ticker_ticks_until_it_is_dropped() {
         let ticker = Ticker::start(Instant::now(), Duration::from_micros(100)).expect("a thread");
         for _ in 0..10 {
             ticker.tick().await;

@@ -245,7 +245,7 @@ while True:
     }
 
     #[test]
-    fn hosts_reach_each_other_but_where_the_wire_is_cut() {
+    fn hosts_reach_each_other_unless_partitioned() {
         sandbox::run(async {
             let mut network = Network::build();
             let hosts = ["one", "two", "three"].map(|name| network.host(name));

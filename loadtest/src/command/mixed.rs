@@ -252,7 +252,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn users_do_as_much_of_everything_as_they_are_in_the_habit_of() {
+    fn user_actions_follow_the_configured_rates() {
         let habits = Habits {
             idle_percent: 0,
             messages_per_minute: 6.0,
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_no_habits_does_nothing() {
+    fn user_with_zero_rates_takes_no_action() {
         let habits = Habits {
             idle_percent: 0,
             messages_per_minute: 0.0,

@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn an_open_loop_sends_everything_that_was_meant() {
+    fn open_loop_sends_every_scheduled_message() {
         let report = run_against_relay(&["--rate", "2000", "--seconds", "1"]);
         assert_nothing_went_wrong(&report);
         assert_eq!(report["rate"], 2000);

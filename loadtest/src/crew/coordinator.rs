@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gate_opens_when_all_are_there_and_the_run_ends_when_all_are_done() {
+    fn barrier_and_end_of_run_wait_for_all_workers() {
         let mut state = State::new(2);
         let begin = || Line::Gate(Gate::Begin);
         let script = [
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn workers_at_different_gates_would_wait_for_ever() {
+    fn workers_at_different_barriers_are_an_error() {
         let mut state = State::new(2);
         assert!(state.take(0, Line::Gate(Gate::Begin)).is_ok());
         assert!(state.take(1, Line::Gate(Gate::End)).is_err());

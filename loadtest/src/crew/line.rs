@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_are_read_as_they_were_written() {
+    fn worker_protocol_lines_round_trip() {
         let mut tally = Tally { timeline: vec![3, 4], accounts: vec!["load1\tsecret".into()], ..Tally::default() };
         tally.add("lost", 2);
         tally.latencies.record(1234);

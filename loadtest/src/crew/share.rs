@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_parts_make_up_the_whole() {
+    fn shares_partition_the_range_evenly() {
         for of in 1..9 {
             let parts: Vec<Share> = (0..of).map(|index| format!("{index}/{of}").parse().expect("a part")).collect();
             for total in [0, 1, 7, 8, 100_000] {
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_part_is_refused() {
+    fn invalid_share_is_rejected() {
         assert_eq!("0/1".parse(), Ok(Share::WHOLE));
         for text in ["", "1", "1/1", "2/1", "0/0", "-1/2", "a/b"] {
             assert!(text.parse::<Share>().is_err(), "{text}");

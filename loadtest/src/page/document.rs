@@ -71,7 +71,7 @@ mod tests {
     use crate::runs::tests::runs;
 
     #[test]
-    fn a_page_needs_nothing_from_elsewhere_and_lets_no_text_become_markup() {
+    fn page_is_self_contained_and_escapes_all_text() {
         let runs = runs(&[concat!(
             r#"{"scenario":"<chat>","label":"<b>","machine":"<m>","version":"<v>","command":"<c>","security":"<s>","#,
             r#""server_cpu_seconds_per_100_000":1,"<f>":2,"latency_histogram":[[1,1]],"timeline":[[0,1],[1,2],[2,3]]}"#

@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_text_becomes_markup() {
+    fn html_special_characters_are_escaped() {
         let text = Escaped(r#"<script>alert("1")</script> & 'x'"#).to_string();
         assert_eq!(text, "&lt;script&gt;alert(&quot;1&quot;)&lt;/script&gt; &amp; &#39;x&#39;");
     }

@@ -45,14 +45,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_curve_goes_from_the_least_to_the_greatest_over_rarer_and_rarer_events() {
+    fn latency_curve_rises_from_min_to_max_over_log_percentiles() {
         let points = curve([vec![(10.0, 9.0), (1.0, 900.0)], vec![(5.0, 90.0), (100.0, 1.0)]]);
         let rounded: Vec<_> = points.iter().map(|(x, y)| ((x * 10.0).round() / 10.0, *y)).collect();
         assert_eq!(rounded, [(0.0, 1.0), (1.0, 5.0), (2.0, 10.0), (3.0, 100.0)]);
     }
 
     #[test]
-    fn of_nothing_there_is_no_curve() {
+    fn empty_histograms_give_no_curve() {
         assert!(curve([vec![], vec![(1.0, 0.0)]]).is_empty());
         assert_eq!(curve([vec![(2.0, 1.0)]]), [(0.0, 2.0)]);
     }

@@ -97,7 +97,7 @@ mod tests {
     use crate::runs::tests::runs;
 
     #[test]
-    fn tables_and_commands_are_written_and_nothing_breaks_a_table() {
+    fn markdown_has_commands_and_tables_with_escaped_cells() {
         let runs = runs(&[
             r#"{"scenario":"chat","label":"a|b","pairs":2,"p99_ms":1.5,"command":"loadtest chat\n--pid 1"}"#,
             r#"{"scenario":"chat","label":"a|b","pairs":2,"p99_ms":2.5}"#,

@@ -126,7 +126,7 @@ mod tests {
     use crate::runs::{gather, tests::runs};
 
     #[test]
-    fn what_was_not_measured_is_not_drawn() {
+    fn plots_without_data_are_omitted() {
         let runs = runs(&[r#"{"scenario":"idle","label":"vesta","latency_histogram":[],"timeline":[[0,1],[1,9]]}"#]);
         let groups = gather(&runs);
         assert!(costs(&groups[0], &["vesta"]).is_none());

@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn an_axis_may_go_downwards_as_heights_do() {
+    fn axis_can_map_to_decreasing_coordinates() {
         let scale = Scale::from_zero(10.0, (200.0, 0.0));
         assert_eq!([scale.at(0.0), scale.at(10.0)], [200.0, 0.0]);
     }

@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_have_three_digits_that_mean_something() {
+    fn values_are_formatted_with_three_significant_digits() {
         let values = [0.0, 0.0704, 8.5, 14.38, 168.4, 19_700.0, 1_234_567.8, -13.84, -1234.0, 100_000.0];
         let texts = ["0", "0.07", "8.5", "14.4", "168", "19,700", "1,234,568", "-13.8", "-1,234", "100,000"];
         assert_eq!(values.map(format), texts);
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn figures_have_names_for_people() {
+    fn metrics_have_human_readable_titles() {
         assert_eq!(title(CPU), "CPU s per 100,000");
         assert_eq!(title("disk_bytes_per_100_000"), "disk bytes per 100,000");
         assert!(is_headline("messages_per_second") && is_headline("lost") && !is_headline("seconds"));

@@ -145,7 +145,7 @@ pub mod tests {
     }
 
     #[test]
-    fn a_line_is_told_apart_into_parameters_and_figures() {
+    fn run_line_is_split_into_parameters_and_metrics() {
         let line = r#"{"scenario":"chat","label":"vesta","version":"0.1","pairs":100,"security":"clear","p99_ms":1.5}"#;
         let run = &runs(&[line])[0];
         assert_eq!((run.scenario(), run.label()), ("chat", "vesta"));
@@ -155,7 +155,7 @@ pub mod tests {
     }
 
     #[test]
-    fn every_field_but_the_scenario_may_be_missing_or_of_another_kind() {
+    fn every_field_but_the_scenario_may_be_missing_or_mistyped() {
         let machine = r#""machine":{"cores":2,"kernel":"6"}"#;
         let line = format!(r#"{{"scenario":"idle",{machine},"timeline":[[0,5],"x",[1]],"command":null}}"#);
         let run = &runs(&["", &line])[0];
@@ -167,7 +167,7 @@ pub mod tests {
     }
 
     #[test]
-    fn what_is_no_run_is_refused_with_its_line() {
+    fn invalid_run_is_rejected_with_its_line_number() {
         assert!(parse_all("{\"scenario\":\"idle\"}\n\n[1]").expect_err("a list").starts_with("line 3: "));
         assert_eq!(parse_all(r#"{"label":"vesta"}"#).expect_err("no scenario"), "line 1: it names no scenario");
     }

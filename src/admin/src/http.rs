@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn readiness_is_a_status_and_a_reason() {
+    async fn readyz_returns_a_status_code_and_a_reason() {
         assert!(get("/readyz", true).await.starts_with("HTTP/1.1 200"));
         let answer = get("/readyz", false).await;
         assert!(answer.starts_with("HTTP/1.1 503") && answer.contains("[not yet] listeners"), "{answer}");
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_process_that_answers_is_alive_whatever_it_waits_for() {
+    async fn liveness_probes_succeed_while_not_ready() {
         assert!(get("/healthz", false).await.starts_with("HTTP/1.1 200"));
         assert!(get("/livez", false).await.starts_with("HTTP/1.1 200"));
     }

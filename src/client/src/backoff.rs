@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_double_up_to_the_longest_and_vary_by_half() {
+    fn backoff_doubles_up_to_the_maximum_with_jitter() {
         let backoff = Backoff::default();
         for (attempt, shortest, longest) in [(0, 500, 1000), (1, 1000, 2000), (5, 16_000, 32_000), (99, 30_000, 60_000)]
         {

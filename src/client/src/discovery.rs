@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn among_equals_chance_decides_by_weight() {
+    fn equal_priority_srv_records_are_picked_randomly_by_weight() {
         let equals = || vec![record(1, 0, "none"), record(1, 10, "light"), record(1, 90, "heavy")];
         assert_eq!(hosts(equals(), 9)[0], "light");
         assert_eq!(hosts(equals(), 10)[0], "heavy");
@@ -157,13 +157,13 @@ mod tests {
     }
 
     #[test]
-    fn a_domain_is_asked_for_by_its_a_labels() {
+    fn domain_is_converted_to_a_labels_for_lookup() {
         assert_eq!(ascii_domain("bücher.example").ok().as_deref(), Some("xn--bcher-kva.example"));
         assert_eq!(ascii_domain("[::1]").ok().as_deref(), Some("::1"));
     }
 
     #[test]
-    fn a_server_names_an_endpoint_as_xep_0198_says() {
+    fn xep_0198_location_is_parsed_into_host_and_port() {
         let named = |location| named(location, Security::StartTls).map(|it| (it.host, it.port));
         assert_eq!(named("b.example.org:5269"), Some(("b.example.org".into(), 5269)));
         assert_eq!(named("b.example.org"), Some(("b.example.org".into(), 5222)));

@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_settings_of_tls_are_made_once_for_each_kind_of_trust() {
+    fn tls_config_is_cached_per_trust_setting_and_alpn() {
         let known = Known::default();
         let pinned = |byte| Trust::Pinned(vec![[byte; 32]]);
         let settings = |byte, direct| known.tls(&pinned(byte), direct).expect("settings");

@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_counts_only_from_whom_was_asked() {
+    fn iq_response_is_accepted_only_from_the_request_recipient() {
         let cases = [
             (None, None, true),
             (None, Some("juliet@capulet.example"), true),
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_whose_callers_gave_up_make_room() {
+    fn cancelled_requests_free_their_pending_slots() {
         let mut pending = Pending::default();
         for number in 0..PENDING_MAX {
             let request = Envelope::iq(IqType::Get, &number.to_string(), None);

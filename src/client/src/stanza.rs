@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_presence_says_what_is_not_the_default() {
+    fn presence_omits_default_values() {
         assert_eq!(written(&available(None, None, 0)), "<presence/>");
         assert_eq!(
             written(&available(Some(Show::DoNotDisturb), Some("<busy>"), -1)),

@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn neighbours_in_an_ipv6_network_count_as_one_and_mapped_addresses_as_ipv4() {
+    fn ipv6_addresses_group_by_64_bit_prefix_and_mapped_ones_count_as_ipv4() {
         let network = |text: &str| network_of(text.parse().unwrap());
         assert_eq!(network("2001:db8:1:2::1"), network("2001:db8:1:2:ffff::9"));
         assert_ne!(network("2001:db8:1:2::1"), network("2001:db8:1:3::1"));

@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_forgets_addresses_that_are_gone() {
+    fn table_evicts_idle_addresses() {
         let (mut table, mut now) = (PerAddress::new(Rate { per_second: 1.0, burst: 1.0 }), Instant::now());
         for number in 0..100_000u32 {
             now += Duration::from_millis(1);

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bucket_in_debt_says_when_it_is_out_of_it() {
+    fn overdrawn_token_bucket_returns_the_wait_time() {
         let rate = Rate { per_second: 10.0, burst: 5.0 };
         let now = Instant::now();
         let mut bucket = Bucket::new(rate, now);

@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn waves_are_even_and_take_the_idlest_first() {
+    fn drain_batches_are_even_and_close_the_idlest_sessions_first() {
         let mut silences = vec![5, 0, 70, 3, 900, 1, 20];
         let mut waves = Vec::new();
         for left in (1..=4).rev() {
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn settling_takes_half_of_the_time_at_most_and_waves_end_before_it_is_over() {
+    fn drain_delay_is_capped_at_half_the_timeout_and_batches_end_before_the_deadline() {
         let now = Instant::now();
         let (within, settle) = (Duration::from_secs(10), Duration::from_secs(60));
         let schedule = Schedule::new(&Leaving { within, settle }, now);

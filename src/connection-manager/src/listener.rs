@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_connection_sends_at_once_and_ends_when_its_peer_acknowledges_nothing() {
+    async fn accepted_socket_has_tcp_nodelay_and_a_user_timeout() {
         let (any, time_limit) = ("127.0.0.1:0".parse().expect("an address"), Duration::from_secs(7));
         let listener = Listener::bind(any, Protocol::Starttls, 1, time_limit).expect("a port");
         let address = listener.address().expect("it is bound");

@@ -22,7 +22,7 @@ Vesta implements RFC 6120 and RFC 6121 for clients and servers, RFC 7622 address
 const REMEDY: &str = "is out of date: run `VESTA_UPDATE=1 tests/run tidy` and commit the result";
 
 #[test]
-fn every_file_of_a_specification_is_in_the_list_with_that_specification() {
+fn every_xep_source_file_has_a_registered_module() {
     let files: Vec<u16> = source_files().iter().filter_map(|name| number_of(name)).collect();
     let modules = list(&Config::default(), Timestamp::default());
     for number in &files {
@@ -38,7 +38,7 @@ fn every_file_of_a_specification_is_in_the_list_with_that_specification() {
 }
 
 #[test]
-fn no_specification_is_named_twice() {
+fn no_xep_is_declared_by_two_modules() {
     let supported = supported();
     for pair in supported.windows(2) {
         assert_ne!(pair[0].number, pair[1].number, "XEP-{:04} stands in two modules", pair[0].number);
@@ -46,7 +46,7 @@ fn no_specification_is_named_twice() {
 }
 
 #[test]
-fn every_module_has_a_key_of_its_name_that_can_switch_it_off() {
+fn every_module_can_be_disabled_by_its_config_key() {
     let mut values = toml::Table::try_from(Config::default()).expect("the configuration is a table");
     // `authentication.providers` enables guests, and `[proxy]` the proxy.
     for (_, module) in list(&Config::default(), Timestamp::default())

@@ -208,7 +208,7 @@ mod tests {
 
     /// §3: a contact gets the time since the account was last online, and its last status text.
     #[test]
-    fn a_contact_learns_when_the_last_resource_went_and_with_which_words() {
+    fn contact_gets_time_since_last_logout_and_status_text() {
         let world = world();
         world.befriend("romeo@example.net", "juliet@example.com");
         let romeo = world.online("romeo@example.net/orchard");
@@ -251,7 +251,7 @@ mod tests {
 
     /// T31: a requester who may not see the presence cannot distinguish an existing account from a missing one.
     #[test]
-    fn a_stranger_is_told_nothing() {
+    fn last_activity_does_not_reveal_account_existence_to_strangers() {
         let world = world();
         let romeo = world.online("romeo@example.net/orchard");
         world.online("juliet@example.com/balcony").disconnects();
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn an_account_that_was_never_there_has_no_last_activity() {
+    fn account_that_was_never_online_has_no_last_activity() {
         let world = world();
         let juliet = world.connect("juliet@example.com/balcony");
         juliet.sends(&get("juliet@example.com"));
@@ -270,14 +270,14 @@ mod tests {
     }
 
     #[test]
-    fn a_status_is_cut_at_a_whole_character() {
+    fn status_is_truncated_at_a_character_boundary() {
         assert_eq!(cut("añb".into(), 2), "a");
         assert_eq!(cut("añb".into(), 3), "añ");
         assert_eq!(cut("a".into(), 1024), "a");
     }
 
     #[test]
-    fn a_record_is_read_as_it_was_written() {
+    fn record_round_trips_through_bytes() {
         for status in [None, Some("Heading Home, 3 o'clock".to_owned())] {
             let record = Record { at: Timestamp(1_166_549_999_500), status };
             assert_eq!(Record::from_bytes(&record.to_bytes()), Some(record));

@@ -233,7 +233,7 @@ mod tests {
 
     /// §8: an account answers its owner, with its available resources as items.
     #[test]
-    fn the_own_account_tells_its_available_resources() {
+    fn own_account_lists_available_resources_as_items() {
         let world = world();
         let juliet = world.online("juliet@example.com/balcony");
         world.connect("juliet@example.com/without-presence");
@@ -248,7 +248,7 @@ mod tests {
 
     /// §8: a contact that may see the account's presence may also query its disco data.
     #[test]
-    fn a_contact_that_is_subscribed_is_answered() {
+    fn subscribed_contact_can_query_account_disco() {
         let world = world();
         world.befriend("romeo@example.net", "juliet@example.com");
         let romeo = world.online("romeo@example.net/orchard");
@@ -260,7 +260,7 @@ mod tests {
 
     /// T31: every query from a stranger is answered as if the account did not exist.
     #[test]
-    fn a_stranger_can_not_tell_a_hidden_account_from_none() {
+    fn disco_does_not_reveal_account_existence_to_strangers() {
         let world = world();
         let romeo = world.online("romeo@example.net/orchard");
         world.online("juliet@example.com/balcony");

@@ -230,7 +230,7 @@ mod tests {
 
     /// §2.3: every resource can read an element that one resource has stored. An element that was never stored is returned empty.
     #[test]
-    fn an_element_is_kept_for_all_resources_of_the_account() {
+    fn stored_element_is_readable_by_all_resources_of_the_account() {
         let world = world(Config::default());
         let denmark = world.online("hamlet@example.com/denmark");
         finds(&denmark, ASKED, ASKED);
@@ -255,7 +255,7 @@ mod tests {
 
     /// §2.3: a user cannot read or write another account's storage, or learn whether the account exists.
     #[test]
-    fn somebody_elses_storage_can_not_be_reached() {
+    fn another_accounts_private_storage_is_inaccessible() {
         let world = world(Config::default());
         stores(&world.online("hamlet@example.com/denmark"), PREFS);
         let macbeth = world.online("macbeth@example.com/scotland");
@@ -269,7 +269,7 @@ mod tests {
 
     /// §2.3: no element, a reserved namespace, or two namespaces in one request.
     #[test]
-    fn what_is_no_private_data_is_refused() {
+    fn invalid_private_storage_requests_are_rejected() {
         let world = world(Config::default());
         let hamlet = world.online("hamlet@example.com/denmark");
         is_refused(&hamlet, "get", "<query xmlns='jabber:iq:private'/>", "modify", "bad-request");
@@ -295,7 +295,7 @@ mod tests {
 
     /// T33: a request that exceeds the quota changes nothing.
     #[test]
-    fn a_storage_that_would_be_too_large_is_refused() {
+    fn write_that_exceeds_the_quota_is_rejected() {
         let too_long = format!(
             "<query xmlns='jabber:iq:private'><exodus xmlns='exodus:prefs'>{}</exodus></query>",
             "x".repeat(300)
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn while_the_store_is_away_the_client_is_told_to_wait() {
+    fn unavailable_store_returns_a_wait_error() {
         let world = world(Config::default());
         let hamlet = world.online("hamlet@example.com/denmark");
         world.store().set_away(true);

@@ -200,7 +200,7 @@ mod tests {
 
     /// §3.1: the client requests the fields and submits them. Afterwards the name is taken.
     #[test]
-    fn an_account_is_made_before_authentication() {
+    fn account_is_registered_before_authentication() {
         let world = world(true);
         let asked = format!("<iq type='get' id='reg1' to='example.com'>{}</iq>", query(""));
         let answer = text(&world.register("example.com", "example.com", &asked));
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn new_accounts_can_be_switched_off_alone() {
+    fn account_creation_can_be_disabled_separately() {
         assert!(world(true).engine().offers_registration("example.com"));
         assert!(!world(false).engine().offers_registration("example.com"));
         let modules = crate::all(&crate::Config::default(), vesta_engine::Timestamp(0));

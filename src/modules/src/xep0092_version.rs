@@ -83,7 +83,7 @@ mod tests {
 
     /// §3, §5: the result has the name and version, and the operating system only if configured.
     #[test]
-    fn the_operating_system_is_told_where_it_is_configured() {
+    fn operating_system_is_reported_only_if_configured() {
         for show_os in [false, true] {
             let config = Config { show_os, ..Config::default() };
             let world = World::new(vec![Arc::new(SoftwareVersion::new(&config))]);

@@ -138,7 +138,7 @@ mod tests {
 
     /// §2: disco#info has the configured addresses in a form next to the features.
     #[test]
-    fn the_addresses_stand_in_the_servers_information() {
+    fn contact_addresses_appear_in_server_disco_info() {
         let config = Config {
             abuse: vec!["mailto:abuse@example.com".into(), "xmpp:abuse@example.com".into()],
             security: vec!["https://example.com/security".into()],

@@ -55,7 +55,7 @@ mod tests {
 
     /// §4.2: a client pings its server, by its domain or by its own account.
     #[test]
-    fn the_server_and_the_own_account_answer() {
+    fn ping_to_server_or_own_account_is_answered() {
         let world = World::new(vec![Arc::new(Ping)]);
         let juliet = world.online("juliet@example.com/balcony");
         juliet.sends(&format!("<iq type='get' id='c2s1' to='example.com'>{PING}</iq>"));
@@ -67,7 +67,7 @@ mod tests {
 
     /// T14: an account that exists answers a stranger's ping like one that does not.
     #[test]
-    fn somebody_elses_account_does_not_answer() {
+    fn ping_to_another_account_fails_whether_or_not_it_exists() {
         let world = World::new(vec![Arc::new(Ping)]);
         let romeo = world.online("romeo@example.net/orchard");
         world.account("juliet@example.com");

@@ -287,7 +287,7 @@ mod tests {
 
     /// §7: a resource that receives the message under RFC 6121 needs no copy. A resource with negative priority does.
     #[test]
-    fn a_message_to_the_bare_jid_is_copied_to_those_that_do_not_take_it() {
+    fn bare_jid_message_is_copied_only_to_resources_that_do_not_receive_it() {
         let world = world();
         let romeo = world.online(ORCHARD);
         let juliet = copied(&world, BALCONY);
@@ -303,7 +303,7 @@ mod tests {
 
     /// §7: an offline message is copied too. A resource that has not sent initial presence gets the message itself later.
     #[test]
-    fn a_message_that_waits_is_copied_to_those_that_decline_it() {
+    fn offline_message_is_copied_to_negative_priority_resources() {
         let offline = OfflineMessages::new(&xep0160_offline::Config::default());
         let world = World::new(vec![Arc::new(Carbons), Arc::new(offline)]);
         let romeo = world.online(ORCHARD);
@@ -335,7 +335,7 @@ mod tests {
 
     /// §4, §5, §10.1: enabling and disabling are idempotent, and apply only to the requesting session.
     #[test]
-    fn copies_are_turned_on_and_off_by_the_session_itself() {
+    fn carbons_are_enabled_and_disabled_per_session() {
         let world = world();
         let romeo = world.online(ORCHARD);
         let chamber = copied(&world, "juliet@example.com/chamber");
@@ -383,7 +383,7 @@ mod tests {
 
     /// §6
     #[test]
-    fn what_is_copied_is_copied_and_nothing_else() {
+    fn only_eligible_messages_are_carbon_copied() {
         for (kind, content, received, sent) in CASES {
             let world = world();
             let romeo = world.online(ORCHARD);
@@ -455,7 +455,7 @@ mod tests {
     /// T24: a genuine copy comes from the account's own JID, and a copy forged by a client is never delivered as one. The edge strips it.
     /// If one got through, it would be an ordinary message from its sender.
     #[test]
-    fn nobody_makes_anothers_message_appear_as_a_copy() {
+    fn forged_carbon_is_never_delivered_as_a_carbon() {
         let forged = "<received xmlns='urn:xmpp:carbons:2'><forwarded xmlns='urn:xmpp:forward:0'>\
                       <message xmlns='jabber:client' type='chat' from='nurse@example.com/x' to='juliet@example.com'>\
                       <body>Marry Paris</body></message></forwarded></received>";
@@ -476,7 +476,7 @@ mod tests {
 
     /// §10.3, RFC 6121 §8.5.2: an error in reply to a copy is dropped, and an undelivered copy is not stored.
     #[test]
-    fn an_error_for_a_copy_and_a_copy_that_did_not_arrive_go_nowhere() {
+    fn carbon_errors_and_undelivered_carbons_are_dropped() {
         let world = World::new(vec![
             Arc::new(crate::xep0160_offline::OfflineMessages::new(&crate::xep0160_offline::Config::default())),
             Arc::new(Carbons),
@@ -495,7 +495,7 @@ mod tests {
 
     /// XEP-0313 §3.2: a copy is made once the message is durable, and carries the id from its owner's archive.
     #[test]
-    fn copies_bear_the_ids_of_their_owners_archives() {
+    fn carbons_carry_the_stanza_id_of_their_owners_archive() {
         let config = xep0313_archive::Config::default();
         let world = World::new(vec![Arc::new(Archive::new(&config)), Arc::new(Carbons)]);
         let romeo = world.online(ORCHARD);

@@ -84,7 +84,7 @@ mod rim {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn identifiers_are_of_one_length_and_differ() {
+    fn random_ids_have_fixed_length_and_differ() {
         let (one, other) = (super::random_id(), super::random_id());
         assert_eq!(one.len(), 26);
         assert_ne!(one, other);

@@ -21,7 +21,7 @@ fn write(file: &Path, content: &str) -> String {
 }
 
 #[test]
-fn what_is_wrong_with_a_configuration_is_said_with_the_remedy() {
+fn configuration_errors_state_the_remedy() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("vesta.toml");
     for (content, told) in [
@@ -74,7 +74,7 @@ fn the_printed_default_is_a_good_configuration() {
 }
 
 #[test]
-fn a_role_of_a_cluster_says_which_key_it_lacks() {
+fn cluster_role_reports_its_missing_configuration_key() {
     let directory = tempfile::tempdir().expect("a directory");
     let config = write(&directory.path().join("vesta.toml"), "administration.http = \"127.0.0.1:0\"");
     let data = directory.path().join("data");
@@ -88,7 +88,7 @@ fn a_role_of_a_cluster_says_which_key_it_lacks() {
 }
 
 #[test]
-fn ctl_says_where_it_has_looked_for_a_server() {
+fn ctl_error_says_where_it_looked_for_the_server() {
     let directory = tempfile::tempdir().expect("a directory");
     let refused =
         vesta(&["ctl", "--data", directory.path().to_str().expect("a plain path"), "user", "list", "a.example"]);
@@ -98,7 +98,7 @@ fn ctl_says_where_it_has_looked_for_a_server() {
 }
 
 #[test]
-fn certificates_are_issued_by_an_authority_and_never_overwritten() {
+fn certificates_are_issued_by_a_ca_and_never_overwritten() {
     use std::os::unix::fs::PermissionsExt;
     let directory = tempfile::tempdir().expect("a directory");
     let place = directory.path().to_str().expect("a plain path");

@@ -134,14 +134,14 @@ async fn keeps_bans(memory: &dyn Reputation) {
 }
 
 #[tokio::test]
-async fn one_connection_manager_remembers_by_itself() {
+async fn in_memory_reputation_tracks_failures_and_bans() {
     counts_failures(&OwnReputation::default()).await;
     forgets_failures(&OwnReputation::new(SHORT)).await;
     keeps_bans(&OwnReputation::default()).await;
 }
 
 #[tokio::test]
-async fn all_connection_managers_remember_in_redis() {
+async fn redis_reputation_tracks_failures_and_bans() {
     let redis = Redis::start();
     let memory = redis.memory("cm-1", HOUR).await;
     counts_failures(&memory).await;
@@ -150,7 +150,7 @@ async fn all_connection_managers_remember_in_redis() {
 }
 
 #[tokio::test]
-async fn connection_managers_learn_from_each_other_through_redis() {
+async fn connection_managers_share_reputation_through_redis() {
     let redis = Redis::start();
     let (one, two, three) =
         tokio::join!(redis.memory("cm-1", HOUR), redis.memory("cm-2", HOUR), redis.memory("cm-3", HOUR));

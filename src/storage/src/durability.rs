@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn the_settings_decide_what_a_commit_survives() {
+    fn postgres_settings_determine_commit_durability() {
         assert_eq!(judged("on", "on", "on", ""), (true, false));
         assert_eq!(judged("on", "on", "on", "FIRST 1 (b)"), (true, true));
         assert_eq!(judged("local", "on", "on", "FIRST 1 (b)"), (true, false));

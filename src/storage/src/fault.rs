@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn codes_are_sorted_by_what_is_to_be_done() {
+    fn sqlstate_codes_map_to_fault_kinds() {
         let kind = |code: &str| match from_code(code, String::new()) {
             Fault::Away(_) => "away",
             Fault::Refused(_) | Fault::Unsuitable(_) => "refused",

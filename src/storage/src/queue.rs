@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn where_there_is_no_room_a_write_fails_at_once_and_later_ones_may_do() {
+    fn full_queue_rejects_a_write_immediately_and_accepts_later_ones() {
         let account = BareJid::parse("romeo@montague.example").expect("a JID");
         let (told, outcomes) = channel();
         let (queue, mut writer) = Queue::new(Room::new());
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_is_bounded_by_number_too() {
+    fn write_queue_is_also_bounded_by_count() {
         let account = BareJid::parse("romeo@montague.example").expect("a JID");
         let (told, outcomes) = channel();
         let (queue, _writer) = Queue::new(Room::new());

@@ -117,14 +117,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_absence_is_not_noticed_while_it_is_shorter_than_allowed() {
+    async fn retries_hide_an_outage_shorter_than_the_timeout() {
         let begun = Instant::now();
         assert_eq!(back_at(&retry(), begun + Duration::from_secs(29)).await, Ok(()));
         assert!(begun.elapsed() <= Duration::from_secs(29) + LONGEST_PAUSE);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_longer_one_fails_all_that_comes_until_it_is_over() {
+    async fn outage_longer_than_the_timeout_fails_requests_fast_until_recovery() {
         let (retry, begun) = (retry(), Instant::now());
         let back = begun + Duration::from_secs(60);
         assert_eq!(back_at(&retry, back).await, away());
@@ -143,7 +143,7 @@ mod tests {
 
     /// P3: offline messages are not looked up while the database is considered unavailable.
     #[tokio::test(start_paused = true)]
-    async fn who_has_waited_in_vain_while_others_were_served_has_not_found_it_away() {
+    async fn timeout_while_other_requests_succeed_does_not_mark_the_database_unavailable() {
         let retry = retry();
         let in_vain = retry.waiting();
         tokio::time::advance(Duration::from_secs(3)).await;
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_store_that_is_closed_waits_no_longer() {
+    async fn closed_store_stops_retrying_immediately() {
         let retry = retry();
         retry.stop.cancel();
         let begun = Instant::now();

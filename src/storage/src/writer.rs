@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn a_locked_shard_fails_as_a_whole_and_alone() {
+    fn lock_contention_fails_all_writes_of_that_shard_only() {
         let contended = Fault::Contended(String::new());
         let parts = split([1, 1, 2].map(write).into(), &contended).unwrap_or_default();
         assert_eq!(shards(&parts), [vec![1, 1], vec![2]]);
@@ -331,12 +331,12 @@ mod tests {
     }
 
     #[test]
-    fn when_the_database_is_away_all_have_failed() {
+    fn unavailable_database_fails_the_whole_batch() {
         assert!(split([1, 2].map(write).into(), &Fault::Away(String::new())).is_err());
     }
 
     #[test]
-    fn a_commit_of_unknown_outcome_is_repeated_only_if_that_changes_no_answer() {
+    fn commit_with_unknown_outcome_is_retried_only_if_idempotent() {
         let failure = Failure { fault: Fault::Away(String::new()), commit_unknown: true };
         let mut part = vec![write(1)];
         assert!(failure.may_be_repeated(&part));

@@ -224,7 +224,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_are_known_one_by_one_while_they_are_new() {
+    fn recent_entry_ids_are_tracked_individually() {
         let mut got = Entries::default();
         assert!(!got.has(1));
         for id in [30, 10, 40, 30] {
@@ -245,7 +245,7 @@ mod tests {
 
     /// P2: offline messages are older than the messages received since, but are still recognized.
     #[test]
-    fn entries_that_have_waited_are_known_whatever_came_since() {
+    fn offline_message_ids_are_not_evicted_by_newer_messages() {
         let stanza =
             |logged, flags| Envelope { logged, flags, ..Envelope::new(StanzaType::Message(MessageType::Chat)) };
         let mut got = Entries::default();
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_heard_is_known_room_by_room() {
+    fn high_water_mark_is_tracked_per_room() {
         let entry = |room, logged| BroadcastEntry { source: room, logged };
         let mut heard = Heard::default();
         assert!(heard.has(entry(1, 7)), "nothing is known of it");

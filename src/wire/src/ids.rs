@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_shard_of_an_account_is_frozen() {
+    fn account_shard_is_deterministic_and_all_shards_are_used() {
         assert_eq!(shard_of("juliet@example.com", 64), shard_of("juliet@example.com", 64));
         let spread: std::collections::HashSet<_> =
             (0..1000).map(|n| shard_of(&format!("user{n}@example.com"), 64)).collect();

@@ -141,7 +141,7 @@ mod tests {
     proptest! {
         /// A false positive would lose a message.
         #[test]
-        fn exactly_those_are_known_that_came_within_the_span(come in vec(1..4 * SPAN, 1..60)) {
+        fn deduplication_matches_exactly_the_keys_seen_within_the_window(come in vec(1..4 * SPAN, 1..60)) {
             let of = |some: &[u64]| some.iter().map(|sequence| from(7, *sequence)).collect::<Postmarks>();
             let (first, second) = come.split_at(come.len() / 2);
             let mut postmarks = of(first);
@@ -157,13 +157,13 @@ mod tests {
     }
 
     #[test]
-    fn who_was_silent_for_longest_is_forgotten() {
+    fn least_recently_active_sender_is_evicted() {
         let postmarks: Postmarks = (0..SENDERS_MAX as u64).chain([0, 1_000]).map(|sender| from(sender, 1)).collect();
         assert!(postmarks.has(from(0, 1)) && !postmarks.has(from(1, 1)) && postmarks.has(from(2, 1)));
     }
 
     #[test]
-    fn the_last_messages_are_known_when_they_come_from_another_session() {
+    fn recent_origin_ids_are_deduplicated_across_sessions() {
         let called = |sender, origin| Postmark { origin, ..from(sender, origin) };
         let mut postmarks: Postmarks = (1..=ORIGINS_MAX as u64 + 1).map(|origin| called(7, origin)).collect();
         postmarks.forget(called(7, 3));

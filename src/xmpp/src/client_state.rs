@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_states_are_read_and_nothing_else() {
+    fn only_active_and_inactive_parse_as_csi_states() {
         let read = |xml: &str| ClientState::read(&Element::parse(xml.as_bytes()).expect("XML"));
         assert_eq!(read("<active xmlns='urn:xmpp:csi:0'/>"), Some(ClientState::Active));
         assert_eq!(read("<inactive xmlns='urn:xmpp:csi:0'/>"), Some(ClientState::Inactive));

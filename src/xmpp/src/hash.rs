@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn where_a_part_ends_makes_a_difference() {
+    fn digest_depends_on_part_boundaries() {
         assert_eq!(digest128(&[b"ab", b"c"]), digest128(&[b"ab", b"c"]));
         assert_ne!(digest128(&[b"ab", b"c"]), digest128(&[b"a", b"bc"]));
         assert_ne!(digest128(&[b"ab"]), digest128(&[b"ab", b""]));

@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_client_says_is_read() {
+    fn client_stream_management_elements_are_parsed() {
         assert_eq!(
             read("<enable xmlns='urn:xmpp:sm:3' resume='true' max='60'/>"),
             Ok(Some(Command::Enable { resume: true, max: Some(60) }))
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_malformed_is_refused() {
+    fn malformed_stream_management_elements_are_rejected() {
         for xml in [
             "<a xmlns='urn:xmpp:sm:3'/>",
             "<a xmlns='urn:xmpp:sm:3' h='-1'/>",
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_comes_behind_the_start_is_counted() {
+    fn stanza_counters_are_relative_to_their_starting_offsets() {
         let mut counters = Counters::new(5, 9);
         assert_eq!((counters.handled(3), counters.handled(5), counters.handled(8)), (0, 0, 3));
         assert_eq!(counters.acknowledged(), 9);
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_count_changes_nothing_and_one_too_high_is_an_error() {
+    fn stale_ack_is_ignored_and_too_high_ack_is_an_error() {
         let mut counters = Counters::new(0, 0);
         assert_eq!(counters.acknowledge(3, 4), Ok(true));
         assert_eq!(counters.acknowledge(3, 4), Ok(false));
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn the_error_says_both_counts() {
+    fn handled_count_too_high_error_includes_both_counts() {
         let mut out = Vec::new();
         StreamError::from(TooMany { handled: 10, sent: 8 }).write(&mut out);
         let written = String::from_utf8(out).expect("UTF-8");

@@ -63,12 +63,12 @@ mod tests {
     }
 
     #[test]
-    fn markup_quotes_and_line_ends_are_written_as_references() {
+    fn markup_quotes_and_line_endings_are_escaped() {
         assert_eq!(escaped("a<b>&'\"\r\n\tc"), "a&lt;b&gt;&amp;&apos;&quot;&#13;&#10;&#9;c");
     }
 
     #[test]
-    fn plain_text_is_told_from_text_with_one_special_character() {
+    fn is_plain_detects_every_character_that_needs_escaping() {
         for character in (0..=0x7F).map(char::from).chain(['é', '\u{FFFD}', '\u{FFFE}']) {
             let text = format!("romeo@montague.example/{character}orchard");
             assert!(!is_plain(text.as_bytes()) || escaped(&text) == text, "{character:?}");
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn what_xml_cannot_carry_becomes_the_replacement_character() {
+    fn illegal_xml_characters_become_the_replacement_character() {
         assert_eq!(escaped("a\u{0}b\u{FFFE}c\u{FFFF}d\u{FFFD}"), "a\u{FFFD}b\u{FFFD}c\u{FFFD}d\u{FFFD}");
     }
 }

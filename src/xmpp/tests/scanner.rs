@@ -150,7 +150,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 512, ..ProptestConfig::default() })]
 
     #[test]
-    fn hostile_text_is_refused_or_read_alike_by_all(bytes in hostile(), cuts: Vec<usize>) {
+    fn hostile_input_is_refused_or_matches_reference_parsers(bytes in hostile(), cuts: Vec<usize>) {
         oracle::check(&in_stream(&bytes), &cuts);
         let within = [b"<message>", bytes.as_slice(), b"</message>"].concat();
         oracle::check(&in_stream(&within), &cuts);
@@ -158,7 +158,7 @@ proptest! {
     }
 
     #[test]
-    fn well_formed_stanzas_are_read_alike_by_all(bytes in well_formed(), cuts: Vec<usize>) {
+    fn well_formed_stanzas_match_reference_parsers(bytes in well_formed(), cuts: Vec<usize>) {
         let bytes = in_stream(&bytes);
         let scan = oracle::scan(vesta_xmpp::scan::Limits::AUTHENTICATED, [bytes.as_slice()]);
         prop_assert_eq!(scan.error, None);
@@ -166,19 +166,19 @@ proptest! {
     }
 
     #[test]
-    fn damaged_stanzas_are_refused_or_read_alike_by_all(bytes in damaged(well_formed()), cuts: Vec<usize>) {
+    fn corrupted_stanzas_are_refused_or_match_reference_parsers(bytes in damaged(well_formed()), cuts: Vec<usize>) {
         oracle::check(&in_stream(&bytes), &cuts);
     }
 
     #[test]
-    fn damaged_headers_are_refused_or_read_alike_by_all(
+    fn corrupted_headers_are_refused_or_match_reference_parsers(
         bytes in damaged(Just(in_stream(b"<message/></stream:stream>"))), cuts: Vec<usize>
     ) {
         oracle::check(&bytes, &cuts);
     }
 
     #[test]
-    fn any_text_comes_back_as_it_was_written(text: String, control in "[\\x00-\\x20\u{FFF0}-\u{FFFF}]{0,8}") {
+    fn arbitrary_text_round_trips_with_illegal_characters_replaced(text: String, control in "[\\x00-\\x20\u{FFF0}-\u{FFFF}]{0,8}") {
         let text = text + &control;
         let carried: String = text
             .chars()

@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_is_read_back_and_any_change_is_noticed() {
+    fn ledger_message_round_trips_and_alterations_are_detected() {
         let line = Line { from: 1, to: 2, sequence: 30 };
         let text = line.text("run");
         assert_eq!(Line::from_text("run", &text), Ok(line));

@@ -367,7 +367,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_gives_an_order_and_every_round_has_every_fault() {
+    fn fault_plan_is_deterministic_per_seed_and_each_round_has_every_fault() {
         let two = plan(&Fault::ALL, 7, 2);
         assert_eq!(two, plan(&Fault::ALL, 7, 2));
         assert_ne!(two, plan(&Fault::ALL, 8, 2));

@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_pass_until_the_connection_is_cut_or_led_elsewhere() {
+    fn relay_forwards_bytes_until_cut_or_redirected() {
         crate::run(async {
             let [target, other] =
                 [0; 2].map(|_| std::net::TcpListener::bind("127.0.0.1:0").expect("a free port")).map(|listener| {

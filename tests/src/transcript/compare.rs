@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_of_attributes_white_space_and_the_own_address_do_not_count() {
+    fn comparison_ignores_attribute_order_whitespace_and_own_jid() {
         assert!(compare("<a x='1' y='2'> <b/> </a>", "<a y='2' x='1' to='a@b'><b/></a>", false));
         assert!(!compare("<a/>", "<a to='x@y'/>", false));
         assert!(!compare("<a><b/><c/></a>", "<a><c/><b/></a>", false));
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn the_id_of_the_own_archive_counts_only_where_it_is_told() {
+    fn own_archive_stanza_id_is_compared_only_when_expected() {
         let id = |by: &str| format!("<a><b/><stanza-id xmlns='urn:xmpp:sid:0' by='{by}' id='7'/></a>");
         assert!(compare("<a><b/></a>", &id("a@b"), false));
         assert!(!compare("<a><b/></a>", &id("x@y"), false));
@@ -146,13 +146,13 @@ mod tests {
     }
 
     #[test]
-    fn at_least_allows_more() {
+    fn at_least_match_allows_extra_attributes_and_children() {
         assert!(compare("<a x='1'><c/></a>", "<a x='1' y='2'>text<b/><c/></a>", true));
         assert!(!compare("<a><d/></a>", "<a><b/><c/></a>", true));
     }
 
     #[test]
-    fn a_placeholder_stands_for_the_same_everywhere() {
+    fn placeholder_must_match_the_same_value_everywhere() {
         assert!(compare("<a x='{id}' y='n-{id}'/>", "<a x='7' y='n-7'/>", false));
         assert!(!compare("<a x='{id}' y='n-{id}'/>", "<a x='7' y='n-8'/>", false));
         assert!(!compare("<a x='{id}'/>", "<a/>", false));

@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_with_its_line() {
+    fn parse_errors_report_the_line_number() {
         for (text, error) in [
             ("Romeo: a@b/c", "the first line must be"),
             ("# t\nRomeo: a@b/c\nJuliet logs in.", "line 3: who is Juliet?"),

@@ -20,7 +20,7 @@ fn guest(seat: usize) -> String {
 }
 
 #[test]
-fn subscriptions_come_about_while_routers_are_stopped_and_killed() {
+fn subscriptions_complete_while_routers_are_stopped_and_killed() {
     run(async {
         let mut cluster = Cluster::start().await;
         let mut guests = Vec::new();

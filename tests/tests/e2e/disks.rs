@@ -69,7 +69,7 @@ impl Syncs {
 
 /// F13, P7: only operations that must be stored wait for the database's disk. A router with a slow disk delays no client.
 #[test]
-fn f13_slow_disks_hold_up_only_what_is_written_there() {
+fn f13_slow_disks_delay_only_operations_that_write_to_them() {
     run(async {
         let (stored, logged) = (Syncs::make().await, Syncs::make().await);
         let (_database, url) = postgres::Server::start_durable(stored.environment()).await;
@@ -142,7 +142,7 @@ pub async fn ends_writing(cluster: &mut Cluster) -> String {
 
 /// F14, and the part of F15 that a read-only mount can simulate.
 #[test]
-fn f14_a_router_whose_disk_is_full_ends_and_comes_back_when_there_is_room() {
+fn f14_router_exits_on_a_full_disk_and_recovers_once_space_is_freed() {
     sandbox::run(async {
         let (_database, mut cluster, mut romeo, mut juliet) = stage().await;
         let log = move_to_small_disk(&mut cluster).await;
@@ -171,7 +171,7 @@ fn f14_a_router_whose_disk_is_full_ends_and_comes_back_when_there_is_room() {
 
 /// F15: after a failed fsync, the disk's contents are unknown.
 #[test]
-fn f15_a_router_whose_disk_does_not_sync_ends_at_once() {
+fn f15_router_exits_immediately_when_fsync_fails() {
     sandbox::run(async {
         let (_database, mut cluster, mut romeo, mut juliet) = stage().await;
         let syncs = Syncs::make().await;
@@ -195,7 +195,7 @@ fn f15_a_router_whose_disk_does_not_sync_ends_at_once() {
 
 /// F17: the router no longer votes or leads, and its error names the remedy.
 #[test]
-fn f17_a_router_with_a_damaged_log_refuses_to_start_and_the_others_go_on() {
+fn f17_router_with_a_corrupt_raft_log_refuses_to_start_and_others_continue() {
     sandbox::run(async {
         let (_database, mut cluster, mut romeo, mut juliet) = stage().await;
         cluster.routers[ROUTER].process.kill().await;

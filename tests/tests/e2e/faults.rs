@@ -100,7 +100,7 @@ async fn keep_asking(mut player: Player, answers: Arc<AtomicUsize>) {
 }
 
 #[test]
-fn f6_a_minority_answers_nobody_and_the_majority_goes_on() {
+fn f6_partitioned_minority_stops_serving_and_the_majority_continues() {
     sandbox::run(cut_minority_off(1));
 }
 
@@ -158,7 +158,7 @@ pub async fn cut_minority_off(times: usize) {
 }
 
 #[test]
-fn f9_a_paused_router_is_done_without_and_does_no_harm_when_it_wakes() {
+fn f9_cluster_tolerates_a_router_that_pauses_and_resumes() {
     run(async {
         let mut cluster = Cluster::start().await;
         verona(&cluster).await;
@@ -176,7 +176,7 @@ fn f9_a_paused_router_is_done_without_and_does_no_harm_when_it_wakes() {
 }
 
 #[test]
-fn f11_without_its_database_a_cluster_answers_with_errors_and_comes_back() {
+fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
     run(async {
         let (database, url) = postgres::Server::start().await;
         let mut cluster = Cluster::start_on(&Options::with_overrides("storage.patience = '1 s'"), &url).await;
@@ -220,7 +220,7 @@ fn f11_without_its_database_a_cluster_answers_with_errors_and_comes_back() {
 }
 
 #[test]
-fn f11_a_database_that_comes_back_soon_is_waited_for() {
+fn f11_requests_wait_out_a_short_database_outage() {
     run(async {
         let (database, url) = postgres::Server::start().await;
         let cluster = Cluster::start_on(&Options::default(), &url).await;
@@ -246,7 +246,7 @@ fn f11_a_database_that_comes_back_soon_is_waited_for() {
 
 /// P7: messages to other accounts do not wait for the whole storm to be processed.
 #[test]
-fn a_storm_of_messages_for_one_account_keeps_others_from_nothing() {
+fn message_flood_to_one_account_does_not_block_other_accounts() {
     /// The number of senders to the one account, and how many unacked messages each may have.
     const WRITERS: usize = 8;
     const OPEN: usize = 256;
@@ -298,7 +298,7 @@ async fn count(mut events: Events, counted: Arc<AtomicUsize>) {
 }
 
 #[test]
-fn asked_to_end_every_role_ends_in_order() {
+fn every_role_shuts_down_gracefully_on_sigterm() {
     run(async {
         let mut cluster = Cluster::start().await;
         verona(&cluster).await;
@@ -336,7 +336,7 @@ fn asked_to_end_every_role_ends_in_order() {
 }
 
 #[test]
-fn one_process_keeps_its_data_through_a_kill_and_ends_in_order() {
+fn single_process_keeps_data_after_a_kill_and_shuts_down_gracefully() {
     run(async {
         let mut single = Single::start().await;
         for name in ["romeo", "juliet"] {

@@ -236,7 +236,7 @@ fn nothing_acknowledged_is_lost_when_the_database_fails_over() {
 /// The limit of F12: an asynchronous standby gives no guarantee (D4). This test prints how much is lost.
 #[test]
 #[ignore = "judges nothing: by hand"]
-fn what_an_asynchronous_standby_had_not_got_is_counted() {
+fn failover_to_an_asynchronous_standby_reports_data_loss() {
     run(async {
         let violations = tell(&fail_over(false).await);
         println!("{violations} times something was lost with the primary, or followed from that");
@@ -272,7 +272,7 @@ async fn fail_over(is_synchronous: bool) -> History {
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_when_the_one_process_is_killed() {
+fn nothing_acknowledged_is_lost_when_a_single_process_server_is_killed() {
     run(async {
         let kills = 3 * setting("VESTA_LEDGER_ROUNDS", 1);
         let mut single = Single::start().await;
@@ -298,7 +298,7 @@ fn nothing_acknowledged_is_lost_when_the_one_process_is_killed() {
 
 /// F19: connection managers are replaced one after the other, as by an upgrade.
 #[test]
-fn every_session_goes_on_when_connection_managers_leave_in_order() {
+fn every_session_survives_a_rolling_drain_of_connection_managers() {
     run(async {
         let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
         let mut cluster = Cluster::start_with(&options).await;

@@ -38,7 +38,7 @@ async fn give_clock(node: &mut Node, library: &Path) -> PathBuf {
 /// F10. Every clock jumps by an hour, some forward and some back. Finally, some run 10% fast and some 10% slow. No client loses its
 /// connection, no leader changes, and archives keep growing.
 #[test]
-fn f10_clocks_that_jump_and_drift_are_noticed_by_nobody() {
+fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
     run(async {
         let (database, url) = postgres::Server::start().await;
         let mut cluster = Cluster::start_on(&Options::default(), &url).await;
@@ -92,7 +92,7 @@ fn starve(process: u32) -> Child {
 /// F23. The router that leads the most shards gets a tenth of a core. It serves slowly or loses its leaderships, and every client makes
 /// progress. Leadership does not flap back to it.
 #[test]
-fn f23_a_router_that_hardly_runs_holds_nobody_up_for_good() {
+fn f23_cpu_starved_router_does_not_block_clients_permanently() {
     /// Enough messages to last several leader leases.
     const MEANWHILE: usize = 6 * BETWEEN;
     run(async {
@@ -117,7 +117,7 @@ fn f23_a_router_that_hardly_runs_holds_nobody_up_for_good() {
 /// F21. Many clients connect to one connection manager at once, as after the loss of another. All of them log in, and existing sessions
 /// keep working meanwhile. `VESTA_CROWD` sets the number of clients.
 #[test]
-fn f21_a_crowd_is_let_in_and_holds_nobody_up() {
+fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
     let crowd = setting("VESTA_CROWD", 1_000) as usize;
     // The crowd runs on its own threads. Otherwise it would delay the other clients within the test process itself.
     Runtime::new().expect("a runtime").block_on(async {
@@ -173,7 +173,7 @@ async fn get_in(config: Config, inside: Arc<AtomicUsize>) -> Player {
 /// F22. A connection manager near its memory limit refuses new logins. Existing sessions continue, and new clients log in at another
 /// manager.
 #[test]
-fn f22_memory_that_runs_short_is_left_to_those_who_are_there() {
+fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
     /// Memory headroom, more than the first sessions need.
     const ROOM: u64 = 4 * 1024 * 1024;
     /// The sessions are divided among several accounts, because an account may have at most 64.
@@ -231,7 +231,7 @@ fn allow_no_more_memory(process: u32) -> PathBuf {
 /// F22. A router that runs out of memory is killed, and the cluster continues as after any other crash (F2).
 #[test]
 #[ignore = "makes a control group on this machine: by hand"]
-fn f22_a_router_that_has_run_out_of_memory_is_done_without() {
+fn f22_cluster_continues_after_a_router_runs_out_of_memory() {
     sandbox::run(async {
         let (_database, mut cluster, mut romeo, mut juliet) = stage().await;
         let group = allow_no_more_memory(cluster.routers[ROUTER].process.id());

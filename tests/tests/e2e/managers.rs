@@ -21,7 +21,7 @@ async fn shares(node: &Node, is_shared: bool) {
 
 /// F24 and T11: limits are shared while Redis is available, and each connection manager continues on its own while Redis is unavailable.
 #[test]
-fn f24_limits_are_shared_through_redis_and_nobody_misses_it_while_it_is_away() {
+fn f24_limits_are_shared_through_redis_and_managers_tolerate_its_outage() {
     run(async {
         let mut redis = Redis::start().await;
         let overrides = format!("redis.url = '{}'\nlimits.failed_logins = 8", redis.url());

@@ -14,7 +14,7 @@ fn address(name: &str) -> String {
 }
 
 #[test]
-fn every_role_tells_its_health_and_metrics() {
+fn every_role_serves_health_and_metrics_endpoints() {
     run(async {
         let cluster = Cluster::start().await;
         let single = Single::start().await;
@@ -34,7 +34,7 @@ fn every_role_tells_its_health_and_metrics() {
 
 /// A hung log collector or a stalled log disk must not block the server.
 #[test]
-fn a_server_goes_on_while_nobody_takes_its_log() {
+fn blocked_log_output_does_not_stall_the_server() {
     run(async {
         let mut single = Single::start_with(&Options::with_overrides("telemetry.log = 'debug'")).await;
         single.process.kill().await;

@@ -202,7 +202,7 @@ fn prosody_forgets_sessions_when_it_is_restarted() {
 
 /// XEP-0313: pages through the archive forward, backward, from a given message, and filtered by one contact.
 #[test]
-fn prosodys_archive_is_walked_through() {
+fn client_pages_through_prosodys_archive() {
     run(async {
         let prosody = Prosody::start().await;
         let juliet = prosody.online("juliet", "balcony", prosody.address).await;
@@ -235,7 +235,7 @@ fn prosodys_archive_is_walked_through() {
 
 /// XEP-0280 and XEP-0184: carbon copies in both directions, and requested delivery receipts.
 #[test]
-fn prosody_sends_copies_and_passes_receipts() {
+fn prosody_sends_carbons_and_routes_receipts() {
     run(async {
         let prosody = Prosody::start().await;
         let juliet = prosody.online("juliet", "balcony", prosody.address).await;

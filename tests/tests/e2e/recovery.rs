@@ -50,6 +50,6 @@ fn messages_flow_again_after_a_leader_was_killed() {
 
 #[test]
 #[ignore = "a benchmark: tests/run --full large"]
-fn a_minority_that_is_cut_off_falls_silent() {
+fn partitioned_minority_stops_answering_clients() {
     sandbox::run(cut_minority_off(TIMES));
 }

@@ -18,7 +18,7 @@ use vesta_tests::{postgres, run};
 
 /// P5: no occupant leaves or rejoins, all occupants receive every message once and in the same order, and the archive has every message.
 #[test]
-fn rooms_outlive_the_processes_that_carry_them() {
+fn rooms_survive_the_loss_of_server_processes() {
     run(async {
         let (rooms, occupants) = (setting("VESTA_ROOMS", 4), setting("VESTA_OCCUPANTS", 8));
         let pace = Duration::from_secs_f64((rooms * occupants) as f64 / setting("VESTA_PACE", 64) as f64);

@@ -19,7 +19,7 @@ const BETWEEN: usize = 100;
 
 /// No client is refused or loses its session. At most, a client is told to resume at another connection manager.
 #[test]
-fn routers_and_connection_managers_come_and_go_and_no_client_notices() {
+fn routers_and_connection_managers_scale_without_losing_a_session() {
     /// A delay that users would notice. The test asserts nothing about it, because machines differ.
     const LATE: Duration = Duration::from_secs(2);
     run(async {
@@ -116,7 +116,7 @@ fn short_run_of_scaling() {
 }
 
 #[test]
-fn a_router_that_has_lost_its_disk_takes_its_place_again() {
+fn a_router_that_lost_its_disk_rejoins_the_cluster() {
     run(async {
         let mut cluster = Cluster::start().await;
         let plan = Plan { pairs: 4, away: 0, pace: Duration::from_millis(200) };
@@ -139,7 +139,7 @@ fn a_router_that_has_lost_its_disk_takes_its_place_again() {
 
 /// The other routers learn a router's address from its latest start. Each shard's membership still has the address with which it joined.
 #[test]
-fn routers_move_to_other_addresses_one_after_the_other() {
+fn routers_survive_a_rolling_change_of_addresses() {
     run(async {
         let mut cluster = Cluster::start().await;
         let plan = Plan { pairs: 4, away: 0, pace: Duration::from_millis(200) };
@@ -163,7 +163,7 @@ fn routers_move_to_other_addresses_one_after_the_other() {
 /// `meta` keeps its quorum, but some shards have only one voter left. Quorum recovery continues them from that voter's state, and clients
 /// wait meanwhile.
 #[test]
-fn two_of_five_routers_are_lost_for_good_and_sessions_go_on() {
+fn two_of_five_routers_fail_permanently_and_sessions_survive() {
     run(async {
         let options = Options::with_overrides("cluster.reopen_after = '15 s'");
         let mut cluster = Cluster::start_of(5, &options, &postgres::database().await).await;
@@ -196,7 +196,7 @@ fn two_of_five_routers_are_lost_for_good_and_sessions_go_on() {
 /// F5. Without a quorum, the remaining routers neither acknowledge stanzas nor bootstrap a new cluster. After `vesta ctl cluster recover`,
 /// everything that was acknowledged is still there, and clients only have to log in again.
 #[test]
-fn a_cluster_that_has_lost_its_majority_is_founded_anew_with_all_that_was_stored() {
+fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
     const LOST: [usize; 2] = [0, 2];
     const LEFT: usize = 1;
     run(async {
@@ -256,7 +256,7 @@ fn a_cluster_that_has_lost_its_majority_is_founded_anew_with_all_that_was_stored
 
 /// As in Kubernetes: one DNS name resolves to all routers, which use the same port, and each router declares its zone.
 #[test]
-fn nodes_find_each_other_by_one_name_and_shards_spread_over_zones() {
+fn nodes_discover_peers_by_one_dns_name_and_replicas_span_zones() {
     const NAME: &str = "routers.internal";
     const ZONES: [&str; 3] = ["east", "north", "west"];
     sandbox::run(async {
@@ -345,7 +345,7 @@ fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
 /// manager are rolled back once and then upgraded again.
 #[test]
 #[ignore = "needs an older build in VESTA_PREVIOUS_BINARY: tests/run --full upgrade"]
-fn a_cluster_is_upgraded_node_by_node_and_may_go_back_meanwhile() {
+fn cluster_survives_a_rolling_upgrade_with_rollback() {
     run(async {
         let previous = PathBuf::from(std::env::var_os("VESTA_PREVIOUS_BINARY").expect("it names an older build"));
         let older = |_: &str| Place { program: Some(previous.clone()), ..Place::default() };

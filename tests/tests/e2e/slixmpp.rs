@@ -43,7 +43,7 @@ async fn play(script: &str, access: &Access, mut lose: impl AsyncFnMut()) {
 }
 
 #[test]
-fn finds_the_extensions_as_it_takes_them_to_be() {
+fn slixmpp_xep_conformance_checks_pass() {
     run(async {
         let nobody = async || panic!("nobody is to be lost");
         play("conform.py", &Single::start().await.access, nobody).await;
@@ -52,7 +52,7 @@ fn finds_the_extensions_as_it_takes_them_to_be() {
 }
 
 #[test]
-fn finds_rooms_as_it_takes_them_to_be() {
+fn slixmpp_muc_conformance_checks_pass() {
     run(async {
         let nobody = async || panic!("nobody is to be lost");
         play("rooms.py", &Single::start().await.access, nobody).await;
@@ -62,7 +62,7 @@ fn finds_rooms_as_it_takes_them_to_be() {
 
 /// XEP-0045, use case by use case.
 #[test]
-fn finds_every_use_case_of_rooms() {
+fn slixmpp_completes_every_muc_use_case() {
     run(async {
         let nobody = async || panic!("nobody is to be lost");
         play("muc.py", &Single::start().await.access, nobody).await;
@@ -72,7 +72,7 @@ fn finds_every_use_case_of_rooms() {
 
 /// XEP-0050: ad-hoc commands on the MUC service.
 #[test]
-fn administers_rooms_by_commands() {
+fn slixmpp_administers_rooms_with_ad_hoc_commands() {
     run(async {
         let nobody = async || panic!("nobody is to be lost");
         let options = Options::with_overrides(&format!("modules.muc.administrators = ['juliet@{DOMAIN}']"));
@@ -82,7 +82,7 @@ fn administers_rooms_by_commands() {
 }
 
 #[test]
-fn converses_through_one_process() {
+fn slixmpp_chats_through_a_single_process_server() {
     run(async {
         let single = Single::start().await;
         // Both clients are connected to the same process, so close Juliet's session instead of killing the process.
@@ -95,7 +95,7 @@ fn converses_through_one_process() {
 }
 
 #[test]
-fn converses_across_a_cluster_and_sees_a_killed_connection_manager() {
+fn slixmpp_chats_across_a_cluster_and_sees_a_killed_connection_manager() {
     run(async {
         let mut cluster = Cluster::start().await;
         let access = cluster.access.clone();
@@ -105,7 +105,7 @@ fn converses_across_a_cluster_and_sees_a_killed_connection_manager() {
 
 /// XEP-0198: resumes after a draining connection manager sent a stream error and closed the stream.
 #[test]
-fn resumes_its_session_when_its_connection_manager_leaves() {
+fn slixmpp_resumes_after_its_connection_manager_drains() {
     run(async {
         let mut cluster = Cluster::start().await;
         let access = cluster.access.clone();
@@ -119,7 +119,7 @@ fn resumes_its_session_when_its_connection_manager_leaves() {
 
 /// XEP-0198: resumes at the other connection manager after the first was killed.
 #[test]
-fn resumes_its_session_at_another_connection_manager() {
+fn slixmpp_resumes_after_its_connection_manager_is_killed() {
     run(async {
         let mut cluster = Cluster::start().await;
         let access = cluster.access.clone();

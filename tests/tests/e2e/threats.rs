@@ -114,7 +114,7 @@ async fn oversized(single: &Single) {
 }
 
 #[test]
-fn t6_what_is_pipelined_behind_starttls_is_never_read() {
+fn t6_plaintext_pipelined_after_starttls_is_never_processed() {
     run(async {
         let (single, mut juliet) = with_witness().await;
         let starttls = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
@@ -132,7 +132,7 @@ fn t6_what_is_pipelined_behind_starttls_is_never_read() {
 }
 
 #[test]
-fn t8_half_handshakes_do_not_keep_others_from_logging_in() {
+fn t8_stalled_handshakes_do_not_block_other_logins() {
     run(async {
         let (single, mut juliet) = with_witness().await;
         let mut half = Vec::new();
@@ -150,7 +150,7 @@ fn t8_half_handshakes_do_not_keep_others_from_logging_in() {
 }
 
 #[test]
-fn t10_connections_that_come_and_go_leave_no_memory_behind() {
+fn t10_connection_churn_does_not_leak_memory() {
     run(async {
         let (single, mut juliet) = with_witness().await;
         come_and_go(&single, 200).await;
@@ -170,7 +170,7 @@ async fn come_and_go(single: &Single, count: usize) {
 }
 
 #[test]
-fn t10_whoever_drips_bytes_is_ended_and_others_are_served() {
+fn t10_slowloris_client_is_disconnected_and_others_are_served() {
     run(async {
         let options = Options::with_overrides("limits.login_time = \"2 s\"");
         let single = Single::start_with(&options).await;
@@ -206,7 +206,7 @@ fn t10_whoever_drips_bytes_is_ended_and_others_are_served() {
 }
 
 #[test]
-fn t11_a_stream_has_so_many_tries_to_log_in() {
+fn t11_login_attempts_per_stream_are_limited() {
     run(async {
         let (single, mut juliet) = with_witness().await;
         let mut tybalt = Player::new("tybalt", single.access.client(&address("tybalt"), 0));
@@ -343,7 +343,7 @@ fn t17_t60_no_log_of_any_process_shows_a_password() {
 }
 
 #[test]
-fn t20_a_new_password_or_the_account_s_end_ends_its_sessions_on_every_node() {
+fn t20_password_change_or_account_deletion_closes_sessions_on_every_node() {
     run(async {
         let cluster = Cluster::start().await;
         for name in ["romeo", "juliet"] {
@@ -404,7 +404,7 @@ fn t22_a_restarted_stream_can_not_go_to_another_virtual_host() {
 }
 
 #[test]
-fn t9_tls_1_2_and_1_3_are_spoken_with_the_protocol_of_xep0368() {
+fn t9_direct_tls_supports_tls_1_2_and_1_3_with_xep0368_alpn() {
     run(async {
         let (single, _juliet) = with_witness().await;
         for version in [&TLS12, &TLS13] {

@@ -71,7 +71,7 @@ fn edges() -> BTreeMap<String, [BTreeSet<String>; 2]> {
 }
 
 #[test]
-fn crates_use_only_those_that_they_may() {
+fn crates_have_only_allowed_dependencies() {
     let allowed: BTreeMap<_, _> = EDGES.iter().copied().collect();
     for (name, [used, in_tests]) in edges() {
         let Some(allowed) = allowed.get(name.as_str()) else {

@@ -92,7 +92,7 @@ fn failed(handled: Option<u32>) -> Failed {
 
 /// XEP-0198 §4: before it waits, the client requests one ack for all sent stanzas, and reports the acknowledged ones.
 #[test]
-fn what_is_sent_is_acknowledged_in_order() {
+fn sent_stanzas_are_acked_in_order() {
     let mut it = Transcript::managed(policy());
     it.on(Input::Paused, "");
     it.sends(&["a", "b"]);
@@ -109,7 +109,7 @@ fn what_is_sent_is_acknowledged_in_order() {
 
 /// §4: a client that sends continuously also requests acks.
 #[test]
-fn a_client_that_never_pauses_asks_after_a_while() {
+fn continuously_sending_client_requests_an_ack() {
     let mut it = Transcript::managed(policy());
     for _ in 1..ASK_AFTER {
         it.on(Input::Send(message("x")), "send x");
@@ -125,7 +125,7 @@ fn a_client_that_never_pauses_asks_after_a_while() {
 
 /// §3, §4: incoming stanzas count from `<enabled/>` on, and an ack request is answered at once.
 #[test]
-fn a_question_is_answered_with_what_came() {
+fn ack_request_is_answered_with_the_received_count() {
     let mut it = Transcript::new(policy());
     it.on(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
     it.on(Input::Received, "");
@@ -139,7 +139,7 @@ fn a_question_is_answered_with_what_came() {
 
 /// §5: unhandled stanzas are retransmitted in order and keep their numbers.
 #[test]
-fn a_stream_that_is_resumed_loses_and_doubles_nothing() {
+fn resumption_neither_loses_nor_duplicates_stanzas() {
     let mut it = Transcript::managed(policy());
     it.on(Input::Received, "");
     it.sends(&["a", "b", "c"]);
@@ -160,7 +160,7 @@ fn a_stream_that_is_resumed_loses_and_doubles_nothing() {
 
 /// §5: the server's count for the previous session acknowledges stanzas. The rest are returned to the application.
 #[test]
-fn a_session_that_is_not_resumed_gives_back_what_may_be_lost() {
+fn failed_resumption_returns_unacked_stanzas() {
     let mut it = Transcript::managed(policy());
     it.sends(&["a", "b"]);
     it.on(Input::Send(presence()), "send presence");
@@ -174,7 +174,7 @@ fn a_session_that_is_not_resumed_gives_back_what_may_be_lost() {
 }
 
 #[test]
-fn by_policy_messages_are_sent_again_before_anything_else() {
+fn resend_policy_retransmits_unacked_messages_first() {
     let mut it = Transcript::managed(config::Management { resend: true, ..policy() });
     it.sends(&["a", "b"]);
     it.on(Input::Send(presence()), "send presence");
@@ -189,7 +189,7 @@ fn by_policy_messages_are_sent_again_before_anything_else() {
 
 /// The server's count for a previous session cannot be verified, so an impossible count is ignored.
 #[test]
-fn a_refusal_with_an_impossible_count_acknowledges_nothing() {
+fn failed_resumption_with_an_impossible_count_acks_nothing() {
     let mut it = Transcript::managed(policy());
     it.sends(&["a"]);
     it.on(Input::Lost, "");
@@ -199,7 +199,7 @@ fn a_refusal_with_an_impossible_count_acknowledges_nothing() {
 
 /// §3: a stream whose `<enable/>` was not answered can't be resumed.
 #[test]
-fn a_stream_lost_before_it_was_managed_gives_back_what_was_sent() {
+fn disconnect_before_sm_is_enabled_returns_sent_stanzas() {
     let mut it = Transcript::new(policy());
     it.on(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
     it.sends(&["a"]);
@@ -210,7 +210,7 @@ fn a_stream_lost_before_it_was_managed_gives_back_what_was_sent() {
 }
 
 #[test]
-fn where_streams_are_not_managed_nothing_is_counted_or_kept() {
+fn without_stream_management_nothing_is_counted_or_queued() {
     for mut it in [Transcript::new(policy()), Transcript(Management::new(None))] {
         let offered = it.0.policy.is_none();
         it.on(Input::Bound { offered }, "new session, open [] resent []");
@@ -226,7 +226,7 @@ fn where_streams_are_not_managed_nothing_is_counted_or_kept() {
 
 /// §3: after a refused `<enable/>`, the stream is unmanaged.
 #[test]
-fn a_server_that_refuses_to_count_is_not_waited_for() {
+fn no_acks_are_awaited_after_enable_is_refused() {
     let mut it = Transcript::new(policy());
     it.on(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
     it.sends(&["a"]);
@@ -238,7 +238,7 @@ fn a_server_that_refuses_to_count_is_not_waited_for() {
 
 /// §4: if the server acknowledges more than was sent, the session ends and the unacknowledged stanzas are returned.
 #[test]
-fn a_count_too_high_ends_the_stream_and_the_session() {
+fn ack_count_too_high_ends_the_stream_and_the_session() {
     let mut it = Transcript::managed(policy());
     it.sends(&["a"]);
     it.answered(2, "fail: the peer acknowledged 2 stanzas, of 1 sent");
@@ -253,7 +253,7 @@ fn a_count_too_high_ends_the_stream_and_the_session() {
 }
 
 #[test]
-fn an_acknowledgement_that_comes_twice_or_late_or_unasked_does_no_harm() {
+fn duplicate_stale_and_unsolicited_acks_are_harmless() {
     let mut it = Transcript::managed(policy());
     it.answered(0, "");
     it.sends(&["a", "b"]);
@@ -290,7 +290,7 @@ fn counts_go_round() {
 }
 
 #[test]
-fn what_is_not_acknowledged_is_bounded_in_number_and_in_bytes() {
+fn unacked_queue_is_bounded_by_count_and_bytes() {
     let mut it = Transcript::managed(config::Management { unacknowledged_max: 2, ..policy() });
     it.sends(&["a"]);
     assert!(it.0.has_room());
@@ -318,7 +318,7 @@ fn silence_asks() {
 }
 
 #[test]
-fn whoever_gives_up_is_told_what_is_open() {
+fn giving_up_returns_unacked_stanzas() {
     let mut it = Transcript::managed(policy());
     it.sends(&["a", "b"]);
     it.answered(1, "acknowledged a");

@@ -316,7 +316,7 @@ mod tests {
     const OWN: &str = "<status code='110'/>";
 
     #[test]
-    fn who_enters_is_in_when_the_room_says_so() {
+    fn join_completes_on_self_presence() {
         let mut rooms = Rooms::default();
         let mut entered = entering(&mut rooms);
         let told = |rooms: &mut Rooms, stanza| rooms.presence(&stanza).map(|(_, event)| event);
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_refused_is_told_and_is_in_no_room() {
+    fn refused_join_is_reported_and_the_room_is_not_tracked() {
         let mut rooms = Rooms::default();
         let mut entered = entering(&mut rooms);
         let refused = format!(
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn who_leaves_and_why_is_told() {
+    fn occupant_departures_are_reported_with_their_reason() {
         let mut rooms = Rooms::default();
         let _entered = entering(&mut rooms);
         rooms.presence(&present("hag", OWN));
@@ -358,14 +358,14 @@ mod tests {
 
     /// §11.1: a service sends both statuses, for clients that know only the kick status.
     #[test]
-    fn who_is_unreachable_was_not_kicked() {
+    fn unreachable_status_takes_precedence_over_kicked() {
         let user = User { statuses: vec![Status::Kicked, Status::Unreachable], ..User::default() };
         assert_eq!(departure(&user), Departure::Unreachable);
     }
 
     /// After a new session starts, the client rejoins the room and gets the missed messages from the archive.
     #[test]
-    fn a_lost_room_is_entered_again() {
+    fn room_is_rejoined_in_a_new_session() {
         let mut rooms = Rooms::default();
         let _entered = entering(&mut rooms);
         rooms.presence(&present("hag", OWN));
@@ -428,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_missed_comes_before_what_is_said_now_and_nothing_twice() {
+    fn missed_messages_precede_live_ones_without_duplicates() {
         let (mut rooms, mut question) = away_since("1");
         let room = BareJid::parse(ROOM).expect("a JID");
         assert_eq!(bodies(rooms.message(&live("5")).expect("a message")), [""; 0], "it waits");
@@ -452,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn an_archive_that_can_not_be_read_leaves_a_gap_that_is_told() {
+    fn unreadable_room_archive_is_reported_as_a_gap() {
         let (mut rooms, question) = away_since("1");
         rooms.message(&live("5"));
         let refusal = question.error(&vesta_xmpp::stanza_error::Condition::Forbidden.into()).expect("an answer");
@@ -462,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn a_subject_is_no_message() {
+    fn room_subject_is_not_reported_as_a_message() {
         let mut rooms = Rooms::default();
         let _entered = entering(&mut rooms);
         let subject =

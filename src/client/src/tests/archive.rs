@@ -55,7 +55,7 @@ async fn read_all(history: &mut History) -> Result<Vec<String>, Error> {
 
 /// One call fetches all missed messages, page by page, from the last known message to the end.
 #[tokio::test]
-async fn what_was_missed_comes_in_order_over_all_pages() {
+async fn catch_up_returns_missed_messages_in_order_across_pages() {
     let (client, _events, mut server) = Script::with_client(config()).await;
     let mut history = client.archive().pages_of(2).catch_up(Some("m"));
     let answering = async {
@@ -69,7 +69,7 @@ async fn what_was_missed_comes_in_order_over_all_pages() {
 }
 
 #[tokio::test]
-async fn backwards_the_newest_come_first() {
+async fn backward_paging_returns_newest_messages_first() {
     let (client, _events, mut server) = Script::with_client(config()).await;
     let history = client.archive().backwards(None);
     let answering = async {
@@ -85,7 +85,7 @@ async fn backwards_the_newest_come_first() {
 
 /// XEP-0313 §4.1: a query can filter by address and time. Results of a room's archive are accepted only from that room (T23).
 #[tokio::test]
-async fn an_archive_can_be_asked_by_address_and_time() {
+async fn archive_query_filters_by_jid_and_time() {
     let (client, _events, mut server) = Script::with_client(config()).await;
     let jid = |text| Jid::parse(text).expect("a JID");
     let time = |text| DateTime::parse(text).expect("a time");
@@ -108,7 +108,7 @@ async fn an_archive_can_be_asked_by_address_and_time() {
 }
 
 #[tokio::test]
-async fn a_query_says_what_is_wanted() {
+async fn archive_query_form_contains_the_filters() {
     let (client, _events, mut server) = Script::with_client(config()).await;
     let with = Jid::parse("romeo@montague.example").expect("a JID");
     let mut history = client.archive().with(with).start(DateTime(0)).catch_up(None);
@@ -124,7 +124,7 @@ async fn a_query_says_what_is_wanted() {
 }
 
 #[tokio::test]
-async fn a_server_that_goes_in_circles_or_says_no_is_an_error() {
+async fn repeated_page_or_refused_query_is_an_error() {
     let (client, _events, mut server) = Script::with_client(config()).await;
     let mut history = client.archive().catch_up(None);
     let answering = async {
@@ -146,7 +146,7 @@ async fn a_server_that_goes_in_circles_or_says_no_is_an_error() {
 
 /// T23: forged archive results reach neither the history nor the events, and a page is limited to the requested size.
 #[tokio::test]
-async fn results_that_nobody_asked_for_are_dropped() {
+async fn unsolicited_archive_results_are_dropped() {
     let (client, mut events, mut server) = Script::with_client(config()).await;
     server.say(&result("from='juliet@capulet.example'", "unknown", "x")).await;
     let mut history = client.archive().pages_of(1).catch_up(None);

@@ -38,7 +38,7 @@ fn failure<T>(outcome: Result<T, Error>) -> Error {
 }
 
 #[tokio::test]
-async fn direct_tls_has_its_alpn_and_a_key_exchange_safe_against_quantum_computers() {
+async fn direct_tls_negotiates_alpn_and_post_quantum_key_exchange() {
     let identity = Identity::new("capulet.example");
     let config = trusting(&identity).with_resource("balcony");
     let (stream, established) = log_in(server(identity), config, true).await.expect("logs in");
@@ -63,7 +63,7 @@ async fn starttls_and_every_scram_with_channel_binding() {
 }
 
 #[tokio::test]
-async fn a_wrong_password_is_not_authorized_and_not_worth_another_attempt() {
+async fn wrong_password_is_a_permanent_not_authorized_error() {
     let identity = Identity::new("capulet.example");
     let config = Config { password: "wrong".into(), ..trusting(&identity) };
     let error = failure(log_in(server(identity), config, true).await);
@@ -74,7 +74,7 @@ async fn a_wrong_password_is_not_authorized_and_not_worth_another_attempt() {
 
 /// RFC 5802 §5.1. The cached salted password does not let a different password log in.
 #[tokio::test]
-async fn the_next_login_knows_what_was_derived_from_the_password() {
+async fn salted_password_is_cached_for_the_next_login() {
     let server = || LoginServer { identity: None, behind_proceed: "", features: "" };
     let config = Config { require_tls: false, ..config() };
     assert!(log_in(server(), config.clone(), false).await.is_ok());
@@ -85,7 +85,7 @@ async fn the_next_login_knows_what_was_derived_from_the_password() {
 }
 
 #[tokio::test]
-async fn a_certificate_of_another_domain_or_authority_is_refused() {
+async fn certificate_for_another_domain_or_from_another_ca_is_rejected() {
     let other_domain = Identity::new("montague.example");
     let config = trusting(&other_domain);
     let error = failure(log_in(server(other_domain), config, true).await);
@@ -97,7 +97,7 @@ async fn a_certificate_of_another_domain_or_authority_is_refused() {
 }
 
 #[tokio::test]
-async fn a_pinned_certificate_is_believed_and_another_is_not() {
+async fn only_the_pinned_certificate_is_trusted() {
     let identity = Identity::new("anything.example");
     let digest = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, &identity.certificate);
     let pin: [u8; 32] = digest.as_ref().try_into().expect("32 bytes");
@@ -107,7 +107,7 @@ async fn a_pinned_certificate_is_believed_and_another_is_not() {
 }
 
 #[tokio::test]
-async fn a_server_without_tls_is_left() {
+async fn login_fails_if_the_server_offers_no_tls() {
     let error =
         failure(log_in(LoginServer { identity: None, behind_proceed: "", features: "" }, config(), false).await);
     assert!(matches!(error, Error::Negotiation(Failure::TlsNotOffered)), "{error}");
@@ -115,7 +115,7 @@ async fn a_server_without_tls_is_left() {
 
 /// T6: plaintext injected after `<proceed/>` must not be read as if it had arrived over TLS.
 #[tokio::test]
-async fn data_behind_proceed_ends_the_login() {
+async fn plaintext_after_starttls_proceed_aborts_the_login() {
     let identity = Identity::new("capulet.example");
     let config = trusting(&identity);
     let server = LoginServer { identity: Some(identity), behind_proceed: "<stream:features/>", features: "" };
@@ -150,7 +150,7 @@ async fn hold_back_proceed(client: tokio::io::DuplexStream, server: tokio::io::D
 }
 
 #[tokio::test]
-async fn a_lost_connection_is_made_again() {
+async fn client_reconnects_after_connection_loss() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("an address").port();
     let reconnect = Backoff { first: Duration::from_millis(1), ..Backoff::default() };

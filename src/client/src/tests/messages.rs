@@ -16,7 +16,7 @@ fn copy(from: &str, name: &str, body: &str) -> String {
 
 /// XEP-0280 §4, §11, T24: carbons are accepted only from the client's own account, and forged ones are counted.
 #[tokio::test]
-async fn copies_are_believed_of_the_own_account_alone() {
+async fn carbons_are_accepted_only_from_own_account() {
     let (client, mut events, mut server) = Script::with_client(config()).await;
     let answering = async {
         let heard = server.hear("</iq>").await;
@@ -41,7 +41,7 @@ async fn copies_are_believed_of_the_own_account_alone() {
 }
 
 #[tokio::test]
-async fn a_message_that_asks_not_to_be_copied_is_no_copy() {
+async fn message_marked_private_is_not_treated_as_a_carbon() {
     let (_client, mut events, mut server) = Script::with_client(config()).await;
     server.say("<message from='a@b'><body>Hist!</body><private xmlns='urn:xmpp:carbons:2'/></message>").await;
     assert!(matches!(events.next().await, Some(Event::Message(_))));
@@ -52,7 +52,7 @@ const ASKING: &str = "<message from='romeo@montague.example/garden' type='chat' 
 
 /// XEP-0184 §5: the client requests receipts, sends them if configured to, and reports incoming ones.
 #[tokio::test]
-async fn receipts_are_asked_for_and_told() {
+async fn receipts_are_requested_and_reported() {
     let (client, mut events, mut server) = Script::with_client(config()).await;
     let romeo = Jid::parse("romeo@montague.example/garden").expect("a JID");
     client.send(stanza::with_receipt_request(stanza::chat(romeo.clone(), "Hist!"))).await.expect("connected");
@@ -66,7 +66,7 @@ async fn receipts_are_asked_for_and_told() {
 }
 
 #[tokio::test]
-async fn receipts_are_given_where_the_policy_says_so() {
+async fn receipts_are_sent_only_when_configured() {
     for answer_receipts in [false, true] {
         let (client, mut events, mut server) = Script::with_client(Config { answer_receipts, ..config() }).await;
         server.say(ASKING).await;
@@ -87,7 +87,7 @@ async fn receipts_are_given_where_the_policy_says_so() {
 
 /// XEP-0359 §5: a message's archive id is the one that the client's own server assigned.
 #[test]
-fn the_archive_id_is_that_of_the_own_account() {
+fn archive_id_is_the_stanza_id_assigned_by_own_account() {
     let message = stanza::chat(Jid::parse("juliet@capulet.example").expect("a JID"), "Hist!");
     let with = |by: &str| {
         let mut message = message.clone();

@@ -93,7 +93,7 @@ async fn next(events: &mut Events) -> String {
 
 /// §5: after resumption at another endpoint, exactly the unhandled stanzas are retransmitted, in order.
 #[tokio::test]
-async fn a_session_goes_on_at_another_endpoint() {
+async fn session_resumes_at_another_endpoint() {
     let (endpoints, config) = Endpoints::open().await;
     let (client, mut events, mut server) = endpoints.log_in(config).await;
     server.say("<message from='romeo@montague.example/garden'><body>Hist!</body></message>").await;
@@ -141,7 +141,7 @@ async fn the_location_that_the_server_names_is_tried_first() {
 
 /// After an endpoint stops responding, the client tries the other one first.
 #[tokio::test]
-async fn an_endpoint_that_fell_silent_is_tried_last() {
+async fn unresponsive_endpoint_is_tried_last() {
     let (endpoints, config) = Endpoints::open().await;
     let keepalive = Keepalive::Ping(Duration::from_secs(1));
     let (_client, mut events, server) = endpoints.log_in(Config { keepalive, ..config }).await;
@@ -212,7 +212,7 @@ async fn answer_bind(server: &mut Script) {
 
 /// XEP-0359: a resent message keeps its origin-id.
 #[tokio::test]
-async fn by_policy_messages_are_sent_again_in_the_new_session_with_the_same_origin_id() {
+async fn messages_resent_in_a_new_session_keep_their_origin_id() {
     let (endpoints, config) = Endpoints::open().await;
     let management = Some(Management { resend: true, ..Management::default() });
     let (client, mut events, mut server) = endpoints.log_in(Config { management, ..config }).await;
@@ -235,7 +235,7 @@ async fn by_policy_messages_are_sent_again_in_the_new_session_with_the_same_orig
 
 /// §4: a server whose count is too high gets a stream error, and the session ends.
 #[tokio::test]
-async fn a_server_that_counts_too_much_is_left() {
+async fn ack_count_too_high_causes_a_stream_error() {
     let (endpoints, config) = Endpoints::open().await;
     let (client, mut events, mut server) = endpoints.log_in(Config { reconnect: None, ..config }).await;
     chat(&client, "a").await;
@@ -249,7 +249,7 @@ async fn a_server_that_counts_too_much_is_left() {
 
 /// P7: a server that acknowledges nothing makes senders wait.
 #[tokio::test]
-async fn whoever_sends_faster_than_the_server_acknowledges_waits() {
+async fn full_unacked_queue_blocks_the_sender() {
     let (endpoints, config) = Endpoints::open().await;
     let management = Some(Management { unacknowledged_max: 2, ..Management::default() });
     let (client, mut events, mut server) = endpoints.log_in(Config { management, ..config }).await;
@@ -270,7 +270,7 @@ async fn whoever_sends_faster_than_the_server_acknowledges_waits() {
 
 /// A blocked sender may be the task that reads events, so the client must read past a full event queue to find the ack.
 #[tokio::test]
-async fn an_acknowledgement_is_found_behind_more_events_than_there_is_room_for() {
+async fn ack_is_processed_when_the_event_queue_is_full() {
     let (endpoints, config) = Endpoints::open().await;
     let management = Some(Management { unacknowledged_max: 1, ..Management::default() });
     let (client, mut events, mut server) = endpoints.log_in(Config { management, ..config }).await;
@@ -296,7 +296,7 @@ async fn an_acknowledgement_is_found_behind_more_events_than_there_is_room_for()
 
 /// Closing waits for the acknowledgement of the stanzas already sent.
 #[tokio::test]
-async fn a_client_that_is_closed_waits_until_all_is_acknowledged() {
+async fn close_waits_for_outstanding_acks() {
     let (endpoints, config) = Endpoints::open().await;
     let (client, mut events, mut server) = endpoints.log_in(config).await;
     chat(&client, "a").await;
@@ -314,7 +314,7 @@ async fn a_client_that_is_closed_waits_until_all_is_acknowledged() {
 
 /// A client that gives up reconnecting reports all unacknowledged stanzas.
 #[tokio::test]
-async fn a_client_that_gives_up_says_what_is_open() {
+async fn client_reports_unacked_stanzas_when_it_stops_reconnecting() {
     let (endpoints, config) = Endpoints::open().await;
     let reconnect = Some(Backoff { first: Duration::from_millis(1), attempts_max: Some(2), ..Backoff::default() });
     let (client, mut events, mut server) = endpoints.log_in(Config { reconnect, ..config }).await;

@@ -30,7 +30,7 @@ async fn settle(server: &mut Script) {
 
 /// RFC 6121 §5: messages both ways.
 #[tokio::test]
-async fn messages_come_and_go() {
+async fn messages_are_sent_and_received() {
     let (client, mut events, mut server) = Script::with_client(config()).await;
     server
         .say("<message from='romeo@montague.example/garden' type='chat'><body>Wherefore &amp; why</body></message>")
@@ -49,7 +49,7 @@ async fn messages_come_and_go() {
 
 /// T23: only the response from the request's recipient is accepted, even if others use the same id.
 #[tokio::test]
-async fn a_forged_answer_is_not_taken_for_the_answer() {
+async fn forged_iq_response_is_ignored() {
     let (client, _events, mut server) = Script::with_client(config()).await;
     let question = Element::new(ns::VERSION, "query");
     let asking = client.get(Some(jid("romeo@montague.example/garden")), &question);
@@ -65,7 +65,7 @@ async fn a_forged_answer_is_not_taken_for_the_answer() {
 }
 
 #[tokio::test]
-async fn an_error_that_answers_a_request_is_an_error() {
+async fn iq_error_response_fails_the_request() {
     let (client, _events, mut server) = Script::with_client(config()).await;
     let answering = async {
         let heard = server.hear("</iq>").await;
@@ -78,7 +78,7 @@ async fn an_error_that_answers_a_request_is_an_error() {
 
 /// RFC 6120 §8.4: an unhandled request still gets a response.
 #[tokio::test]
-async fn requests_are_answered_by_the_user_or_refused() {
+async fn incoming_iq_is_answered_by_the_application_or_refused() {
     let (_client, mut events, mut server) = Script::with_client(config()).await;
     let from = "from='romeo@montague.example/garden'";
     server.say(&format!("<iq {from} type='get' id='a'><query xmlns='jabber:iq:version'/></iq>")).await;
@@ -97,7 +97,7 @@ async fn requests_are_answered_by_the_user_or_refused() {
 
 /// RFC 6121 §2.1.6, T23: roster pushes from the client's own account are accepted, and all others are ignored.
 #[tokio::test]
-async fn roster_pushes_come_from_the_own_account_alone() {
+async fn roster_pushes_are_accepted_only_from_own_account() {
     let (_client, mut events, mut server) = Script::with_client(config()).await;
     let push = |from: &str, id: &str| {
         format!(
@@ -118,7 +118,7 @@ async fn roster_pushes_come_from_the_own_account_alone() {
 
 /// RFC 6121 §2.2, §2.3, §2.5, §3.1.
 #[tokio::test]
-async fn roster_and_subscriptions_are_asked_for_as_the_rfc_says() {
+async fn roster_and_subscription_requests_follow_rfc_6121() {
     let (client, _events, mut server) = Script::with_client(config()).await;
     let nurse = BareJid::parse("nurse@capulet.example").expect("a JID");
     let answering = async {
@@ -147,7 +147,7 @@ async fn roster_and_subscriptions_are_asked_for_as_the_rfc_says() {
 
 /// RFC 6120 §4.4: queued stanzas are sent, both sides close their streams, and then the connection closes.
 #[tokio::test]
-async fn a_client_that_is_closed_says_goodbye() {
+async fn close_flushes_stanzas_and_closes_the_stream() {
     let (client, mut events, mut server) = Script::with_client(config()).await;
     client.set_unavailable().await.expect("connected");
     let goodbye = async {
@@ -162,14 +162,14 @@ async fn a_client_that_is_closed_says_goodbye() {
 }
 
 #[tokio::test]
-async fn a_client_whose_events_are_dropped_says_goodbye_too() {
+async fn dropping_the_event_receiver_closes_the_stream() {
     let (_client, events, mut server) = Script::with_client(config()).await;
     drop(events);
     assert_eq!(server.hear("</stream:stream>").await, "</stream:stream>");
 }
 
 #[tokio::test]
-async fn a_lost_connection_fails_what_waits_for_it() {
+async fn connection_loss_fails_pending_requests() {
     let (client, mut events, server) = Script::with_client(config()).await;
     let lost = async {
         let mut server = server;
@@ -184,7 +184,7 @@ async fn a_lost_connection_fails_what_waits_for_it() {
 
 /// RFC 6120 §4.9.3.3: a newer session has taken the resource. If the client reconnected, the two would replace each other forever.
 #[tokio::test]
-async fn after_a_conflict_the_client_does_not_come_back() {
+async fn client_does_not_reconnect_after_a_conflict_error() {
     let reconnecting = Config { reconnect: Some(Backoff::default()), ..config() };
     let (_client, mut events, mut server) = Script::with_client(reconnecting).await;
     server
@@ -200,7 +200,7 @@ async fn after_a_conflict_the_client_does_not_come_back() {
 
 /// The task that awaits a response may be the one that reads events, so the client must read past a full event queue.
 #[tokio::test]
-async fn an_answer_is_found_behind_more_events_than_there_is_room_for() {
+async fn iq_response_is_processed_when_the_event_queue_is_full() {
     let (client, mut events, mut server) = Script::with_client(config()).await;
     let answering = async {
         let heard = server.hear("</iq>").await;
@@ -218,7 +218,7 @@ async fn an_answer_is_found_behind_more_events_than_there_is_room_for() {
 
 /// P7: unread events cause backpressure on the server. The client can still send.
 #[tokio::test(start_paused = true)]
-async fn a_client_that_reads_no_events_stops_the_server() {
+async fn unread_events_apply_backpressure_to_the_server() {
     let (client, _events, mut server) = Script::with_client(config()).await;
     let mut written = 0;
     // The paused clock advances only when all tasks are blocked, so a timeout means that the pipe is full.
@@ -231,7 +231,7 @@ async fn a_client_that_reads_no_events_stops_the_server() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_ends_when_its_time_is_over() {
+async fn unanswered_request_times_out() {
     let (client, _events, _server) = Script::with_client(config()).await;
     let iq = Envelope::iq(IqType::Get, "1", Some(&Element::new(ns::VERSION, "query")));
     assert!(matches!(client.request(iq, LONG).await, Err(Error::TimedOut(_))));

@@ -8,7 +8,7 @@ use crate::{Config, Error, Event, Keepalive};
 const PERIOD: Duration = Duration::from_secs(60);
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_server_is_pinged_and_an_answer_is_enough() {
+async fn idle_server_is_pinged_and_any_response_keeps_the_connection() {
     let (_client, _events, mut server) =
         Script::with_client(Config { keepalive: Keepalive::Ping(PERIOD), ..config() }).await;
     for _ in 0..3 {
@@ -19,7 +19,7 @@ async fn a_silent_server_is_pinged_and_an_answer_is_enough() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_does_not_answer_a_ping_is_lost() {
+async fn unanswered_ping_times_out_the_connection() {
     let keepalive = Keepalive::Ping(PERIOD);
     let (_client, mut events, _server) = Script::with_client(Config { keepalive, ..config() }).await;
     assert!(matches!(events.next().await, Some(Event::Ended { reason: Error::TimedOut(_), .. })));
@@ -27,7 +27,7 @@ async fn a_server_that_does_not_answer_a_ping_is_lost() {
 
 /// The client's next keepalive tick is already due when it reads the ping's response.
 #[tokio::test(start_paused = true)]
-async fn a_client_that_was_busy_itself_does_not_take_the_server_for_silent() {
+async fn ping_response_read_late_does_not_cause_a_timeout() {
     // Repeat, because `select!` polls its branches in random order.
     for _ in 0..16 {
         let keepalive = Keepalive::Ping(PERIOD);
@@ -45,14 +45,14 @@ async fn a_client_that_was_busy_itself_does_not_take_the_server_for_silent() {
 
 /// RFC 6120 §4.6.1.
 #[tokio::test(start_paused = true)]
-async fn a_space_keeps_the_connection() {
+async fn whitespace_keepalive_is_sent_periodically() {
     let keepalive = Keepalive::Whitespace(PERIOD);
     let (_client, _events, mut server) = Script::with_client(Config { keepalive, ..config() }).await;
     assert_eq!(server.hear("   ").await, "   ");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_says_no_goodbye_is_left_after_a_while() {
+async fn close_times_out_if_the_server_does_not_close_its_stream() {
     let (client, _events, server) = Script::with_client(config()).await;
     client.close().await;
     assert_eq!(server.hear_all().await, "</stream:stream>");

@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_gets_so_many_connections_and_a_closed_one_makes_room() {
+    fn per_address_connection_limit_is_enforced_and_closing_frees_a_slot() {
         let admission = admission(|limits| limits.connections_per_address = 2);
         let now = Instant::now();
         let first = admit(&admission, BALCONY, now).expect("room for one");
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn all_addresses_share_the_limit_in_all() {
+    fn total_connection_limit_applies_across_addresses() {
         let admission = admission(|limits| limits.connections_max = 1);
         let now = Instant::now();
         let _one = admit(&admission, BALCONY, now).expect("room");
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn new_connections_come_at_the_rate_allowed() {
+    fn new_connections_are_rate_limited() {
         let admission = admission(|limits| limits.connection_rate = Rate { per_second: 1.0, burst: 2.0 });
         let now = Instant::now();
         assert!(admit(&admission, BALCONY, now).is_some());
@@ -320,7 +320,7 @@ mod tests {
 
     /// All addresses in one /64 share a failure count. Another /64 has its own.
     #[tokio::test]
-    async fn t11_connections_of_one_network_guess_together() {
+    async fn t11_addresses_in_one_ipv6_prefix_share_a_login_failure_count() {
         let admission = admission(|_| ());
         let now = Instant::now();
         let from = |text: &str| admit(&admission, text.parse().expect("an address"), now).expect("room");
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn t11_an_address_that_never_stops_guessing_is_banned_for_a_while() {
+    async fn t11_repeated_login_failures_ban_the_address_temporarily() {
         let admission = admission(|limits| (limits.failures_max, limits.ban) = (5, Duration::from_secs(60)));
         let guesser = admit(&admission, BALCONY, Instant::now()).expect("room");
         for number in 0..5 {

@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_has_come_further_goes_first_and_resumptions_before_new_sessions() {
+    async fn later_login_steps_have_priority_and_resume_precedes_bind() {
         let login_queue = login_queue(|_| ());
         let place = occupied(&login_queue).await;
         let done = Arc::new(Mutex::new(Vec::new()));
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nobody_waits_longer_than_the_limit() {
+    async fn queued_login_fails_as_overloaded_after_the_wait_limit() {
         let login_queue = login_queue(|limits| limits.login_wait = Duration::from_secs(3));
         let _place = occupied(&login_queue).await;
         let begun = Instant::now();
@@ -324,7 +324,7 @@ mod tests {
 
     /// Each step takes half a second, so twenty fit into ten seconds.
     #[tokio::test(start_paused = true)]
-    async fn who_would_wait_in_vain_is_told_at_once() {
+    async fn login_that_would_time_out_in_the_queue_is_rejected_immediately() {
         let login_queue = login_queue(|limits| limits.login_wait = Duration::from_secs(10));
         let mut tasks = JoinSet::new();
         for _ in 0..200 {
@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn whoever_waits_for_others_gives_its_place_back() {
+    async fn login_step_blocked_on_io_releases_its_slot() {
         let login_queue = login_queue(|_| ());
         let (one, two) = (login_queue.clone(), login_queue.clone());
         let mut tasks = JoinSet::new();
@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_place_is_not_lost_with_whom_it_was_given_to() {
+    async fn slot_granted_to_a_cancelled_waiter_is_not_leaked() {
         let login_queue = login_queue(|_| ());
         let place = occupied(&login_queue).await;
         let other = login_queue.clone();
@@ -368,14 +368,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nobody_is_let_in_without_memory_and_those_who_are_there_go_on() {
+    async fn low_memory_rejects_new_logins_but_not_those_in_progress() {
         let login_queue = login_queue(|limits| limits.memory = Some(1));
         assert_eq!(login_queue.enter(Step::Handshake).await, Err(Overloaded));
         assert_eq!(login_queue.work(Step::Resume, async {}).await, Ok(()));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_may_begin_at_once_does() {
+    async fn login_within_the_rate_limit_starts_without_delay() {
         let login_queue = login_queue(|_| ());
         tokio::time::advance(Duration::from_micros(100)).await;
         let begun = Instant::now();
@@ -384,7 +384,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn logins_begin_at_the_rate_allowed() {
+    async fn new_logins_are_rate_limited() {
         let rate = Rate { per_second: 1.0, burst: 2.0 };
         let login_queue = login_queue(|limits| (limits.login_rate, limits.login_wait) = (rate, Duration::from_secs(2)));
         let begun = Instant::now();

@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_is_short_when_most_of_it_is_taken() {
+    fn memory_is_reported_low_when_usage_exceeds_the_limit() {
         let taken = taken().expect("Linux tells");
         assert!(Memory::new(Some(taken / 2)).is_short(Instant::now()));
         assert!(!Memory::new(Some(taken * 100)).is_short(Instant::now()));

@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn t11_guessing_gets_slower_and_is_forgotten() {
+    fn t11_login_delay_grows_with_failures_and_expires() {
         let (guesses, juliet, now) = (Guesses::new(FORGOTTEN_AFTER), account("juliet"), Instant::now());
         let delays: Vec<_> = (0..12)
             .map(|_| {
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn t11_a_wrong_password_slows_neither_neighbours_nor_the_account_elsewhere() {
+    fn t11_login_delay_applies_only_to_the_failing_address_and_account_pair() {
         let (guesses, now) = (Guesses::new(FORGOTTEN_AFTER), Instant::now());
         for _ in 0..20 {
             guesses.failed(HOME, &account("juliet"), now);
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn t11_guessing_over_many_accounts_gets_slower_too() {
+    fn t11_failures_across_many_accounts_delay_the_whole_address() {
         let (guesses, now) = (Guesses::new(FORGOTTEN_AFTER), Instant::now());
         for number in 0..FREE_OF_ADDRESS {
             guesses.failed(HOME, &account(&format!("guest{number}")), now);
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_now_and_then_never_adds_up() {
+    fn occasional_login_failures_never_cause_a_delay() {
         let (guesses, juliet, mut now) = (Guesses::new(FORGOTTEN_AFTER), account("juliet"), Instant::now());
         for _ in 0..100 {
             guesses.failed(HOME, &juliet, now);
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn who_knows_the_password_has_only_slipped() {
+    fn successful_login_resets_the_failure_delay() {
         let (guesses, juliet, now) = (Guesses::new(FORGOTTEN_AFTER), account("juliet"), Instant::now());
         for _ in 0..6 {
             guesses.failed(HOME, &juliet, now);
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_table_remembers_nobody_new_until_something_is_forgotten() {
+    fn full_failure_table_ignores_new_keys_until_entries_expire() {
         let (mut table, now) = (Table::default(), Instant::now());
         let newcomer = REMEMBERED_MAX as u64;
         for key in 0..newcomer {

@@ -220,7 +220,7 @@ mod tests {
 
     /// F24: a slow store is treated as unavailable, and no client waits for it.
     #[tokio::test(start_paused = true)]
-    async fn while_the_shared_memory_is_away_each_counts_by_itself_and_then_together_again() {
+    async fn failures_are_counted_locally_until_the_shared_store_recovers() {
         let (shared, one, two) = pair().await;
         one.failed(HOME, &juliet()).await;
         assert_eq!(two.failed(HOME, &juliet()).await.at_account, 2, "together");
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_ban_holds_everywhere_also_when_the_shared_memory_has_forgotten_it() {
+    async fn ban_applies_on_all_managers_even_after_the_shared_store_loses_it() {
         let (shared, one, two) = pair().await;
         one.ban(HOME, HOUR).await;
         two.exchange(shared.as_ref(), Vec::new()).await;
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_ban_that_is_lifted_is_lifted_everywhere() {
+    async fn lifted_ban_is_removed_on_all_managers() {
         let (shared, one, two) = pair().await;
         one.ban(HOME, HOUR).await;
         two.exchange(shared.as_ref(), Vec::new()).await;

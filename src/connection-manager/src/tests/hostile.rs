@@ -81,7 +81,7 @@ fn t1_hostile_xml_ends_one_stream_with_one_error() {
 }
 
 #[test]
-fn t1_hostile_xml_is_told_alike_when_it_comes_byte_by_byte() {
+fn t1_hostile_xml_gets_the_same_error_when_sent_byte_by_byte() {
     run(async {
         let world = World::start();
         for (input, condition) in T1.into_iter().step_by(7) {
@@ -118,7 +118,7 @@ fn t2_depth_attributes_names_and_declarations_are_bounded_before_login() {
 }
 
 #[test]
-fn t2_so_many_bytes_in_all_may_come_before_login() {
+fn t2_total_bytes_before_login_are_limited() {
     run(async {
         let world = World::start();
         let mut client = Client::direct_tls(&world, HOSTS[0]).await;
@@ -165,7 +165,7 @@ fn a_stanza_nested_5000_deep_ends_its_stream_and_no_other() {
 
 /// A man in the middle can inject data after `<starttls/>` in the same TCP segment.
 #[test]
-fn t6_whatever_follows_starttls_in_clear_closes_the_connection() {
+fn t6_plaintext_after_starttls_closes_the_connection() {
     run(async {
         let world = World::start();
         let header = header(HOSTS[0]);
@@ -183,7 +183,7 @@ fn t6_whatever_follows_starttls_in_clear_closes_the_connection() {
 }
 
 #[test]
-fn t8_half_handshakes_are_bounded_and_end() {
+fn t8_stalled_handshakes_are_bounded_and_time_out() {
     run(async {
         let world = World::start_with_limits(|limits| {
             limits.logins_at_once = 4;
@@ -209,7 +209,7 @@ fn t8_half_handshakes_are_bounded_and_end() {
 }
 
 #[test]
-fn t8_who_sends_half_of_a_handshake_keeps_nobody_else_waiting() {
+fn t8_stalled_handshake_does_not_block_other_logins() {
     run(async {
         let world = World::start_with_limits(|limits| {
             limits.logins_at_once = 4;
@@ -233,7 +233,7 @@ fn t8_who_sends_half_of_a_handshake_keeps_nobody_else_waiting() {
 }
 
 #[test]
-fn t10_whatever_drips_in_the_time_to_log_in_is_bounded() {
+fn t10_trickled_bytes_do_not_extend_the_authentication_timeout() {
     run(async {
         let world = World::start_with_limits(|limits| limits.authentication_timeout = Duration::from_millis(300));
         let mut silent = Client::tcp(world.starttls()).await;
@@ -253,7 +253,7 @@ fn t10_whatever_drips_in_the_time_to_log_in_is_bounded() {
 }
 
 #[test]
-fn t10_connections_that_come_and_go_leave_nothing_behind() {
+fn t10_connection_churn_does_not_leak_resources() {
     run(async {
         let world = World::start_with_limits(|limits| {
             limits.connections_per_address = 8;
@@ -273,7 +273,7 @@ fn t10_connections_that_come_and_go_leave_nothing_behind() {
 }
 
 #[test]
-fn an_address_with_too_many_connections_is_closed_without_a_word() {
+fn connection_over_the_per_address_limit_is_closed_silently() {
     run(async {
         let world = World::start_with_limits(|limits| limits.connections_per_address = 1);
         let mut first = Client::tcp(world.starttls()).await;
@@ -287,7 +287,7 @@ fn an_address_with_too_many_connections_is_closed_without_a_word() {
 
 /// RFC 6120 §8.1.2.1: a stanza gets exactly one `from`, the session's JID, regardless of what the client wrote.
 #[test]
-fn t21_the_sender_is_stamped_whatever_the_client_wrote() {
+fn t21_from_attribute_is_overwritten_with_the_session_jid() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -314,7 +314,7 @@ fn t21_the_sender_is_stamped_whatever_the_client_wrote() {
 }
 
 #[test]
-fn t25_what_only_a_server_may_assert_is_taken_out() {
+fn t25_server_only_elements_are_stripped_from_client_stanzas() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -332,7 +332,7 @@ fn t25_what_only_a_server_may_assert_is_taken_out() {
 
 /// XEP-0045 §7.9: a client may add a delay in its own name, to continue a chat's history in a room, but not in anyone else's name.
 #[test]
-fn t25_a_client_may_say_in_its_own_name_when_something_was_said() {
+fn t25_client_may_add_a_delay_element_only_from_its_own_jid() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -347,7 +347,7 @@ fn t25_a_client_may_say_in_its_own_name_when_something_was_said() {
 
 /// RFC 6120 §8.3.3.8: the error reply passes through the router in sequence, and the stream stays open.
 #[test]
-fn a_stanza_to_no_jid_is_answered_and_the_next_one_goes_through() {
+fn stanza_to_a_malformed_jid_gets_an_error_and_the_stream_stays_open() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -389,7 +389,7 @@ fn a_stream_error_of_the_client_is_answered_by_closing() {
 
 /// T61: the manager stops reading from a client that does not read the manager's own responses. No response is lost.
 #[test]
-fn t61_answers_that_nobody_reads_stop_the_reading() {
+fn t61_unread_responses_apply_backpressure_to_the_client() {
     const REQUESTS: usize = 50_000;
     const OUTGOING: usize = 64 * 1024;
     run(async {

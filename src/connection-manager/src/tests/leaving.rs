@@ -16,7 +16,7 @@ use crate::drain::Leaving;
 const MINUTE: Duration = Duration::from_secs(60);
 
 #[test]
-fn all_streams_end_with_system_shutdown_and_nobody_is_waited_for_longer_than_needed() {
+fn drain_closes_all_streams_with_system_shutdown_and_finishes_early() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -40,7 +40,7 @@ fn all_streams_end_with_system_shutdown_and_nobody_is_waited_for_longer_than_nee
 
 /// XEP-0198 §5: the client's closing tag does not end the session when it only answers the manager's.
 #[test]
-fn a_session_that_can_be_resumed_is_detached_and_kept_until_it_goes_on_elsewhere() {
+fn drain_keeps_a_resumable_session_detached_until_it_resumes_elsewhere() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -59,7 +59,7 @@ fn a_session_that_can_be_resumed_is_detached_and_kept_until_it_goes_on_elsewhere
 }
 
 #[test]
-fn new_clients_are_served_until_those_who_send_them_have_noticed() {
+fn drain_accepts_new_clients_while_load_balancers_catch_up() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -83,7 +83,7 @@ fn new_clients_are_served_until_those_who_send_them_have_noticed() {
 
 /// This manager reaches no router, but other managers might.
 #[test]
-fn clients_go_elsewhere_when_nobody_within_reach_leads_their_shard() {
+fn clients_are_disconnected_when_their_shard_leader_is_unreachable() {
     run(async {
         let world = World::start_with(|config| {
             config.leader_patience = Duration::ZERO;

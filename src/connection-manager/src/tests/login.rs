@@ -15,7 +15,7 @@ use crate::config::{LimitsConfig, Rate};
 
 /// F21: a login that cannot be admitted in time costs neither a TLS handshake nor a request to a router.
 #[test]
-fn f21_who_would_wait_in_vain_for_its_turn_is_told_to_come_back_later() {
+fn f21_login_that_cannot_be_admitted_in_time_is_told_to_retry_later() {
     run(async {
         let one = |limits: &mut LimitsConfig| limits.login_rate = Rate { per_second: 0.001, burst: 1.0 };
         let world = World::start_with_limits(one);
@@ -42,7 +42,7 @@ fn f21_who_would_wait_in_vain_for_its_turn_is_told_to_come_back_later() {
 }
 
 #[test]
-fn rfc6120_a_login_over_starttls_from_the_first_header_to_the_end_tag() {
+fn rfc6120_starttls_login_works_from_stream_open_to_close() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -79,7 +79,7 @@ fn rfc6120_a_login_over_starttls_from_the_first_header_to_the_end_tag() {
 }
 
 #[test]
-fn a_host_that_is_not_served_is_told_so() {
+fn stream_to_an_unserved_domain_gets_host_unknown() {
     run(async {
         let world = World::start();
         let mut client = Client::tcp(world.starttls()).await;
@@ -90,7 +90,7 @@ fn a_host_that_is_not_served_is_told_so() {
 
 /// RFC 6120 §6.4.5: a client that tries several mechanisms gets five attempts.
 #[test]
-fn wrong_credentials_may_be_corrected_four_times_and_are_counted() {
+fn failed_authentication_allows_four_retries_and_is_counted() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -118,7 +118,7 @@ fn wrong_credentials_may_be_corrected_four_times_and_are_counted() {
 }
 
 #[test]
-fn a_question_to_a_router_that_leads_no_more_is_asked_of_its_successor() {
+fn auth_request_to_a_former_leader_is_retried_at_the_new_leader() {
     run(async {
         let world = World::start();
         let mut old = world.router().await;
@@ -151,7 +151,7 @@ fn a_question_to_a_router_that_leads_no_more_is_asked_of_its_successor() {
 }
 
 #[test]
-fn without_a_router_in_time_the_client_may_try_again() {
+fn router_timeout_gives_temporary_auth_failure() {
     run(async {
         let world = World::start_with(|config| config.request_timeout = Duration::from_millis(50));
         let mut client = Client::direct_tls(&world, HOSTS[0]).await;
@@ -162,7 +162,7 @@ fn without_a_router_in_time_the_client_may_try_again() {
 }
 
 #[test]
-fn a_bind_that_is_refused_is_answered_and_may_be_repeated() {
+fn refused_bind_gets_an_error_and_can_be_retried() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -187,7 +187,7 @@ fn a_bind_that_is_refused_is_answered_and_may_be_repeated() {
 }
 
 #[test]
-fn a_session_whose_client_went_away_while_it_was_bound_ends_at_once() {
+fn disconnect_during_bind_ends_the_session_immediately() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -208,7 +208,7 @@ fn a_session_whose_client_went_away_while_it_was_bound_ends_at_once() {
 }
 
 #[test]
-fn a_router_s_close_reaches_the_client_behind_what_waited_for_it() {
+fn close_from_the_router_reaches_the_client_after_queued_stanzas() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;

@@ -23,7 +23,7 @@ async fn managed(world: &World, router: &mut Router) -> Client {
 
 /// P1: the ack count covers the stanzas that the router has accepted, not those that were merely read.
 #[test]
-fn a_stanza_is_counted_when_the_router_has_accepted_it_and_the_client_is_told_unasked() {
+fn ack_counts_only_router_accepted_stanzas_and_is_sent_unrequested() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -62,7 +62,7 @@ fn a_stanza_is_delivered_when_the_client_has_acknowledged_it() {
 }
 
 #[test]
-fn a_client_that_acknowledges_too_much_loses_its_stream() {
+fn excessive_ack_closes_the_stream_with_handled_count_too_high() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -76,7 +76,7 @@ fn a_client_that_acknowledges_too_much_loses_its_stream() {
 }
 
 #[test]
-fn what_comes_out_of_order_fails_and_the_stream_goes_on() {
+fn unexpected_stream_management_command_fails_and_the_stream_stays_open() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -95,7 +95,7 @@ fn what_comes_out_of_order_fails_and_the_stream_goes_on() {
 }
 
 #[test]
-fn a_client_that_closes_its_stream_is_told_the_last_count() {
+fn client_that_closes_its_stream_gets_a_final_ack() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;

@@ -66,7 +66,7 @@ async fn is_detached(router: &mut Router) {
 
 /// Both sides start counting at the same stanza, and the client is offered resumption only after the router knows of it.
 #[test]
-fn a_client_is_told_that_it_may_resume_when_the_router_knows_and_nothing_overtakes_that() {
+fn enabled_waits_for_router_confirmation_and_precedes_later_stanzas() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -85,7 +85,7 @@ fn a_client_is_told_that_it_may_resume_when_the_router_knows_and_nothing_overtak
 }
 
 #[test]
-fn a_client_may_wish_for_less_time_and_is_told_where_to_come_back_to() {
+fn enabled_honours_a_shorter_max_and_includes_the_location() {
     run(async {
         let world = World::start_with(|config| config.resumption.location = Some("verona.example:5222".into()));
         let mut router = world.router().await;
@@ -99,7 +99,7 @@ fn a_client_may_wish_for_less_time_and_is_told_where_to_come_back_to() {
 }
 
 #[test]
-fn where_nobody_may_resume_the_stream_is_counted_all_the_same() {
+fn acks_are_enabled_even_when_resumption_is_disabled() {
     run(async {
         let world = World::start_with(|config| config.resumption.within = std::time::Duration::ZERO);
         let mut router = world.router().await;
@@ -112,7 +112,7 @@ fn where_nobody_may_resume_the_stream_is_counted_all_the_same() {
 
 /// P4: stanzas that arrive while the client is disconnected are not lost.
 #[test]
-fn a_session_goes_on_over_another_connection() {
+fn session_resumes_on_a_new_connection_without_losing_stanzas() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -150,7 +150,7 @@ fn a_session_goes_on_over_another_connection() {
 
 /// P1: a new leader lacks the client's unacked stanzas, so the manager restores them.
 #[test]
-fn a_new_leader_is_given_back_what_the_client_has_not_acknowledged() {
+fn unacked_stanzas_are_restored_to_a_new_leader() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -183,7 +183,7 @@ fn a_new_leader_is_given_back_what_the_client_has_not_acknowledged() {
 }
 
 #[test]
-fn whoever_closes_a_stream_or_is_closed_by_the_router_does_not_come_back() {
+fn session_closed_by_client_or_router_is_not_resumable() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -208,7 +208,7 @@ fn whoever_closes_a_stream_or_is_closed_by_the_router_does_not_come_back() {
 
 /// XEP-0198 §5: forged, expired and foreign ids are refused, and the client may then bind a resource.
 #[test]
-fn what_can_not_be_resumed_is_refused_and_a_resource_may_be_bound() {
+fn invalid_resumption_id_is_refused_and_the_client_can_still_bind() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -229,7 +229,7 @@ fn what_can_not_be_resumed_is_refused_and_a_resource_may_be_bound() {
 
 /// XEP-0198 §5: `<failed/>` makes a client abandon its session, so a transient failure closes the stream to allow a retry.
 #[test]
-fn what_can_not_be_resumed_yet_ends_the_stream_and_not_the_session() {
+fn transient_resume_failure_closes_the_stream_but_keeps_the_session() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -244,7 +244,7 @@ fn what_can_not_be_resumed_yet_ends_the_stream_and_not_the_session() {
 
 /// The client may have resumed on another stream meanwhile, and a late resumption would take the session from that stream.
 #[test]
-fn nothing_is_resumed_for_a_client_that_has_gone_while_no_router_answers() {
+fn pending_resume_is_abandoned_when_the_client_disconnects() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;

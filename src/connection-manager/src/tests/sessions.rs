@@ -55,7 +55,7 @@ fn continues(term: u64, accepted: u64) -> Announced {
 
 /// The frames of an unsupported version may have a different meaning.
 #[test]
-fn a_router_that_speaks_too_old_a_version_is_left() {
+fn link_to_a_router_with_an_unsupported_old_version_is_closed() {
     run(async {
         let world = World::start();
         let mut old = world.dialer.accept("verona").await;
@@ -68,7 +68,7 @@ fn a_router_that_speaks_too_old_a_version_is_left() {
 }
 
 #[test]
-fn frames_are_written_in_order_and_acknowledged_when_they_are_out() {
+fn frames_are_written_in_order_and_acked_after_the_write() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -90,7 +90,7 @@ fn frames_are_written_in_order_and_acknowledged_when_they_are_out() {
 }
 
 #[test]
-fn a_frame_that_comes_twice_is_dropped_and_acknowledged_again() {
+fn duplicate_frame_is_dropped_and_acked_again() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -107,7 +107,7 @@ fn a_frame_that_comes_twice_is_dropped_and_acknowledged_again() {
 }
 
 #[test]
-fn a_gap_is_announced_and_filled() {
+fn sequence_gap_triggers_an_announcement_and_retransmission() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -127,7 +127,7 @@ fn a_gap_is_announced_and_filled() {
 
 /// This also holds for a client without XEP-0198. Otherwise, retransmitted room messages would be wrongly treated as received.
 #[test]
-fn p2_a_new_leader_is_told_which_messages_have_come() {
+fn p2_new_leader_is_told_which_messages_the_session_received() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -210,7 +210,7 @@ async fn receipts(router: &mut Router, up_to: u64) -> (u64, Vec<u64>) {
 
 /// P1: a stanza for a session that has just ended is refused, so the router holds the only copy until it learns of the end.
 #[test]
-fn a_frame_that_finds_only_sessions_that_have_ended_is_not_taken() {
+fn frame_addressed_only_to_ended_sessions_is_refused() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -233,7 +233,7 @@ fn a_frame_that_finds_only_sessions_that_have_ended_is_not_taken() {
 }
 
 #[test]
-fn at_256_unaccepted_stanzas_the_socket_is_read_no_further() {
+fn socket_reads_pause_at_256_unaccepted_stanzas() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -262,7 +262,7 @@ fn at_256_unaccepted_stanzas_the_socket_is_read_no_further() {
 }
 
 #[test]
-fn p3_a_new_leader_gets_what_was_not_accepted_in_order_and_exactly_once() {
+fn p3_new_leader_gets_unaccepted_stanzas_in_order_and_exactly_once() {
     run(async {
         let world = World::start();
         let mut verona = world.router().await;
@@ -301,7 +301,7 @@ fn p3_a_new_leader_gets_what_was_not_accepted_in_order_and_exactly_once() {
 }
 
 #[test]
-fn a_lost_link_comes_back_and_its_sessions_go_on() {
+fn lost_router_link_reconnects_and_its_sessions_continue() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -346,7 +346,7 @@ fn while_there_is_no_leader_the_session_stays_and_its_stanzas_wait() {
 }
 
 #[test]
-fn a_presumed_leader_that_is_none_is_asked_again_until_it_is() {
+fn announcement_is_retried_after_a_not_leader_reply() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -384,7 +384,7 @@ fn a_session_that_was_bound_in_an_earlier_term_is_announced() {
 }
 
 #[test]
-fn what_an_earlier_leadership_says_to_an_announcement_means_nothing() {
+fn announcement_reply_from_an_earlier_term_is_ignored() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -421,7 +421,7 @@ fn a_session_that_its_shard_does_not_know_ends_with_reset() {
 }
 
 #[test]
-fn an_end_that_was_not_accepted_is_told_to_the_next_leader() {
+fn unaccepted_session_end_is_retransmitted_to_the_next_leader() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -442,7 +442,7 @@ fn an_end_that_was_not_accepted_is_told_to_the_next_leader() {
 }
 
 #[test]
-fn a_frame_for_a_session_that_is_not_here_is_answered_with_its_end() {
+fn frame_for_an_unknown_session_reports_the_session_as_lost() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -453,7 +453,7 @@ fn a_frame_for_a_session_that_is_not_here_is_answered_with_its_end() {
 
 /// T61: a client that does not read blocks no other client, and its stream is closed when its output buffer is full.
 #[test]
-fn t61_a_slow_reader_is_ended_and_others_notice_nothing() {
+fn t61_slow_reader_is_disconnected_without_blocking_other_clients() {
     run(async {
         let world = World::start_with_limits(|limits| {
             limits.outgoing_bytes = 256 * 1024;
@@ -484,7 +484,7 @@ fn t61_a_slow_reader_is_ended_and_others_notice_nothing() {
 }
 
 #[test]
-fn a_client_ahead_of_its_rate_is_read_later_and_gets_no_error() {
+fn client_over_its_stanza_rate_is_throttled_without_an_error() {
     run(async {
         let world = World::start_with_limits(|limits| limits.stanza_rate = Rate { per_second: 200.0, burst: 5.0 });
         let mut router = world.router().await;
@@ -502,7 +502,7 @@ fn a_client_ahead_of_its_rate_is_read_later_and_gets_no_error() {
 }
 
 #[test]
-fn a_silent_client_is_sent_a_space_and_ended_in_the_end() {
+fn idle_client_gets_a_whitespace_keepalive_and_then_times_out() {
     run(async {
         let world = World::start_with(|config| {
             config.liveness.ping_after = Duration::from_secs(1);
@@ -520,7 +520,7 @@ fn a_silent_client_is_sent_a_space_and_ended_in_the_end() {
 
 /// Bytes pipelined after the bind request belong to the newly bound session.
 #[test]
-fn what_is_pipelined_behind_the_bind_is_not_lost() {
+fn data_pipelined_after_bind_is_not_lost() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
@@ -540,7 +540,7 @@ fn what_is_pipelined_behind_the_bind_is_not_lost() {
 }
 
 #[test]
-fn a_plain_connection_serves_where_tls_is_not_required() {
+fn plaintext_connection_works_when_tls_is_not_required() {
     run(async {
         let world = World::start_with(|config| config.require_tls = false);
         let mut router = world.router().await;
@@ -556,7 +556,7 @@ fn a_plain_connection_serves_where_tls_is_not_required() {
 
 /// XEP-0352: the router is told of each change, and again after each announcement.
 #[test]
-fn a_client_that_becomes_inactive_is_held_back_by_the_router_that_leads() {
+fn csi_state_is_sent_to_the_leader_on_change_and_after_each_announcement() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;

@@ -34,7 +34,7 @@ fn the_hybrid_post_quantum_group_is_negotiated() {
 }
 
 #[test]
-fn the_server_name_chooses_the_certificate_and_an_unknown_one_gets_the_default() {
+fn sni_selects_the_certificate_and_an_unknown_name_gets_the_default() {
     run(async {
         let world = World::start();
         // The client checks the names itself: a wrong certificate would fail its handshake.
@@ -47,7 +47,7 @@ fn the_server_name_chooses_the_certificate_and_an_unknown_one_gets_the_default()
 
 /// RFC 8446 §2.2. A ticket is also not valid at another virtual host.
 #[test]
-fn a_client_that_comes_back_resumes_its_tls_session_at_the_same_host() {
+fn tls_session_resumes_only_at_the_same_virtual_host() {
     run(async {
         let world = World::start();
         let config = tls_config(&world);
@@ -66,7 +66,7 @@ fn a_client_that_comes_back_resumes_its_tls_session_at_the_same_host() {
 }
 
 #[test]
-fn xep0368_a_client_that_offers_another_protocol_only_is_refused() {
+fn xep0368_client_without_a_matching_alpn_protocol_is_refused() {
     run(async {
         let world = World::start();
         let mut config = tls_config(&world);
@@ -85,7 +85,7 @@ fn xep0368_a_client_that_offers_another_protocol_only_is_refused() {
 }
 
 #[test]
-fn a_changed_certificate_serves_the_next_handshake_and_a_bad_one_changes_nothing() {
+fn reload_applies_a_new_certificate_and_ignores_an_invalid_one() {
     run(async {
         let world = World::start();
         let path = |name: &str| world.data.path().join(format!("tls/{}.{name}.pem", HOSTS[0]));
@@ -107,7 +107,7 @@ fn a_changed_certificate_serves_the_next_handshake_and_a_bad_one_changes_nothing
 }
 
 #[test]
-fn a_made_key_is_nobody_else_s_to_read_and_is_made_once() {
+fn self_signed_key_has_mode_0600_and_is_generated_once() {
     use std::os::unix::fs::PermissionsExt;
     let data = tempfile::tempdir().expect("a directory");
     let first = crate::tls::self_signed::ensure(data.path(), "καπουλέτος.example").expect("a certificate");
@@ -134,7 +134,7 @@ fn the_local_ca_vouches_only_for_its_host() {
 }
 
 #[test]
-fn a_bad_file_at_the_start_is_named_in_the_error() {
+fn startup_error_names_the_invalid_key_file() {
     let data = tempfile::tempdir().expect("a directory");
     let made = crate::tls::self_signed::ensure(data.path(), HOSTS[0]).expect("a certificate");
     std::fs::write(&made.key, "no key").expect("written");
@@ -166,7 +166,7 @@ fn rfc5929_the_end_point_binding_is_the_hash_of_the_certificate() {
 
 /// RFC 5802 with RFC 9266: the proof reaches the router when both ends export the same binding from the connection.
 #[test]
-fn rfc9266_the_exporter_of_client_and_server_agree() {
+fn rfc9266_tls_exporter_binding_matches_on_client_and_server() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;

@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn sessions_that_found_the_link_full_go_on_in_order_when_it_has_room() {
+    async fn sessions_blocked_on_a_full_link_continue_in_order_when_it_has_capacity() {
         let (sender, mut receiver) = mpsc::channel(2);
         let link = RouterLink::new(NodeId(1), vesta_wire::attach::VERSION, sender);
         let bound = |number| BoundSession {
@@ -232,7 +232,7 @@ mod tests {
 
     /// P1: otherwise the router would count a lost stanza as delivered.
     #[test]
-    fn a_router_hears_that_a_session_is_not_here_before_it_gets_the_receipt_for_a_stanza() {
+    fn unknown_session_is_reported_to_the_router_before_the_stanza_receipt() {
         let (sender, mut receiver) = mpsc::channel(1);
         let link = RouterLink::new(NodeId(1), vesta_wire::attach::VERSION, sender);
         link.try_reserve().expect("a new link has room").send(ToRouter::Ping);

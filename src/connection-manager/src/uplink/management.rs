@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_may_resume_when_the_router_knows_of_it() {
+    fn resumption_is_granted_only_after_the_router_confirms_it() {
         let resumable = Resumable { id: "x".into(), max: 300, location: None };
         let asked = Resumption::Asked(Sequence(3), Box::new(resumable.clone()));
         let mut management = Management::new(Sequence(3), Sequence(0), asked);
@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_can_resume_is_asked_for_many_or_after_a_while() {
+    fn resumable_client_gets_an_ack_request_after_many_stanzas_or_a_delay() {
         let mut management = Management::counting(Counters::new(0, 0), Resumption::Granted(300));
         assert!(!management.asks(Sequence(ASK_STANZAS - 1)));
         assert!(management.asks_at_last(Sequence(ASK_STANZAS - 1)));
@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_acknowledged_is_given_back_in_pieces_from_the_newest_on() {
+    fn unacked_stanzas_are_restored_in_chunks_newest_first() {
         let mut management = new(0, 100);
         let count = PIECE_STANZAS + 10;
         (1..=count).for_each(|id| management.keep(message(id)));
@@ -332,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn who_asked_too_early_is_told_again_until_nothing_is_open() {
+    fn early_ack_request_gets_further_acks_until_no_stanza_is_pending() {
         let mut management = new(2, 0);
         assert_eq!(management.accepted(Sequence(3), true), None, "nobody asked");
         assert_eq!(management.requested(Sequence(3), true), 1);
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn one_question_is_under_way_at_a_time_and_none_is_asked_twice() {
+    fn only_one_ack_request_is_in_flight_and_none_is_repeated() {
         let mut management = new(0, 4);
         assert!(!management.asks(Sequence(4)), "nothing was sent since");
         assert!(management.asks(Sequence(6)));

@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_can_be_kept_for_what_is_said_later() {
+    fn reserved_queue_position_blocks_later_output_until_filled() {
         let mut outgoing = Outgoing::default();
         outgoing.push(|out| out.push(b'a'));
         outgoing.hold();
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_being_written_counts_until_it_is() {
+    fn in_flight_output_counts_toward_the_limits_until_written() {
         let limits = OutgoingLimits { bytes: 4, stanzas: 2 };
         let mut outgoing = Outgoing::default();
         outgoing.push(|out| out.extend_from_slice(b"ab"));

@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_names_its_session_and_proves_what_was_issued() {
+    fn resumption_id_parses_to_its_session_number_and_issued_digest() {
         let session = SessionId { shard: ShardId(3), number: 0xBEEF };
         let (id, digest) = issue(session);
         assert_eq!(read(&id), Some((0xBEEF, digest)));
@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_id_names_nothing() {
+    fn malformed_resumption_id_is_rejected() {
         for id in ["", "-", "x-1", "12", "+-", "ffffffffffffffffff-0"] {
             assert_eq!(read(id), None, "{id}");
         }

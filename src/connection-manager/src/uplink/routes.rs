@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn only_newer_terms_and_an_election_s_outcome_are_news() {
+    fn only_a_newer_term_or_an_election_result_updates_the_route() {
         let mut routes = Routes::default();
         let table = [
             (leader(2, Some(1)), true),

@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_rewind_the_unaccepted_go_again_in_order_before_anything_new() {
+    fn rewind_retransmits_unaccepted_stanzas_in_order_before_new_ones() {
         let mut window = Window::default();
         (0..4).for_each(|_| window.push(stanza()));
         assert_eq!(sent(&mut window), [1, 2, 3, 4]);
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn an_acceptance_that_comes_twice_or_is_older_changes_nothing() {
+    fn duplicate_or_stale_ack_is_ignored() {
         let mut window = Window::default();
         (0..3).for_each(|_| window.push(stanza()));
         sent(&mut window);
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn the_window_is_full_at_its_bounds_and_an_empty_one_keeps_no_room() {
+    fn window_is_full_at_its_limit_and_frees_its_memory_when_empty() {
         let mut window = Window::default();
         (0..STANZAS_MAX).for_each(|_| window.push(stanza()));
         assert!(!window.has_room());

@@ -140,7 +140,7 @@ fn spied(spies: &[(&'static str, Order)]) -> (World, impl Fn() -> Vec<String>) {
 }
 
 #[test]
-fn handlers_run_in_their_order_and_within_it_in_the_order_of_the_list() {
+fn handlers_run_by_priority_then_in_registration_order() {
     let (world, noted) = spied(&[("c", Order::Copies), ("a", Order::Filters), ("b", Order::Filters)]);
     let romeo = world.connect("romeo@example.net/orchard");
     romeo.sends("<message to='nobody@example.com' type='headline'/>");
@@ -148,7 +148,7 @@ fn handlers_run_in_their_order_and_within_it_in_the_order_of_the_list() {
 }
 
 #[test]
-fn a_handler_ends_the_stanzas_way_in_silence_or_with_an_error() {
+fn handler_can_stop_a_stanza_silently_or_with_an_error() {
     let (world, noted) = spied(&[("a", Order::Filters), ("b", Order::Changes)]);
     let romeo = world.connect("romeo@example.net/orchard");
     world.connect("juliet@example.com/balcony");
@@ -163,7 +163,7 @@ fn a_handler_ends_the_stanzas_way_in_silence_or_with_an_error() {
 }
 
 #[test]
-fn a_message_passes_the_points_of_both_sides_and_of_those_whom_nobody_takes() {
+fn message_triggers_the_sender_recipient_and_undelivered_hooks() {
     let (world, noted) = spied(&[("spy", Order::Records)]);
     let romeo = world.connect("romeo@example.net/orchard");
     let juliet = world.connect("juliet@example.com/balcony");
@@ -180,7 +180,7 @@ fn a_message_passes_the_points_of_both_sides_and_of_those_whom_nobody_takes() {
 }
 
 #[test]
-fn a_sessions_life_passes_its_points() {
+fn session_lifecycle_events_trigger_their_hooks() {
     let (world, noted) = spied(&[("spy", Order::Changes)]);
     let romeo = world.connect("romeo@example.net/orchard");
     romeo.sends("<presence><priority>-1</priority></presence>");

@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_kept_is_taken_once_by_the_same_leadership_for_the_same_mechanism() {
+    fn cached_login_is_single_use_and_requires_the_same_term_and_mechanism() {
         let (logins, juliet) = (Logins::default(), account(0));
         keep(&logins, &juliet);
         assert!(!takes(&logins, FENCE, &juliet, Hash::Sha256));
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_forgets_the_account_and_what_is_being_read() {
+    fn account_change_invalidates_its_cache_entry_and_in_flight_reads() {
         let (logins, juliet, romeo) = (Logins::default(), account(0), account(1));
         keep(&logins, &juliet);
         keep(&logins, &romeo);
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_are_kept_and_no_more_than_twice_the_bound() {
+    fn cache_keeps_the_newest_entries_up_to_twice_the_limit() {
         let logins = Logins::default();
         (0..3 * KEPT).for_each(|number| keep(&logins, &account(number)));
         let kept = (0..3 * KEPT).filter(|number| takes(&logins, FENCE, &account(*number), Hash::Sha1)).count();

@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_recognised_by_either_mark_at_its_account() {
+    fn message_is_found_by_either_deduplication_key_within_its_account() {
         let (recent, juliet, nurse) = (Recent::default(), jid("juliet@example.com"), jid("nurse@example.com"));
         let messages = recent.messages(&juliet);
         messages.insert(LogId(7), marks(1, 2));
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_inherited_is_claimed_once() {
+    fn deduplication_keys_from_the_previous_leader_are_claimed_once() {
         let (recent, juliet) = (Recent::default(), jid("juliet@example.com"));
         let messages = recent.messages(&juliet);
         let (young, old) = (LogId::first_of(NOW), LogId::first_of(Timestamp(1)));
@@ -244,7 +244,7 @@ mod tests {
 
     /// P2: a busy account has the same window as an idle one, and a long-idle account uses no memory.
     #[test]
-    fn the_window_is_a_time_and_a_number_that_all_accounts_share() {
+    fn deduplication_window_has_time_and_size_limits_shared_by_all_accounts() {
         let recent = Recent::default();
         let name = |number: usize| recent.name(number);
         recent.insert(name(0));

@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tables_say_in_72_rows_what_the_words_say() {
+    fn all_72_state_table_rows_match_the_rfc_prose() {
         for state in STATES {
             for request in [Subscribe, Unsubscribe, Subscribed, Unsubscribed] {
                 let (pass, next) = state.outbound(request);
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rows_stand_in_the_order_of_the_states() {
+    fn table_rows_are_in_subscription_state_order() {
         let tables = [
             SUBSCRIBE_OUT,
             UNSUBSCRIBE_OUT,

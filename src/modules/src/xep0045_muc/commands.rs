@@ -190,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_waits_for_an_answer_stands_in_an_id() {
+    fn command_requester_round_trips_through_iq_id() {
         let jid = Jid::parse("nurse@example.com/a room 7").expect("a JID");
         let asker = Asker { node: "rooms:create".into(), jid, id: "x 1".into() };
         assert_eq!(Asker::from_id(&asker.to_id()), Some(asker));

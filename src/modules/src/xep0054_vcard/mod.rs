@@ -164,7 +164,7 @@ mod tests {
 
     /// §3.1 to §3.3: the owner writes, everybody reads.
     #[test]
-    fn a_card_is_written_by_its_owner_and_read_by_everybody() {
+    fn vcard_is_writable_by_owner_and_readable_by_everyone() {
         let world = world(1000);
         let juliet = world.online("juliet@example.com/balcony");
         juliet.sends(&format!("<iq type='get' id='v1' to='juliet@example.com'>{ASKED}</iq>"));
@@ -183,7 +183,7 @@ mod tests {
 
     /// §3.3, T14: a missing vCard and a missing account get the same answer. §3.2: a write attempt does not distinguish them either.
     #[test]
-    fn an_account_without_card_answers_like_one_that_does_not_exist() {
+    fn missing_vcard_and_missing_account_are_indistinguishable() {
         let world = world(1000);
         let romeo = world.online("romeo@example.net/orchard");
         world.account("juliet@example.com");
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_card_removes_the_card() {
+    fn setting_an_empty_vcard_deletes_it() {
         let world = world(1000);
         let juliet = world.online("juliet@example.com/balcony");
         for payload in [CARD, ASKED] {
@@ -211,7 +211,7 @@ mod tests {
 
     /// T33: a card above the limit is refused, and the old one stays.
     #[test]
-    fn a_card_that_is_too_large_is_refused() {
+    fn oversized_vcard_is_rejected() {
         let world = world(CARD.len());
         let juliet = world.online("juliet@example.com/balcony");
         juliet.sends(&format!("<iq type='set' id='v8' to='juliet@example.com'>{CARD}</iq>"));

@@ -164,7 +164,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn nothing_is_overtaken_lost_or_doubled(
+    fn messages_are_never_reordered_lost_or_duplicated(
         steps in steps(prop_oneof![3 => Just(Kind::Archived), 1 => Just(Kind::Waits)], any::<bool>()),
         is_slow: bool,
     ) {
@@ -172,7 +172,7 @@ proptest! {
     }
 
     #[test]
-    fn nothing_is_overtaken_lost_or_doubled_without_an_archive(
+    fn messages_are_never_reordered_lost_or_duplicated_without_an_archive(
         steps in any::<bool>().prop_flat_map(|to_resource| steps(Just(Kind::Waits), Just(to_resource))),
         is_slow: bool,
     ) {

@@ -41,7 +41,7 @@ fn logs_in<'w>(world: &'w World, jid: &str, presence: &str) -> Actor<'w> {
 
 /// §2: offline messages are delivered in order after initial presence, each stamped with the time it was stored.
 #[test]
-fn messages_wait_for_the_recipient() {
+fn offline_messages_are_delivered_in_order_after_initial_presence() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     world.advance(1_031_699_305_000);
@@ -70,7 +70,7 @@ fn messages_wait_for_the_recipient() {
 
 /// §2: a resource with negative priority gets no offline messages. They are delivered once, when it raises its priority.
 #[test]
-fn a_negative_priority_leaves_them_where_they_are() {
+fn negative_priority_resource_gets_no_offline_messages() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     let body = "<body>Good night</body>";
@@ -87,7 +87,7 @@ fn a_negative_priority_leaves_them_where_they_are() {
 
 /// §3: which messages are stored, dropped or bounced.
 #[test]
-fn chat_states_alone_are_dropped_and_no_store_is_sent_back() {
+fn standalone_chat_states_are_dropped_and_no_store_messages_bounce() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     let composing = "<composing xmlns='http://jabber.org/protocol/chatstates'/>";
@@ -116,7 +116,7 @@ fn chat_states_alone_are_dropped_and_no_store_is_sent_back() {
 
 /// T14: the absence of an error does not reveal whether an account exists.
 #[test]
-fn a_message_to_no_account_vanishes_like_one_that_is_kept() {
+fn message_to_nonexistent_account_is_dropped_without_error() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     for to in ["juliet@example.com", "nobody@example.com"] {
@@ -127,7 +127,7 @@ fn a_message_to_no_account_vanishes_like_one_that_is_kept() {
 
 /// §2, T33: messages over the limit are bounced.
 #[test]
-fn at_the_limit_messages_are_sent_back() {
+fn messages_over_the_offline_limit_are_bounced() {
     let world = world(2);
     let romeo = world.online("romeo@example.net/orchard");
     for body in ["<body>1</body>", "<body>2</body>"] {
@@ -140,7 +140,7 @@ fn at_the_limit_messages_are_sent_back() {
 
 /// P1: messages that are unacked when a session ends are stored again with their original timestamps.
 #[test]
-fn messages_that_did_not_arrive_are_kept_again_with_their_first_stamp() {
+fn unacked_messages_are_stored_again_with_original_timestamps() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     for body in ["<body>1</body>", "<body>2</body>"] {
@@ -162,7 +162,7 @@ fn messages_that_did_not_arrive_are_kept_again_with_their_first_stamp() {
 }
 
 #[test]
-fn more_than_a_page_of_them_comes_in_order() {
+fn offline_messages_spanning_several_pages_arrive_in_order() {
     let count = 64 + 3;
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
@@ -178,7 +178,7 @@ fn more_than_a_page_of_them_comes_in_order() {
 
 /// P2: after a leader failure, no more messages are in doubt than the receiving sessions can deduplicate.
 #[test]
-fn what_was_handed_on_is_written_as_such_before_more_is_read() {
+fn flush_marks_each_page_delivered_before_reading_the_next() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     for number in 1..3 * FLUSH_PAGE_MAX {
@@ -191,7 +191,7 @@ fn what_was_handed_on_is_written_as_such_before_more_is_read() {
 }
 
 #[test]
-fn while_the_store_is_away_the_sender_is_told_to_wait() {
+fn sender_gets_wait_error_while_store_is_unavailable() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     world.store().set_away(true);
@@ -223,7 +223,7 @@ fn bodies(actor: &Actor<'_>) -> Vec<String> {
 
 /// XEP-0313: the flush skips only the messages that the client has found in the archive.
 #[test]
-fn what_comes_after_the_archive_was_read_is_handed_on() {
+fn messages_arriving_after_a_mam_query_are_flushed() {
     let world = with_archive();
     let romeo = world.online("romeo@example.net/orchard");
     romeo.sends(&message("juliet@example.com", "<body>found</body>"));
@@ -236,7 +236,7 @@ fn what_comes_after_the_archive_was_read_is_handed_on() {
 
 /// A client that queries only the last hour has not read the older messages.
 #[test]
-fn what_is_older_than_the_part_that_was_read_is_handed_on() {
+fn messages_older_than_the_queried_mam_range_are_flushed() {
     let world = with_archive();
     let romeo = world.online("romeo@example.net/orchard");
     romeo.sends(&message("juliet@example.com", "<body>old</body>"));
@@ -263,7 +263,7 @@ fn what_is_older_than_the_part_that_was_read_is_handed_on() {
 
 /// RFC 6121 §8.5.3.1: such a resource never gets offline messages, so direct delivery cannot reorder them.
 #[test]
-fn a_resource_with_a_negative_priority_gets_what_is_for_it_alone() {
+fn negative_priority_resource_gets_only_messages_to_its_full_jid() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     let bot = logs_in(&world, "juliet@example.com/bot", "<presence><priority>-1</priority></presence>");
@@ -274,7 +274,7 @@ fn a_resource_with_a_negative_priority_gets_what_is_for_it_alone() {
 
 /// A client's clock may be ahead. Messages that arrive after a query for a future time do not count as read.
 #[test]
-fn who_asks_for_the_future_gets_what_comes() {
+fn mam_query_for_a_future_time_does_not_suppress_later_messages() {
     let world = with_archive();
     let romeo = world.online("romeo@example.net/orchard");
     let juliet = world.connect("juliet@example.com/balcony");
@@ -291,7 +291,7 @@ fn who_asks_for_the_future_gets_what_comes() {
 
 /// RFC 6120 §10.1: a request is processed after the client's earlier stanzas, and still belongs to that client's session.
 #[test]
-fn an_archive_shows_what_its_reader_has_just_sent() {
+fn mam_query_includes_the_message_sent_just_before_it() {
     let world = with_archive();
     let juliet = world.online("juliet@example.com/balcony");
     world.account("romeo@example.net");
@@ -307,7 +307,7 @@ fn an_archive_shows_what_its_reader_has_just_sent() {
 
 /// A message that cannot be stored offline is not bounced while its sender's other messages are still being flushed to a slow recipient.
 #[test]
-fn what_can_not_wait_comes_at_once_while_much_is_handed_on() {
+fn unstorable_message_is_delivered_immediately_during_a_flush() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     world.set_slow();
@@ -322,7 +322,7 @@ fn what_can_not_wait_comes_at_once_while_much_is_handed_on() {
 
 /// One device has read the archive while offline messages are still being flushed to the other.
 #[test]
-fn what_one_session_has_read_is_not_withheld_from_another() {
+fn mam_query_by_one_session_does_not_suppress_flush_to_another() {
     let world = with_archive();
     let romeo = world.online("romeo@example.net/orchard");
     world.set_slow();
@@ -339,7 +339,7 @@ fn what_one_session_has_read_is_not_withheld_from_another() {
 
 /// A client reads its archive page by page before it sends presence.
 #[test]
-fn an_archive_that_was_read_in_pages_was_read() {
+fn messages_read_by_paged_mam_queries_are_not_flushed() {
     let world = with_archive();
     let romeo = world.online("romeo@example.net/orchard");
     for body in ["1", "2", "3", "4"] {
@@ -363,7 +363,7 @@ fn an_archive_that_was_read_in_pages_was_read() {
 
 /// F11: a message that needs no storage is delivered while the store is unavailable.
 #[test]
-fn who_is_there_gets_what_is_not_stored_though_what_waits_can_not_be_read() {
+fn unstored_message_is_delivered_while_offline_messages_are_unreadable() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     romeo.sends(&message("juliet@example.com", "<body>1</body>"));
@@ -379,7 +379,7 @@ fn who_is_there_gets_what_is_not_stored_though_what_waits_can_not_be_read() {
 
 /// F11: the store is unavailable at login, so a new leader cannot find out whether there are offline messages.
 #[test]
-fn what_waits_comes_when_the_store_is_back() {
+fn offline_messages_are_flushed_when_the_store_recovers() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     romeo.sends(&message("juliet@example.com", "<body>1</body>"));
@@ -396,7 +396,7 @@ fn what_waits_comes_when_the_store_is_back() {
 /// F11: a new leader does not query an unavailable store for offline messages, because all stanzas to the account would wait for the
 /// answer.
 #[test]
-fn who_is_there_gets_what_is_not_stored_from_a_new_leader_while_the_store_is_away() {
+fn new_leader_delivers_unstored_messages_while_store_is_unavailable() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     world.forget_caches();
@@ -414,7 +414,7 @@ fn who_is_there_gets_what_is_not_stored_from_a_new_leader_while_the_store_is_awa
 
 /// P2, P3: the leader fails during a flush, and the sender keeps sending. The new leader does not know yet that offline messages remain.
 #[test]
-fn what_waits_is_neither_overtaken_nor_doubled_when_another_leader_hands_it_on() {
+fn leader_change_during_flush_neither_reorders_nor_duplicates_messages() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
     world.set_slow();

@@ -58,7 +58,7 @@ mod tests {
     ];
 
     #[test]
-    fn what_is_kept_is_kept_and_nothing_else() {
+    fn only_eligible_messages_are_archived() {
         for (kind, content, kept) in CASES {
             let xml = format!("<message xmlns='jabber:client' type='{kind}'>{content}</message>");
             let stanza = Envelope::read_alone(xml.as_bytes()).expect("the test's XML");

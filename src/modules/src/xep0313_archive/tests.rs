@@ -104,7 +104,7 @@ fn is_refused(actor: &Actor<'_>, content: &str, kind: &str, condition: &str) {
 
 /// XEP-0313 §3.2, XEP-0359: the recipient's copy carries only its id in the recipient's archive.
 #[test]
-fn a_message_bears_its_id_in_the_archive_of_whoever_gets_it() {
+fn delivered_message_carries_the_recipients_archive_id() {
     let world = world(Config::default());
     let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
     world.advance(1_000);
@@ -124,7 +124,7 @@ fn a_message_bears_its_id_in_the_archive_of_whoever_gets_it() {
 
 /// With archiving enabled, the hot path makes no store calls except to write the two entries.
 #[test]
-fn a_message_between_users_who_are_online_asks_the_store_for_two_entries() {
+fn message_between_online_users_costs_only_two_store_writes() {
     let world = world(Config::default());
     let (romeo, _juliet) = five_messages(&world);
     world.store().take_asked();
@@ -150,7 +150,7 @@ fn an_archive_is_read_page_by_page_in_both_directions() {
 
 /// §4.1: a query filters by time, ids and correspondent, and a result must match all filters.
 #[test]
-fn a_query_narrows_what_it_finds() {
+fn query_filters_by_time_id_and_correspondent() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
     let second = |second: u64| format!("1970-01-01T00:00:0{second}Z");
@@ -179,7 +179,7 @@ fn a_flipped_page_comes_newest_first() {
 
 /// XEP-0059 §2.6: a query with a `max` of 0 returns only the count.
 #[test]
-fn the_count_is_told_to_whoever_asks_for_nothing_else() {
+fn query_with_max_zero_returns_only_the_count() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
     asks(&juliet, &format!("{}{}", form(&[("after-id", &id(2_000))]), set("<max>0</max>")));
@@ -209,7 +209,7 @@ fn a_page_is_no_larger_than_the_server_allows() {
 
 /// §4.1.3, §4.3.2, XEP-0059 §2.4 and §3, RFC 6120 §8.3.3.1.
 #[test]
-fn what_makes_no_sense_is_refused_with_the_reason() {
+fn invalid_queries_are_rejected_with_specific_errors() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
     let unknown = ["nonsense", "0", "+1", "fffffffffffffffff", &id(1_500), &id(1_000).to_uppercase()];
@@ -260,7 +260,7 @@ fn nobody_reads_somebody_elses_archive() {
 
 /// §4.1.6
 #[test]
-fn the_form_tells_what_may_be_asked_for() {
+fn query_form_lists_the_supported_fields() {
     let world = world(Config::default());
     let juliet = world.online(JULIET);
     juliet.sends("<iq type='get' id='f'><query xmlns='urn:xmpp:mam:2'/></iq>");
@@ -296,7 +296,7 @@ fn the_metadata_tell_where_an_archive_begins_and_ends() {
 
 /// §5.1.1: each owner gets one entry, however many resources receive the message. A message to oneself is stored once.
 #[test]
-fn each_owner_has_a_message_once() {
+fn message_is_archived_once_per_account() {
     let world = world(Config::default());
     let (romeo, _) = (world.online(ROMEO), world.online("romeo@example.net/field"));
     world.online(JULIET);
@@ -310,7 +310,7 @@ fn each_owner_has_a_message_once() {
 
 /// The sender's archive stores a sent message under its own id, even if the message was never delivered.
 #[test]
-fn the_sender_finds_what_was_sent() {
+fn sent_message_is_stored_in_the_senders_archive() {
     let world = world(Config::default());
     world.remote_domain("montague.example");
     let romeo = world.online(ROMEO);
@@ -333,7 +333,7 @@ fn the_sender_finds_what_was_sent() {
 
 /// XEP-0441: preferences have a default, can be set, are stored, and are limited in size.
 #[test]
-fn an_owner_says_what_is_archived() {
+fn archiving_preferences_are_stored_and_size_limited() {
     let world = world(Config { preferences_max: 2, ..Config::default() });
     let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
     let prefs = |default: &str, always: &str, never: &str| {
@@ -386,7 +386,7 @@ fn an_owner_says_what_is_archived() {
 
 /// While the store is unavailable, uncached archiving preferences are unknown, so messages can be neither archived nor delivered.
 #[test]
-fn while_the_store_is_away_messages_are_refused_and_the_rest_goes_on() {
+fn store_outage_bounces_archivable_messages_but_not_other_stanzas() {
     let world = world(Config::default());
     let (romeo, juliet) = five_messages(&world);
     world.store().set_away(true);
@@ -409,7 +409,7 @@ fn while_the_store_is_away_messages_are_refused_and_the_rest_goes_on() {
 
 /// §5.1.1, XEP-0160: one entry is both archived and offline. It is not flushed to a client that has read the archive.
 #[test]
-fn offline_messages_are_archived_once_and_handed_on_to_clients_that_do_not_read_the_archive() {
+fn offline_messages_are_archived_once_and_flushed_only_to_non_mam_clients() {
     let world = world(Config::default());
     let romeo = world.online(ROMEO);
     let account = world.account("juliet@example.com");
@@ -461,7 +461,7 @@ fn offline_messages_are_archived_once_and_handed_on_to_clients_that_do_not_read_
 
 /// P1: an unacked message becomes an offline message again, under the same entry.
 #[test]
-fn an_archived_message_that_did_not_arrive_waits_as_the_same_entry() {
+fn unacked_archived_message_returns_to_offline_queue_as_the_same_entry() {
     let world = world(Config::default());
     let romeo = world.online(ROMEO);
     let juliet = world.online(JULIET);
@@ -483,7 +483,7 @@ fn an_archived_message_that_did_not_arrive_waits_as_the_same_entry() {
 
 /// The next session starts before the store has marked the message as offline again. It gets the message once.
 #[test]
-fn a_message_that_did_not_arrive_comes_to_a_session_that_was_there_before_it_waited() {
+fn unacked_message_reaches_a_session_started_before_it_was_requeued() {
     let world = world(Config::default());
     let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
     world.advance(1_000);
@@ -518,7 +518,7 @@ fn a_message_that_did_not_arrive_comes_to_a_session_that_was_there_before_it_wai
 
 /// P3: the archive has the undelivered message in its correct position.
 #[test]
-fn a_message_that_did_not_arrive_is_in_the_archive_for_those_who_have_read_that_since() {
+fn unacked_message_is_not_redelivered_to_a_session_that_read_the_archive() {
     let world = world(Config::default());
     let (romeo, phone) = (world.online(ROMEO), world.online("juliet@example.com/phone"));
     world.advance(1_000);
@@ -535,7 +535,7 @@ fn a_message_that_did_not_arrive_is_in_the_archive_for_those_who_have_read_that_
 
 /// P3: an undelivered message is flushed before a newer one that is already offline.
 #[test]
-fn a_message_that_did_not_arrive_comes_before_a_younger_one_that_waits() {
+fn unacked_message_is_flushed_before_newer_offline_messages() {
     let world = world(Config::default());
     let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
     world.advance(1_000);
@@ -559,7 +559,7 @@ fn a_message_that_did_not_arrive_comes_before_a_younger_one_that_waits() {
 
 /// P1, P2: a failed leader may have stored a message without delivering it to every session. The new leader completes the delivery, once.
 #[test]
-fn a_message_that_an_earlier_leader_has_stored_goes_to_those_who_have_not_got_it() {
+fn new_leader_completes_delivery_of_an_already_stored_message() {
     let world = world(Config::default());
     let (romeo, balcony) = (world.online(ROMEO), world.online(JULIET));
     let message = "<message type='chat' to='juliet@example.com'><body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>";
@@ -609,7 +609,7 @@ fn an_empty_filter_field_filters_nothing() {
 
 /// Undelivered query results are not stored, because the client repeats the query.
 #[test]
-fn results_that_did_not_arrive_are_kept_nowhere() {
+fn undelivered_query_results_are_not_stored() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
     asks(&juliet, "");
@@ -620,7 +620,7 @@ fn results_that_did_not_arrive_are_kept_nowhere() {
 
 /// Undelivered query results are not rerouted to another device.
 #[test]
-fn results_that_did_not_arrive_go_to_nobody_else() {
+fn undelivered_query_results_are_not_rerouted() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
     let laptop = world.online("juliet@example.com/laptop");
@@ -666,7 +666,7 @@ fn a_message_that_is_sent_again_is_stored_and_delivered_once() {
 
 /// Retention: expired messages are deleted in small batches, and offline messages are kept.
 #[test]
-fn what_is_older_than_the_host_keeps_is_taken_away() {
+fn messages_past_the_retention_period_are_pruned() {
     let world = world(Config { retention_days: 1, ..Config::default() });
     let (_, juliet) = five_messages(&world);
     assert_eq!(world.prune("example.com", 100), 0);
@@ -689,7 +689,7 @@ fn a_removed_account_leaves_no_archive() {
 
 /// T25: the edge strips stanza ids that are forged in the server's name. This tests the call that it uses.
 #[test]
-fn a_clients_stanza_id_in_our_name_is_taken_out_at_the_edge() {
+fn forged_stanza_id_is_stripped_at_the_edge() {
     let forged = "<message xmlns='jabber:client'><body>Hi</body>\
                   <stanza-id xmlns='urn:xmpp:sid:0' by='juliet@example.com' id='forged'/>\
                   <stanza-id xmlns='urn:xmpp:sid:0' by='room@elsewhere.example' id='theirs'/>\

@@ -313,7 +313,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_outcomes_and_state_read_as_they_were_written() {
+    fn commands_outcomes_and_state_round_trip() {
         let shard = ShardId(3);
         let commands = [
             MetaCommand::Found { cluster: ClusterId(9), generation: 6, shards: 4, founder: router("sr-0", 1) },

@@ -393,7 +393,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn an_id_is_the_index_of_the_entry_and_never_given_twice() {
+    fn node_id_comes_from_the_log_index_and_is_never_reused() {
         let mut state = founded();
         assert_eq!(state.apply(7, admit("sr-1", 2)), MetaOutcome::Admitted(NodeId(7)));
         assert_eq!(state.apply(7, admit("sr-2", 3)), MetaOutcome::Admitted(NodeId(8)));
@@ -405,7 +405,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn asking_again_gets_the_same_id_and_an_empty_disk_gets_another_when_the_old_one_is_given_up() {
+    fn admission_is_idempotent_and_an_empty_disk_gets_a_new_id_only_as_a_replacement() {
         let mut state = founded();
         state.apply(7, admit("sr-1", 2));
         assert_eq!(state.apply(9, admit("sr-1", 2)), MetaOutcome::Admitted(NodeId(7)));
@@ -417,7 +417,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_cluster_is_founded_once_with_all_shards_on_its_founder() {
+    fn cluster_bootstraps_once_with_all_shards_on_the_first_router() {
         let mut state = founded();
         let again =
             MetaCommand::Found { cluster: ClusterId(10), generation: 7, shards: 8, founder: router("other", 1) };
@@ -427,7 +427,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_shard_has_its_old_and_its_new_holders_until_it_has_moved() {
+    fn moving_shard_keeps_old_and_new_replicas_until_the_move_completes() {
         let mut state = founded();
         state.apply(7, admit("sr-1", 2));
         let (shard, both) = (ShardId(2), vec![FOUNDER, NodeId(7)]);
@@ -446,7 +446,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_shard_that_is_opened_anew_is_another_group_of_a_newer_generation() {
+    fn quorum_recovery_gives_a_shard_a_new_group_and_generation() {
         let mut state = founded();
         for group in [5, 6] {
             let generation = 10 + u64::from(group);
@@ -459,7 +459,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_shard_that_is_opened_anew_begins_with_what_its_router_had_of_it_until_it_has_other_voters() {
+    fn recovered_shard_is_seeded_from_earlier_groups_until_it_has_other_voters() {
         let mut state = founded();
         state.apply(7, admit("sr-1", 2));
         let (shard, second) = (ShardId(0), NodeId(7));
@@ -476,7 +476,7 @@ pub(super) mod tests {
 
     /// P4: the router may not have initialized one group when it is told to start the next.
     #[test]
-    fn a_shard_that_is_opened_anew_again_and_again_forgets_no_group_that_may_know_something() {
+    fn repeated_quorum_recovery_remembers_every_group_that_may_hold_state() {
         let (mut state, shard) = (founded(), ShardId(0));
         let mut open_anew = |times: u64| {
             for at in 0..times {
@@ -489,7 +489,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn the_last_routers_leave_where_there_are_too_many_and_no_more_come() {
+    fn resize_removes_highest_numbered_routers_and_refuses_extra_ones() {
         let mut state = founded();
         for (index, name) in [(7, "sr-10"), (8, "sr-2"), (9, "sr-1")] {
             state.apply(index, admit(name, index));
@@ -503,7 +503,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn the_feature_level_rises_with_the_last_router_and_never_falls() {
+    fn feature_level_rises_once_all_routers_are_upgraded_and_never_falls() {
         let of_version = |name: &str, disk, version| MetaCommand::Admit {
             entry: RouterEntry { version, ..router(name, disk) },
             instead_of: None,
@@ -522,7 +522,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn nobody_goes_who_holds_a_shard_or_is_the_last() {
+    fn last_router_or_one_holding_a_shard_cannot_be_removed() {
         let mut state = founded();
         assert_eq!(state.apply(3, MetaCommand::Leave(FOUNDER)), MetaOutcome::Refused);
         state.apply(7, admit("sr-1", 2));

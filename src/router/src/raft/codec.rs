@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn votes_and_places_come_back_as_written() {
+    fn votes_and_log_ids_round_trip() {
         for vote in [Vote::new(7, 3), Vote::new_committed(u64::MAX, 1)] {
             assert_eq!(decode_vote(&encode_vote(&vote)).unwrap(), vote);
         }
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_of_every_kind_come_back_as_written() {
+    fn entries_of_every_kind_round_trip() {
         let batch = encode_batch(&[Bytes::from_static(b"bind"), Bytes::new()]);
         for payload in [EntryPayload::Blank, EntryPayload::Normal(batch), EntryPayload::Membership(joint())] {
             let entry = Entry { log_id: log_id(2, 5), payload };
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn snapshots_come_back_as_written() {
+    fn snapshots_round_trip_through_the_codec() {
         for (last, membership) in [(None, Membership::default()), (Some(log_id(3, 8)), joint())] {
             let last_membership = StoredMembership::new(last, membership);
             let meta = SnapshotMeta { last_log_id: last, last_membership };
@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn no_flipped_bit_and_no_cut_is_overlooked() {
+    fn every_bit_flip_and_truncation_is_detected() {
         let entry = Entry { log_id: log_id(2, 5), payload: EntryPayload::Membership(joint()) };
         let record = encode_entry(&entry);
         for bit in 0..record.len() * 8 {
@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_of_a_newer_release_is_refused_by_name() {
+    fn newer_record_format_is_rejected_with_a_version_error() {
         let mut record = vec![2, 0];
         record.put_u64_le(checksum(&[2, 0]));
         assert_eq!(decode_vote(&record), Err(Damaged::Version(2)));

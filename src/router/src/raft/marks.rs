@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn the_highest_mark_is_found_among_other_bytes() {
+    fn highest_integrity_mark_is_found_in_raw_journal_bytes() {
         let journal =
             [&[7; 100][..], &encode(mark(3, 2)), b"vesta-raft-", &encode(mark(4, 3)), &encode(mark(5, 3)), &[0; 9000]];
         assert_eq!(highest(&journal.concat()), 3);
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_mark_is_none() {
+    fn corrupt_integrity_mark_does_not_decode() {
         let bytes = encode(mark(9, 8));
         assert_eq!(decode(&bytes), Some(mark(9, 8)));
         for bit in 0..bytes.len() * 8 {
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn the_digest_knows_area_key_and_content() {
+    fn fingerprint_depends_on_keyspace_key_and_content() {
         let digests = [fingerprint(0, b"key", b"content1"), fingerprint(1, b"key", b"content1")];
         assert_ne!(digests[0], digests[1]);
         assert_ne!(digests[0], fingerprint(0, b"kez", b"content1"));

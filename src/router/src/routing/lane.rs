@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_router_has_not_answered_keeps_the_rest_from_another() {
+    fn unacked_items_at_one_router_block_sending_to_another() {
         let mut lane = filled(2);
         assert_eq!(send(&mut lane, VERONA, 1), [(1, false), (2, false)]);
         lane.push(3);
@@ -225,7 +225,7 @@ mod tests {
 
     /// Verona refuses the second item while it still processes the first, and leads again before it receives the third.
     #[test]
-    fn after_a_refusal_everything_waits_for_all_answers_and_goes_again_in_order() {
+    fn refusal_pauses_sending_until_all_replies_arrive_then_resends_in_order() {
         let mut lane = filled(3);
         send(&mut lane, VERONA, 1);
         lane.push(4);
@@ -239,7 +239,7 @@ mod tests {
 
     /// This router's own leadership ends while it processes the first item. Nothing may go to Padua until that item is answered.
     #[test]
-    fn what_this_router_itself_has_refused_goes_again_in_order() {
+    fn locally_refused_items_are_resent_in_order() {
         let mut lane = filled(0);
         for number in 1..=3 {
             assert!(lane.is_clear_for(OWN));
@@ -258,7 +258,7 @@ mod tests {
 
     /// A router leads again while its earlier leadership still owes an answer.
     #[test]
-    fn a_router_that_leads_again_gets_nothing_before_it_has_answered_for_the_first_time() {
+    fn reelected_leader_gets_nothing_until_its_earlier_term_has_replied() {
         for again in [OWN, at(VERONA)].map(|first| Place { term: Term(3), ..first }) {
             let mut lane = filled(0);
             lane.sent(Place { term: Term(1), ..again }, 101, 1);
@@ -272,7 +272,7 @@ mod tests {
 
     /// The stanzas that an item has produced may be waiting in this same lane.
     #[test]
-    fn what_waits_for_something_that_it_has_brought_forth_is_in_nobody_s_way() {
+    fn item_waiting_on_stanzas_it_produced_does_not_block_the_queue() {
         let mut lane = filled(0);
         (101..=102).for_each(|number| lane.sent(OWN, number, number));
         lane.refused(102);
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_out_leaves_the_rest_in_its_order_and_what_is_with_a_router_there() {
+    fn take_if_preserves_order_and_skips_in_flight_items() {
         let mut lane = filled(5);
         for number in 1..=3 {
             let item = lane.take_next().expect("there is one");
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_link_brings_everything_back_and_forgets_the_refusal() {
+    fn lost_link_requeues_in_flight_items_and_clears_the_refusal() {
         let mut lane = filled(3);
         send(&mut lane, VERONA, 1);
         lane.refused(2);
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn a_router_that_refused_is_told_of_the_restart_even_much_later() {
+    fn next_item_to_a_router_that_refused_carries_the_restart_flag() {
         let mut lane = filled(1);
         send(&mut lane, VERONA, 1);
         lane.refused(1);

@@ -267,7 +267,7 @@ mod tests {
 
     /// Otherwise a contact that went offline would appear online forever.
     #[test]
-    fn what_somebody_has_missed_is_asked_for_when_less_is_pending() {
+    fn deferred_presence_probe_is_released_once_the_backlog_shrinks() {
         let (lanes, shard) = (Lanes::default(), ShardId(0));
         let probe = || Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Probe)));
         for _ in 0..=CROWD {

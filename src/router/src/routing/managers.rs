@@ -463,7 +463,7 @@ mod tests {
 
     /// A manager that has connected to this router twice drops the second link. The first link must stay in use.
     #[test]
-    fn a_second_link_that_goes_takes_nothing_along() {
+    fn closing_a_duplicate_link_keeps_the_first_in_use() {
         let (managers, now) = (Managers::default(), clock::instant());
         let [(first, _a), (second, _b)] = [handle(1), handle(1)];
         managers.attach(first.clone(), now);
@@ -476,7 +476,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn control_frames_keep_their_order_when_there_is_no_room() {
+    async fn control_frames_keep_their_order_when_the_link_is_full() {
         let (link, mut receiver) = handle(1);
         for shard in 0..3 {
             let leader = vesta_wire::attach::Leader { shard: ShardId(shard), term: Default::default(), node: None };
@@ -498,7 +498,7 @@ mod tests {
     }
 
     #[test]
-    fn acceptances_of_a_batch_go_out_together_as_one_per_session() {
+    fn acks_in_a_batch_are_coalesced_per_session() {
         let (link, mut receiver) = handle(8);
         let session = SessionId { shard: ShardId(0), number: 1 };
         link.begin_batch();
@@ -510,7 +510,7 @@ mod tests {
     }
 
     #[test]
-    fn a_manager_is_lost_after_its_grace_or_when_a_newer_run_has_come() {
+    fn manager_is_lost_after_the_grace_period_or_when_it_restarts() {
         let managers = Managers::default();
         let start = clock::instant();
         let grace = Duration::from_secs(5);
@@ -545,7 +545,7 @@ mod tests {
 
     /// P1: an offline message is removed from the store's queue once a manager has acked it.
     #[tokio::test]
-    async fn a_manager_that_refuses_something_has_not_taken_all() {
+    async fn all_taken_is_false_when_the_manager_refuses_a_delivery() {
         let (link, _receiver) = handle(8);
         let receipts: [(u64, &[u64], bool); 3] = [(1, &[], true), (2, &[2], false), (3, &[], true)];
         for (receipt, refused, is_all_taken) in receipts {
@@ -557,7 +557,7 @@ mod tests {
 
     /// P7: otherwise only the senders' own limits would bound the unacked deliveries.
     #[tokio::test]
-    async fn a_manager_that_gives_no_receipts_loses_its_link() {
+    async fn manager_that_never_acks_deliveries_is_disconnected() {
         let (link, _receiver) = handle(ON_THE_WAY_MAX + 1);
         let mut awaited = AckGuard::none();
         awaited.join(&AckGuard::none());

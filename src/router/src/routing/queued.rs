@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_given_up_leaves_nothing_of_its_sender_that_could_come_before_it() {
+    fn expiring_a_stanza_cannot_reorder_its_senders_other_stanzas() {
         let mut lane = Lane::default();
         for (number, (name, id)) in (1..).zip([("romeo", "1"), ("tybalt", "a"), ("romeo", "2"), ("tybalt", "b")]) {
             lane.sent(VERONA, number, from(name, id));
@@ -202,7 +202,7 @@ mod tests {
 
     /// P3: the room may have a new leader by the time the broadcast arrives, however short the delay.
     #[test]
-    fn what_a_room_says_names_the_term_of_its_leader() {
+    fn room_broadcast_carries_its_leaders_term() {
         let stanza = Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Unavailable)));
         let broadcast = Broadcast { stanza, recipients: Arc::default(), guard: AckGuard::none(), term: Term(7) };
         let forward = Pending::new(Forward::Broadcast(broadcast)).for_leader(AckGuard::none());
@@ -211,7 +211,7 @@ mod tests {
 
     /// P7: room messages stay queued for as long as there is space for them, here and at the clients.
     #[test]
-    fn what_rooms_say_waits_for_longer() {
+    fn room_messages_stay_queued_longer_than_other_stanzas() {
         let of_room = |kind| {
             let (stanza, recipients, guard) = (Arc::new(Envelope::new(kind)), Arc::default(), AckGuard::none());
             Pending::new(Forward::Broadcast(Broadcast { stanza, recipients, guard, term: Term(1) }))

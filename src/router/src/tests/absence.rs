@@ -37,7 +37,7 @@ fn is_message(stanza: &Envelope) -> bool {
 
 /// P1: messages that only a detached session holds may never be read there. The next device gets them, in order.
 #[tokio::test(start_paused = true)]
-async fn what_only_an_absent_session_has_is_handed_to_the_next_one_too() {
+async fn messages_held_only_by_a_detached_session_also_go_to_the_next_device() {
     let (mut manager, juliet, sending, phone) = with_a_phone_that_is_away(&["1"]).await;
     manager.loses_connection(phone);
     manager.says(sending, &chat(&juliet, "2"));
@@ -55,7 +55,7 @@ async fn what_only_an_absent_session_has_is_handed_to_the_next_one_too() {
 
 /// P1: the phone was already gone when the laptop logged in, but the server had not noticed.
 #[tokio::test(start_paused = true)]
-async fn what_a_lost_session_alone_was_handed_goes_to_those_who_came_later() {
+async fn messages_held_only_by_an_expired_session_go_to_newer_sessions() {
     let (mut manager, juliet, _, phone) = with_a_phone_that_is_away(&["1"]).await;
     let laptop = manager.online(&juliet, "laptop").await;
     manager.loses_connection(phone);
@@ -79,7 +79,7 @@ async fn with_two_devices() -> (Manager, BareJid, [SessionId; 2]) {
 
 /// P1, P2: the next device also gets a message that two detached sessions hold, since neither may ever resume.
 #[tokio::test(start_paused = true)]
-async fn what_only_two_absent_sessions_have_is_handed_to_the_next_one_once() {
+async fn message_held_by_two_detached_sessions_reaches_the_next_device_once() {
     let (mut manager, juliet, devices) = with_two_devices().await;
     devices.into_iter().for_each(|device| manager.loses_connection(device));
     manager.take_frames_for(Duration::from_secs(1)).await;
@@ -93,7 +93,7 @@ async fn what_only_two_absent_sessions_have_is_handed_to_the_next_one_once() {
 
 /// P1, P2: the next device also gets the message if it is already online when the two connections are lost.
 #[tokio::test(start_paused = true)]
-async fn what_two_lost_sessions_were_handed_goes_to_those_who_came_later_once() {
+async fn message_held_by_two_expired_sessions_reaches_a_newer_session_once() {
     let (mut manager, juliet, devices) = with_two_devices().await;
     let laptop = manager.online(&juliet, "laptop").await;
     devices.into_iter().for_each(|device| manager.loses_connection(device));
@@ -105,7 +105,7 @@ async fn what_two_lost_sessions_were_handed_goes_to_those_who_came_later_once() 
 
 /// P1, P2: the same holds for a message to a vanished resource, which went to all other sessions (RFC 6121 §8.5.3.2.1).
 #[tokio::test(start_paused = true)]
-async fn what_was_for_a_device_that_had_gone_comes_to_each_of_the_others_once() {
+async fn message_to_a_vanished_resource_reaches_each_other_device_once() {
     let (mut manager, juliet, sending, phone) = with_a_phone_that_is_away(&[]).await;
     let tablet = manager.online(&juliet, "tablet").await;
     manager.counts(tablet, Digest([8; 32])).await;
@@ -128,7 +128,7 @@ async fn what_was_for_a_device_that_had_gone_comes_to_each_of_the_others_once() 
 
 /// P2: the second device leaves before reading the message. The first session still holds it.
 #[tokio::test(start_paused = true)]
-async fn what_was_handed_to_another_meanwhile_comes_once_to_who_comes_back() {
+async fn message_shared_with_another_device_reaches_the_resumed_session_once() {
     let (mut manager, juliet, _, phone) = with_a_phone_that_is_away(&["1"]).await;
     manager.loses_connection(phone);
     manager.take_frames_for(Duration::from_secs(1)).await;
@@ -146,7 +146,7 @@ async fn what_was_handed_to_another_meanwhile_comes_once_to_who_comes_back() {
 /// Offline messages are flushed as fast as the client takes them. The router does not poll for a detached session, which gets the rest
 /// when it resumes.
 #[tokio::test(start_paused = true)]
-async fn what_waits_goes_on_when_a_client_is_back_that_was_away() {
+async fn offline_flush_continues_when_a_detached_session_resumes() {
     let offline = xep0160_offline::OfflineMessages::new(&xep0160_offline::Config::default());
     let world = World::with_modules(vec![Arc::new(offline)]).await;
     let mut first = Manager::attach(&world, "cm-1").await;
@@ -210,7 +210,7 @@ async fn with_a_desktop_that_has_the_same(messages: usize) -> (Manager, SessionI
 
 /// P2: a presence update does not trigger redelivery.
 #[tokio::test(start_paused = true)]
-async fn what_an_absent_session_has_does_not_come_again_with_the_presence_of_another() {
+async fn presence_update_does_not_redeliver_messages_of_a_detached_session() {
     let (mut manager, desktop) = with_a_desktop_that_has_the_same(1).await;
     manager.says(desktop, "<presence><show>away</show></presence>");
     manager.nothing_more_but_presence(desktop).await;
@@ -218,7 +218,7 @@ async fn what_an_absent_session_has_does_not_come_again_with_the_presence_of_ano
 
 /// P2: nothing is redelivered when the other device takes messages again after declining them for a while, however many messages there are.
 #[tokio::test(start_paused = true)]
-async fn what_an_absent_session_has_does_not_come_again_to_another_that_takes_messages_again() {
+async fn raising_priority_does_not_redeliver_messages_of_a_detached_session() {
     let (mut manager, desktop) = with_a_desktop_that_has_the_same(101).await;
     manager.says(desktop, "<presence><priority>-1</priority></presence>");
     manager.says(desktop, "<presence/>");
@@ -266,7 +266,7 @@ fn has_waited(stanza: &Envelope) -> bool {
 
 /// P1: the desktop's manager has a carbon that its client never receives. A new leader must not count that as delivery of the message.
 #[tokio::test(start_paused = true)]
-async fn a_message_of_which_nobody_has_got_more_than_a_copy_on_its_way_waits_again() {
+async fn message_with_only_an_unacked_carbon_returns_to_offline_storage() {
     let mut it = Waited::with(Arc::new(xep0280_carbons::Carbons)).await;
     gets_another_leader(&it.world, &mut it.manager, &it.juliet).await;
     it.manager.says(it.desktop, "<presence/>");
@@ -281,7 +281,7 @@ async fn a_message_of_which_nobody_has_got_more_than_a_copy_on_its_way_waits_aga
 
 /// P1, F11: a new leader cannot query the store for more offline messages. It still delivers the messages that only the phone holds.
 #[tokio::test(start_paused = true)]
-async fn what_only_an_absent_session_has_is_handed_on_while_the_store_is_away() {
+async fn messages_of_a_detached_session_are_shared_while_the_store_is_unavailable() {
     let mut it = Waited::with(archive()).await;
     gets_another_leader(&it.world, &mut it.manager, &it.juliet).await;
     // The roster is read with the first presence.
@@ -296,7 +296,7 @@ async fn what_only_an_absent_session_has_is_handed_on_while_the_store_is_away() 
 
 /// P1: a new leader must not count the message as delivered just because the desktop has received much newer ones addressed only to it.
 #[tokio::test(start_paused = true)]
-async fn a_message_that_nobody_else_has_comes_to_who_has_got_many_since() {
+async fn undelivered_message_reaches_a_session_that_received_many_newer_ones() {
     let mut it = Waited::with(archive()).await;
     let desktop = it.manager.jid(it.desktop).to_string();
     for number in 1..=40 {

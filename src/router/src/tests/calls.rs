@@ -60,7 +60,7 @@ async fn a_command_waits_for_the_next_leader_of_its_account() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_command_does_not_wait_for_ever() {
+async fn admin_command_times_out_without_a_leader() {
     let world = World::of_three().await;
     let _manager = Manager::attach(&world, "cm-1").await;
     let account = world.account_at(NAMES[2]).await;
@@ -87,7 +87,7 @@ async fn a_registration_reaches_the_leader_of_the_account() {
 
 /// A router that is only starting must not be taken for one with an empty disk.
 #[tokio::test(start_paused = true)]
-async fn a_router_says_nothing_of_itself_before_it_has_read_its_disk() {
+async fn router_does_not_identify_itself_before_reading_its_disk() {
     let world = World::of_one().await;
     let node = world.make("padua");
     let acceptor = Acceptor(node.router.clone());
@@ -99,7 +99,7 @@ async fn a_router_says_nothing_of_itself_before_it_has_read_its_disk() {
 
 /// D3: terms restart in each new cluster, so the database needs the generation to tell them apart.
 #[tokio::test(start_paused = true)]
-async fn a_cluster_that_is_founded_anew_on_the_same_database_writes_with_a_greater_generation() {
+async fn new_cluster_on_the_same_database_uses_a_higher_generation() {
     let world = World::of_one().await;
     let router = world.router(NAMES[0]);
     soon("the cluster is founded", router.founded()).await;

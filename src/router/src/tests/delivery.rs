@@ -14,7 +14,7 @@ use super::manager::{Manager, chat};
 use super::world::{NAMES, World, shard};
 
 #[tokio::test(start_paused = true)]
-async fn a_message_crosses_from_router_to_router_once_and_is_accepted_then() {
+async fn message_between_routers_is_delivered_once_and_then_accepted() {
     let world = World::of_three().await;
     let mut one = Manager::attach(&world, "cm-1").await;
     let mut other = Manager::attach(&world, "cm-2").await;
@@ -33,7 +33,7 @@ async fn a_message_crosses_from_router_to_router_once_and_is_accepted_then() {
 
 /// P3: stanzas queued for a link that breaks repeatedly are retransmitted in order and deduplicated.
 #[tokio::test(start_paused = true)]
-async fn order_and_number_are_kept_while_links_between_routers_break() {
+async fn stanzas_arrive_once_and_in_order_while_router_links_break() {
     let world = World::of_three().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let sender = world.account_at(NAMES[0]).await;
@@ -55,7 +55,7 @@ async fn order_and_number_are_kept_while_links_between_routers_break() {
 
 /// RFC 6121 §8.5.2.2.1, RFC 6120 §10.5.3: a stanza to an unknown account or an unserved domain bounces, from any shard.
 #[tokio::test(start_paused = true)]
-async fn what_nobody_takes_comes_back_as_an_error() {
+async fn undeliverable_stanza_bounces_with_an_error() {
     let world = World::of_three().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let sender = world.account_at(NAMES[0]).await;
@@ -123,7 +123,7 @@ impl Backlog {
 
 /// P1, P7: the offline messages exceed a session's limit of unacked stanzas. A new message from the same sender arrives after them.
 #[tokio::test(start_paused = true)]
-async fn what_has_waited_comes_as_fast_as_its_client_reads() {
+async fn offline_messages_are_flushed_as_fast_as_the_client_reads() {
     let mut it = Backlog::gather().await;
     let receiving = it.comes("phone", Digest([7; 32])).await;
     it.ids.push("meanwhile".into());
@@ -136,7 +136,7 @@ async fn what_has_waited_comes_as_fast_as_its_client_reads() {
 
 /// P1, P2: the leader is killed after some of the offline messages have arrived. The next leader continues unprompted.
 #[tokio::test(start_paused = true)]
-async fn what_has_waited_goes_on_coming_from_the_next_leader() {
+async fn offline_flush_continues_under_the_next_leader() {
     let mut it = Backlog::gather().await;
     let receiving = it.comes("phone", Digest([7; 32])).await;
     it.world.kill(NAMES[1]);
@@ -190,7 +190,7 @@ impl Phone {
 
 /// P2: the message store has not recorded which offline messages were flushed.
 #[tokio::test(start_paused = true)]
-async fn what_was_handed_on_and_waits_still_does_not_come_again() {
+async fn flushed_offline_messages_still_in_the_store_are_not_duplicated() {
     let it = Phone::aside().await;
     // The store now refuses the leader's writes.
     let fence = it.world.router(NAMES[1]).leading(shard(&it.recipient)).expect("it leads the shard").state.fence;
@@ -201,7 +201,7 @@ async fn what_was_handed_on_and_waits_still_does_not_come_again() {
 
 /// P1: the flushed messages have not left the leader when it dies.
 #[tokio::test(start_paused = true)]
-async fn what_was_handed_on_and_has_not_come_waits_still() {
+async fn flushed_but_undelivered_offline_messages_survive_leader_failure() {
     let mut it = Phone::aside().await;
     it.manager.set_deaf(true);
     it.comes_to_a_leader_that_dies().await;
@@ -210,7 +210,7 @@ async fn what_was_handed_on_and_has_not_come_waits_still() {
 /// P1: one offline message is for the desktop only, whose manager has not received it when the leader is killed. The phone has received
 /// the rest.
 #[tokio::test(start_paused = true)]
-async fn what_has_waited_for_one_device_waits_until_that_has_it() {
+async fn offline_message_for_one_device_is_kept_until_that_device_has_it() {
     let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
     let mut first = Manager::attach(&world, "cm-1").await;
     let mut second = Manager::attach(&world, "cm-2").await;
@@ -240,7 +240,7 @@ async fn what_has_waited_for_one_device_waits_until_that_has_it() {
 
 /// The desktop's manager is slow to send receipts. Meanwhile the phone gets all offline messages, and new ones too.
 #[tokio::test(start_paused = true)]
-async fn what_has_waited_for_two_devices_comes_to_one_whatever_the_other_does() {
+async fn slow_device_does_not_block_the_offline_flush_to_another() {
     let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
     let mut first = Manager::attach(&world, "cm-1").await;
     let mut second = Manager::attach(&world, "cm-2").await;
@@ -273,7 +273,7 @@ async fn what_has_waited_for_two_devices_comes_to_one_whatever_the_other_does() 
 
 /// P1: the store fails during the flush, and no later stanza triggers a retry.
 #[tokio::test(start_paused = true)]
-async fn what_has_waited_goes_on_coming_when_the_store_is_back() {
+async fn offline_flush_continues_when_the_store_recovers() {
     let mut it = Phone::aside().await;
     it.world.store.set_away(true);
     it.manager.says(it.session, "<presence/>");
@@ -284,7 +284,7 @@ async fn what_has_waited_goes_on_coming_when_the_store_is_back() {
 
 /// P7: messages in flight to an overloaded manager are not read from the store again.
 #[tokio::test(start_paused = true)]
-async fn what_was_handed_on_costs_the_store_nothing_until_it_has_come() {
+async fn in_flight_offline_messages_are_not_reread_from_the_store() {
     let mut it = Phone::aside().await;
     it.manager.set_deaf(true);
     it.manager.says(it.session, "<presence/>");
@@ -296,7 +296,7 @@ async fn what_was_handed_on_costs_the_store_nothing_until_it_has_come() {
 
 /// P7: the cost of a message to an offline account does not grow with the number of earlier ones.
 #[tokio::test(start_paused = true)]
-async fn the_log_of_somebody_offline_is_looked_at_once() {
+async fn store_state_of_an_offline_account_is_read_once() {
     let it = Backlog::gather().await;
     let asked = it.world.store.take_asked();
     // Once for the recipient and once for the sender.
@@ -305,7 +305,7 @@ async fn the_log_of_somebody_offline_is_looked_at_once() {
 
 /// P3: a second device comes online after the first has received some of the messages and lost its connection.
 #[tokio::test(start_paused = true)]
-async fn what_has_waited_comes_to_the_next_device_from_its_beginning() {
+async fn offline_flush_restarts_from_the_beginning_for_the_next_device() {
     let mut it = Backlog::gather().await;
     let phone = it.comes("phone", Digest([7; 32])).await;
     it.manager.loses_connection(phone);

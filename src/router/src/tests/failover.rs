@@ -64,7 +64,7 @@ async fn when_the_recipient_s_leader_is_killed_what_was_not_accepted_arrives_in_
 
 /// P3: leaderships are transferred back and forth while stanzas are in flight.
 #[tokio::test(start_paused = true)]
-async fn order_is_kept_while_leaders_hand_over() {
+async fn order_is_kept_during_leadership_transfers() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::together(NAMES[0], NAMES[1]).await;
     let ids = ids(90);
     for (round, part) in ids.chunks(30).enumerate() {
@@ -84,7 +84,7 @@ async fn order_is_kept_while_leaders_hand_over() {
 
 /// P1: the recipient's manager must not learn of the next leader before it has received the previous leader's deliveries.
 #[tokio::test(start_paused = true)]
-async fn what_a_leader_has_sent_has_come_before_another_one_leads() {
+async fn deliveries_arrive_before_leadership_is_transferred() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
         Cast::apart(NAMES[0], NAMES[1]).await;
     world.wires.set_late("cm-2", NAMES[1]);
@@ -102,7 +102,7 @@ async fn what_a_leader_has_sent_has_come_before_another_one_leads() {
 
 /// P1: a leader's deliveries also arrive before its shard moves to other routers.
 #[tokio::test(start_paused = true)]
-async fn what_a_leader_has_sent_has_come_before_its_shard_moves_away() {
+async fn deliveries_arrive_before_the_shard_moves_to_other_routers() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
         Cast::apart(NAMES[0], NAMES[1]).await;
     world.wires.set_late("cm-2", NAMES[1]);
@@ -127,7 +127,7 @@ async fn what_a_leader_has_sent_has_come_before_its_shard_moves_away() {
 
 /// A rolling upgrade: the stopping router first transfers all its leaderships.
 #[tokio::test(start_paused = true)]
-async fn a_router_that_stops_in_order_loses_nothing() {
+async fn graceful_router_shutdown_loses_no_stanzas() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::neighbours(NAMES[0]).await;
     let ids = ids(60);
     for id in &ids[..30] {
@@ -147,7 +147,7 @@ async fn a_router_that_stops_in_order_loses_nothing() {
 
 /// RFC 6121 §4.5: presence survives the loss of a router, and so does the obligation to send unavailable presence later.
 #[tokio::test(start_paused = true)]
-async fn contacts_see_no_flap_when_a_leader_is_killed_and_see_the_end_that_comes_later() {
+async fn leader_failure_causes_no_presence_flap_and_unavailable_is_sent_later() {
     let world = World::of_three().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let juliet = world.account_at(NAMES[0]).await;
@@ -180,7 +180,7 @@ async fn a_bind_that_finds_no_leader_succeeds_with_the_next_one() {
 /// P6: a leader without a quorum does nothing irreversible. Requests are refused for a later retry, and frames stay with their manager
 /// until a quorum is back under any leader.
 #[tokio::test(start_paused = true)]
-async fn without_a_majority_everything_waits_and_goes_on_when_it_is_back() {
+async fn traffic_waits_without_quorum_and_continues_when_it_returns() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::neighbours(NAMES[0]).await;
     let verona = world.router(NAMES[0]);
     for name in &NAMES[1..] {
@@ -220,7 +220,7 @@ async fn without_a_majority_everything_waits_and_goes_on_when_it_is_back() {
 
 /// P3: a suspended leader does not fail its stanzas in flight. Otherwise the next leader would process them again, after later stanzas.
 #[tokio::test(start_paused = true)]
-async fn what_was_on_its_way_when_the_majority_was_lost_goes_on_in_its_place() {
+async fn in_flight_stanzas_keep_their_order_across_quorum_loss() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::neighbours(NAMES[0]).await;
     let verona = world.router(NAMES[0]);
     let doubt = |account: &BareJid, acts| set_acting(&verona, &verona.holding(shard(account)).expect("it leads"), acts);
@@ -241,7 +241,7 @@ async fn what_was_on_its_way_when_the_majority_was_lost_goes_on_in_its_place() {
 
 /// No other node can have led in this term, so no session is announced again or missed later, and no stanza is lost.
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_a_majority_answers_again_in_the_same_term_goes_on_where_it_was() {
+async fn leader_regaining_quorum_in_the_same_term_continues_without_loss() {
     let world = World::of_one().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let accounts = world.accounts_at(NAMES[0]).await;
@@ -271,7 +271,7 @@ async fn a_leader_that_a_majority_answers_again_in_the_same_term_goes_on_where_i
 /// F7: a router that can't send, or can neither send nor receive, starts no election that it can't win, and deposes no leader when it
 /// returns.
 #[tokio::test(start_paused = true)]
-async fn a_router_that_is_out_of_hearing_causes_no_elections() {
+async fn partitioned_router_causes_no_elections() {
     /// Allows for the rebalancing of leaderships after it returns. Repeated elections would have used about twenty terms by then.
     const FEW: u64 = 5;
     let terms = |world: &World| -> Vec<u64> {
@@ -302,7 +302,7 @@ async fn a_router_that_is_out_of_hearing_causes_no_elections() {
 
 /// RFC 6120 §8.3.3.18: `wait`, `resource-constraint`.
 #[tokio::test(start_paused = true)]
-async fn a_stanza_for_a_shard_without_a_majority_comes_back_in_the_end() {
+async fn stanza_for_a_shard_without_quorum_eventually_bounces() {
     let world = World::of_three().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let sender = world.account_at(NAMES[0]).await;
@@ -345,7 +345,7 @@ async fn a_message_that_only_the_leader_had_is_delivered_by_the_next_one() {
 
 /// P4: a message is not accepted while the manager refuses it because it knows of a newer leader than the sending one.
 #[tokio::test(start_paused = true)]
-async fn a_message_that_a_manager_refuses_is_accepted_when_that_has_it() {
+async fn message_refused_by_a_manager_is_accepted_only_after_delivery() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
         Cast::apart(NAMES[1], NAMES[0]).await;
     second.foresees(shard(&recipient));
@@ -381,7 +381,7 @@ async fn hand_to(world: &World, shard: ShardId, heir: &str) {
 /// P1: a refused message is not accepted even if its router leads again by then. In the newer term it no longer holds its earlier
 /// deliveries.
 #[tokio::test(start_paused = true)]
-async fn a_message_that_has_not_come_when_its_leader_leads_again_comes_from_there() {
+async fn undelivered_message_is_redelivered_when_its_router_regains_leadership() {
     for is_link_lost in [false, true] {
         let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
             Cast::apart(NAMES[1], NAMES[0]).await;
@@ -405,7 +405,7 @@ async fn a_message_that_has_not_come_when_its_leader_leads_again_comes_from_ther
 
 /// P2: a session does not get a message again that its manager already has, even if the leader died before acking it.
 #[tokio::test(start_paused = true)]
-async fn a_message_that_a_session_has_got_does_not_come_again_from_the_next_leader() {
+async fn next_leader_does_not_duplicate_a_delivered_message() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
         Cast::apart(NAMES[1], NAMES[0]).await;
     second.withhold_receipts();
@@ -421,7 +421,7 @@ async fn a_message_that_a_session_has_got_does_not_come_again_from_the_next_lead
 
 /// P2: a partitioned leader that returns and learns that it was deposed does not cause a duplicate either.
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_was_cut_off_hands_on_nothing_that_a_session_has_got() {
+async fn deposed_partitioned_leader_does_not_duplicate_a_delivered_message() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
         Cast::apart(NAMES[1], NAMES[0]).await;
     // The leader does not learn that the message has arrived.
@@ -441,7 +441,7 @@ async fn a_leader_that_was_cut_off_hands_on_nothing_that_a_session_has_got() {
 
 /// P1, P4: a message for a session whose manager is disconnected is not accepted yet. The next leader delivers it, in order.
 #[tokio::test(start_paused = true)]
-async fn a_message_for_a_session_whose_manager_is_away_is_accepted_when_that_has_it() {
+async fn message_for_a_disconnected_manager_is_accepted_only_after_delivery() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
         Cast::apart(NAMES[1], NAMES[0]).await;
     world.wires.cut("cm-2");
@@ -461,7 +461,7 @@ async fn a_message_for_a_session_whose_manager_is_away_is_accepted_when_that_has
 
 /// P1: a message that waits for a manager is also not accepted when it is retransmitted after a leader change in the sender's shard.
 #[tokio::test(start_paused = true)]
-async fn a_message_that_comes_again_while_it_waits_for_a_manager_waits_as_well() {
+async fn retransmitted_message_is_not_accepted_while_its_manager_is_disconnected() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
         Cast::apart(NAMES[1], NAMES[0]).await;
     world.wires.cut("cm-2");
@@ -482,7 +482,7 @@ async fn a_message_that_comes_again_while_it_waits_for_a_manager_waits_as_well()
 
 /// A manager that never returns does not block senders.
 #[tokio::test(start_paused = true)]
-async fn a_message_for_a_session_whose_manager_is_lost_is_accepted_in_the_end() {
+async fn permanently_lost_manager_does_not_block_senders() {
     let (Cast { manager: mut first, sending, recipient, receiving, .. }, mut second) =
         Cast::apart(NAMES[1], NAMES[0]).await;
     second.counts(receiving, Digest([7; 32])).await;
@@ -499,7 +499,7 @@ async fn a_message_for_a_session_whose_manager_is_lost_is_accepted_in_the_end() 
 /// P3: a stored message that is still unacked is retransmitted by its sender, in order. The next leader therefore delivers from the store
 /// only the messages recorded as owed to the session.
 #[tokio::test(start_paused = true)]
-async fn the_next_leader_takes_from_the_log_what_a_session_is_owed_and_nothing_more() {
+async fn next_leader_redelivers_only_stored_messages_pending_for_the_session() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
         Cast::apart(NAMES[1], NAMES[0]).await;
     second.counts(receiving, Digest([7; 32])).await;
@@ -525,7 +525,7 @@ async fn the_next_leader_takes_from_the_log_what_a_session_is_owed_and_nothing_m
 
 /// A leader that has started a transfer accepts no new work, so the transfer must finish even if its requester is gone.
 #[tokio::test(start_paused = true)]
-async fn a_handover_goes_to_its_end_without_whoever_asked_for_it() {
+async fn leadership_transfer_completes_after_its_requester_is_gone() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
         Cast::apart(NAMES[0], NAMES[1]).await;
     let router = world.router(NAMES[1]);

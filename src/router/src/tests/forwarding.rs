@@ -86,7 +86,7 @@ impl Sender {
 
 /// P3: the receiver leads again before it sees the second frame; that must not overtake the first.
 #[tokio::test(start_paused = true)]
-async fn after_a_refusal_the_frames_behind_it_are_refused_until_the_sender_starts_again() {
+async fn frames_after_a_refusal_are_refused_until_the_sender_retransmits() {
     let world = World::of_one().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let recipient = world.account_at(NAMES[0]).await;
@@ -108,7 +108,7 @@ async fn after_a_refusal_the_frames_behind_it_are_refused_until_the_sender_start
 
 /// P2: the link broke before the answer came.
 #[tokio::test(start_paused = true)]
-async fn a_stanza_that_comes_again_over_another_link_is_recognised() {
+async fn stanza_retransmitted_over_another_link_is_deduplicated() {
     let world = World::of_one().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let recipient = world.account_at(NAMES[0]).await;
@@ -125,7 +125,7 @@ async fn a_stanza_that_comes_again_over_another_link_is_recognised() {
 /// P1: the router that holds the client's frame must report the account's overload. An error sent from the owner could be lost with the
 /// owner, after the client was told that the message was handled.
 #[tokio::test(start_paused = true)]
-async fn what_finds_its_account_s_queue_full_fails_where_it_came_from() {
+async fn full_account_queue_is_reported_to_the_forwarding_router() {
     let world = World::of_one().await;
     let recipient = world.account_at(NAMES[0]).await;
     let mut sender = Sender::link(&world, &recipient).await;
@@ -141,7 +141,7 @@ async fn what_finds_its_account_s_queue_full_fails_where_it_came_from() {
 /// P3: a router that sends a room's presence is the room's leader, even if it has not been announced yet. Presence from the previous
 /// leader is then stale.
 #[tokio::test(start_paused = true)]
-async fn a_room_s_next_leader_is_known_by_what_it_says() {
+async fn presence_from_new_room_leader_makes_old_leader_presence_stale() {
     let world = World::of_one().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let recipient = world.account_at(NAMES[0]).await;
@@ -154,7 +154,7 @@ async fn a_room_s_next_leader_is_known_by_what_it_says() {
 
 /// P7: if the queues are too full to query the room again, its stale presence is delivered. It is usually still correct.
 #[tokio::test(start_paused = true)]
-async fn what_a_room_s_last_leader_says_is_shown_where_nobody_can_ask() {
+async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
     let world = World::of_one().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let recipient = world.account_at(NAMES[0]).await;
@@ -175,7 +175,7 @@ async fn what_a_room_s_last_leader_says_is_shown_where_nobody_can_ask() {
 
 /// A leader that is still applying earlier entries reports no leader. The sender must keep the leader that it knows for that term.
 #[tokio::test(start_paused = true)]
-async fn a_refusal_without_a_leader_does_not_make_the_sender_forget_the_leader_that_it_knows() {
+async fn refusal_without_leader_hint_does_not_clear_the_known_leader() {
     let world = World::of_three().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let sender = world.account_at(NAMES[0]).await;
@@ -197,7 +197,7 @@ async fn a_refusal_without_a_leader_does_not_make_the_sender_forget_the_leader_t
 /// A client that is told that a contact was removed may assume that the contact knows. A request is answered only after all its effects
 /// are complete.
 #[tokio::test(start_paused = true)]
-async fn a_request_is_answered_when_the_other_shards_have_what_follows_from_it() {
+async fn request_is_answered_after_its_effects_reach_other_shards() {
     let world = World::of_three().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let (owner, contact) = (world.account_at(NAMES[0]).await, world.account_at(NAMES[1]).await);

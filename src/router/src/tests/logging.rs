@@ -46,7 +46,7 @@ async fn a_message_is_accepted_when_it_is_durable() {
 
 /// P1: a message that can't be stored is not delivered and bounces to its sender. The frame is then complete.
 #[tokio::test(start_paused = true)]
-async fn a_message_that_can_not_be_stored_is_sent_back() {
+async fn message_that_cannot_be_stored_bounces() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::together(NAMES[0], NAMES[1]).await;
     manager.says(sending, &chat(&recipient, "log-0"));
     assert_eq!(manager.next_ids(receiving, 1).await, ["log-0"]);
@@ -63,7 +63,7 @@ async fn a_message_that_can_not_be_stored_is_sent_back() {
 /// P2, P3: the sender's frames are retransmitted to the next leader of its shard. The recipient's leader deduplicates them, although they
 /// are not durable yet.
 #[tokio::test(start_paused = true)]
-async fn when_the_sender_s_leader_is_killed_meanwhile_everything_is_stored_and_delivered_once() {
+async fn sender_leader_failure_during_write_stores_and_delivers_once() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::together(NAMES[0], NAMES[1]).await;
     let ids = ids(20);
     world.store.hold();
@@ -84,7 +84,7 @@ async fn when_the_sender_s_leader_is_killed_meanwhile_everything_is_stored_and_d
 
 /// P2, P3: the pending writes of the recipient's leader are fenced. The next leader stores and delivers the messages.
 #[tokio::test(start_paused = true)]
-async fn when_the_recipient_s_leader_is_killed_meanwhile_everything_is_stored_and_delivered_once() {
+async fn recipient_leader_failure_during_write_stores_and_delivers_once() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::together(NAMES[0], NAMES[1]).await;
     let ids = ids(20);
     world.store.hold();
@@ -104,7 +104,7 @@ async fn when_the_recipient_s_leader_is_killed_meanwhile_everything_is_stored_an
 
 /// P3: while the store is slow, the recipient's shard moves its leadership to another router and the sender's shard stays.
 #[tokio::test(start_paused = true)]
-async fn what_is_being_stored_is_not_overtaken_when_the_recipient_s_shard_is_handed_over() {
+async fn pending_writes_are_not_reordered_by_recipient_leadership_transfer() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::neighbours(NAMES[0]).await;
     let ids = ids(30);
     world.store.hold();
@@ -126,7 +126,7 @@ async fn what_is_being_stored_is_not_overtaken_when_the_recipient_s_shard_is_han
 
 /// P3: the leadership returns to the router whose writes are still pending.
 #[tokio::test(start_paused = true)]
-async fn what_is_being_stored_is_not_overtaken_when_its_router_leads_again() {
+async fn pending_writes_are_not_reordered_when_their_router_regains_leadership() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::neighbours(NAMES[0]).await;
     let ids = ids(20);
     world.store.hold();
@@ -171,7 +171,7 @@ async fn a_message_that_comes_to_a_leader_that_is_fenced_off_waits_for_the_next_
 
 /// P2: the next leader deduplicates against the durable messages.
 #[tokio::test(start_paused = true)]
-async fn what_the_last_leader_has_stored_is_stored_and_delivered_no_second_time() {
+async fn next_leader_deduplicates_messages_stored_by_the_previous_one() {
     let Cast { world, mut manager, sender, sending, recipient, receiving } = Cast::together(NAMES[0], NAMES[1]).await;
     let message =
         chat(&recipient, "log-1").replace("</message>", "<origin-id xmlns='urn:xmpp:sid:0' id='o'/></message>");
@@ -188,7 +188,7 @@ async fn what_the_last_leader_has_stored_is_stored_and_delivered_no_second_time(
 
 /// A bug in the processing after a message is stored is reported to the sender, and affects no other event.
 #[tokio::test(start_paused = true)]
-async fn a_bug_behind_an_entry_stays_within_its_event() {
+async fn bug_after_storing_a_message_affects_no_other_event() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::together(NAMES[0], NAMES[1]).await;
     world.store.hold();
     for id in [LOG_BUG, "log-1", "log-2"] {
@@ -207,7 +207,7 @@ async fn a_bug_behind_an_entry_stays_within_its_event() {
 
 /// Each host's archives are pruned by exactly one router, whichever is the leader.
 #[tokio::test(start_paused = true)]
-async fn what_archives_need_not_keep_any_longer_is_taken_away() {
+async fn expired_archive_messages_are_pruned() {
     let world = World::of_three().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let (sender, recipient) = (world.account_at(NAMES[0]).await, world.account_at(NAMES[1]).await);

@@ -77,7 +77,7 @@ impl Verona {
 
 /// P4: no stanza is lost or duplicated, and her contacts see no presence change.
 #[tokio::test(start_paused = true)]
-async fn a_session_goes_on_at_another_manager_when_its_own_is_dead() {
+async fn session_resumes_at_another_manager_after_its_manager_dies() {
     let mut it = Verona::in_the_middle().await;
     drop(it.first);
     tokio::time::sleep(Duration::from_secs(60)).await;
@@ -96,7 +96,7 @@ async fn a_session_goes_on_at_another_manager_when_its_own_is_dead() {
 
 /// P4: a session that was considered lost with its manager is fully restored when the manager announces it again.
 #[tokio::test(start_paused = true)]
-async fn a_session_goes_on_when_its_manager_was_cut_off_for_a_while() {
+async fn session_survives_a_temporary_partition_of_its_manager() {
     let mut it = Verona::new().await;
     it.world.wires.cut("cm-1");
     tokio::time::sleep(GRACE * 3).await;
@@ -110,7 +110,7 @@ async fn a_session_goes_on_when_its_manager_was_cut_off_for_a_while() {
 
 /// P6: of two streams that resume a session, the later one wins.
 #[tokio::test(start_paused = true)]
-async fn whoever_resumes_last_has_the_session_and_the_others_are_closed() {
+async fn last_resumption_wins_and_earlier_streams_are_closed() {
     let mut it = Verona::new().await;
     it.says(&["1"]).await;
     it.comes_back(0).await.expect("the old stream is alive, and has lost");
@@ -128,7 +128,7 @@ async fn whoever_resumes_last_has_the_session_and_the_others_are_closed() {
 /// Both streams ask the leader before either has an answer. A client that times out retries elsewhere, and must not lose that stream to
 /// its earlier request.
 #[tokio::test(start_paused = true)]
-async fn of_two_who_resume_at_once_the_later_one_has_the_session() {
+async fn later_of_two_concurrent_resumptions_wins() {
     let mut it = Verona::new().await;
     let mut third = Manager::attach(&it.world, "cm-3").await;
     drop(it.first);
@@ -169,7 +169,7 @@ async fn leaves_when_another_resumes(leader: &ShardLeader, manager: &mut Manager
 
 /// A resumption waits until all stanzas from the session's client are handled. Another stream then takes the resource, which ends the wait.
 #[tokio::test(start_paused = true)]
-async fn who_waits_for_a_session_that_ends_is_told_what_was_handled() {
+async fn pending_resumption_gets_the_handled_count_when_the_session_ends() {
     let mut it = Verona::new().await;
     let mut third = Manager::attach(&it.world, "cm-3").await;
     let leader = it.world.router(NAMES[0]).leading(it.session.shard).expect("it leads");
@@ -217,7 +217,7 @@ async fn a_session_that_is_being_resumed_is_not_ended_by_its_old_stream() {
 /// P1: the old stream closes during a resumption that then fails. Her shard keeps the messages to her, and their senders do not wait for
 /// her return.
 #[tokio::test(start_paused = true)]
-async fn nobody_waits_for_a_session_that_one_stream_has_left_and_no_other_has_resumed() {
+async fn failed_resumption_after_old_stream_closes_does_not_block_senders() {
     let Verona { world, mut first, mut second, juliet, session, contact } = Verona::new().await;
     let leader = world.router(NAMES[0]).leading(session.shard).expect("it leads");
     // Her message does not become durable before the resumption times out.
@@ -247,7 +247,7 @@ async fn nobody_waits_for_a_session_that_one_stream_has_left_and_no_other_has_re
 
 /// T16, T19: neither a guess nor another account's id is of use, and no attempt disturbs the session.
 #[tokio::test(start_paused = true)]
-async fn without_its_secret_a_session_is_not_to_be_had() {
+async fn session_cannot_be_resumed_without_its_secret() {
     let mut it = Verona::new().await;
     let romeo = it.second.jid(it.contact).to_bare();
     for (account, number, digest) in [
@@ -296,7 +296,7 @@ async fn session_resumes_if_its_manager_dies_during_one_or_two_handovers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_got_more_than_was_sent_is_told_so() {
+async fn resumption_with_too_high_handled_count_is_refused() {
     let mut it = Verona::new().await;
     it.says(&["1", "2"]).await;
     assert_eq!(it.comes_back(3).await, Err(Refusal::TooMany(TooMany { handled: 3, sent: 2 })));
@@ -305,7 +305,7 @@ async fn a_client_that_got_more_than_was_sent_is_told_so() {
 
 /// The refusal also closes the old stream. Its manager gets no more deliveries, because it would disown them.
 #[tokio::test(start_paused = true)]
-async fn what_is_said_to_who_got_more_than_was_sent_waits_for_its_client() {
+async fn messages_are_kept_after_a_resumption_with_too_high_handled_count() {
     let mut it = Verona::new().await;
     it.says(&["1"]).await;
     assert_eq!(it.comes_back(2).await, Err(Refusal::TooMany(TooMany { handled: 2, sent: 1 })));
@@ -319,7 +319,7 @@ async fn what_is_said_to_who_got_more_than_was_sent_waits_for_its_client() {
 /// After the resumption timeout the session ends like any other: unavailable presence is sent, and unacked stanzas are rerouted per RFC
 /// 6121.
 #[tokio::test(start_paused = true)]
-async fn a_session_that_nobody_resumes_ends_and_what_it_has_not_taken_goes_elsewhere() {
+async fn unresumed_session_expires_and_its_unacked_stanzas_are_rerouted() {
     let mut it = Verona::new().await;
     it.says(&["1"]).await;
     it.first.loses_connection(it.session);
@@ -342,7 +342,7 @@ async fn a_session_that_nobody_resumes_ends_and_what_it_has_not_taken_goes_elsew
 
 /// P1, P5: the leader dies while the session is detached. The manager's unacked queue has all its stanzas.
 #[tokio::test(start_paused = true)]
-async fn a_session_goes_on_after_its_leader_was_killed() {
+async fn detached_session_resumes_after_its_leader_is_killed() {
     let mut it = Verona::new().await;
     it.says(&["1", "2", "3"]).await;
     it.first.acknowledges(it.session, 1);
@@ -366,7 +366,7 @@ async fn a_session_goes_on_after_its_leader_was_killed() {
 
 /// P4: the shard has committed the resumption, so the old manager has lost the session, but the new manager has no answer yet.
 #[tokio::test(start_paused = true)]
-async fn a_session_goes_on_when_its_leader_is_killed_before_it_has_answered() {
+async fn resumption_succeeds_when_the_leader_is_killed_before_answering() {
     let Verona { world, mut second, juliet, session, .. } = Verona::in_the_middle().await;
     world.wires.set_late("cm-2", NAMES[0]);
     let leader = world.router(NAMES[0]).leading(session.shard).expect("it leads");
@@ -384,7 +384,7 @@ async fn a_session_goes_on_when_its_leader_is_killed_before_it_has_answered() {
 
 /// P4: first its manager is lost, and then its leader too, which is killed or stops.
 #[tokio::test(start_paused = true)]
-async fn a_session_goes_on_after_its_manager_and_then_its_leader_are_gone() {
+async fn session_resumes_after_losing_its_manager_and_then_its_leader() {
     for is_killed in [true, false] {
         let mut it = Verona::in_the_middle().await;
         drop(it.first);
@@ -415,7 +415,7 @@ async fn a_session_goes_on_after_its_manager_and_then_its_leader_are_gone() {
 
 /// No node knows the client's handled count any more. The client must bind a new session, and the resource is free.
 #[tokio::test(start_paused = true)]
-async fn where_manager_and_leader_are_both_lost_the_session_is_bound_anew() {
+async fn losing_manager_and_leader_together_requires_a_new_bind() {
     let mut it = Verona::new().await;
     drop(it.first);
     it.world.kill(NAMES[0]);

@@ -174,7 +174,7 @@ fn is_farewell(stanza: &Envelope) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
-async fn when_a_room_s_leader_is_killed_everybody_hears_everything_once_and_in_one_order() {
+async fn room_messages_arrive_once_and_in_one_order_when_the_leader_is_killed() {
     let mut talk = Talk::begin().await;
     for _ in 0..3 {
         talk.all_say(5);
@@ -189,7 +189,7 @@ async fn when_a_room_s_leader_is_killed_everybody_hears_everything_once_and_in_o
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_room_that_is_handed_over_while_everybody_talks_goes_on() {
+async fn room_traffic_continues_during_leadership_transfer() {
     let mut talk = Talk::begin().await;
     for name in [NAMES[0], NAMES[1]] {
         talk.all_say(5);
@@ -201,7 +201,7 @@ async fn a_room_that_is_handed_over_while_everybody_talks_goes_on() {
 
 /// P1: a message is not accepted while an occupant's manager refuses it because the manager expects a later leader of the occupant's shard.
 #[tokio::test(start_paused = true)]
-async fn what_a_manager_refuses_comes_from_the_next_leader() {
+async fn room_message_refused_by_a_manager_is_delivered_by_the_next_leader() {
     let mut talk = Talk::begin().await;
     let leader = |shard| talk.world.leader(shard);
     let at_padua = talk.occupants.iter().filter(|(_, session, _)| leader(session.shard) == Some(NAMES[1]));
@@ -216,7 +216,7 @@ async fn what_a_manager_refuses_comes_from_the_next_leader() {
 
 /// P1: a message is not accepted while a manager is briefly unreachable and only the leader of an occupant's shard holds the message.
 #[tokio::test(start_paused = true)]
-async fn what_is_said_while_a_manager_is_away_comes_from_the_next_leader() {
+async fn room_message_for_an_unreachable_manager_is_delivered_by_the_next_leader() {
     let mut talk = Talk::begin().await;
     talk.world.wires.cut("cm-1");
     talk.all_say(2);
@@ -228,7 +228,7 @@ async fn what_is_said_while_a_manager_is_away_comes_from_the_next_leader() {
 
 /// P5: a leaderless shard delays the sender by at most ten seconds. Its occupants receive every message once it has a leader.
 #[tokio::test(start_paused = true)]
-async fn what_is_said_waits_for_shards_without_a_leader() {
+async fn room_messages_wait_for_leaderless_occupant_shards() {
     let mut talk = Talk::begin().await;
     talk.settle().await;
     let padua = talk.world.router(NAMES[1]);
@@ -251,7 +251,7 @@ async fn what_is_said_waits_for_shards_without_a_leader() {
 
 /// P3: a partitioned leader still has an old presence to broadcast after the next leader has broadcast a newer one.
 #[tokio::test(start_paused = true)]
-async fn what_an_old_leader_says_late_of_people_is_not_shown() {
+async fn stale_occupant_presence_from_an_old_leader_is_not_delivered() {
     let mut talk = Talk::begin().await;
     talk.settle().await;
     // Verona cannot deliver to the occupants on Padua.
@@ -277,7 +277,7 @@ async fn what_an_old_leader_says_late_of_people_is_not_shown() {
 
 /// P5: presence updates that a leader has not yet delivered to its occupants survive the end of its leadership.
 #[tokio::test(start_paused = true)]
-async fn how_somebody_is_comes_from_the_room_where_a_leader_could_not_tell_it_any_more() {
+async fn undelivered_occupant_presence_survives_a_leader_change() {
     let mut talk = Talk::begin().await;
     talk.settle().await;
     talk.world.wires.cut("cm-1");
@@ -291,7 +291,7 @@ async fn how_somebody_is_comes_from_the_room_where_a_leader_could_not_tell_it_an
 
 /// The number of copies per link does not depend on the number of shards, occupants or concurrent messages.
 #[tokio::test(start_paused = true)]
-async fn what_is_said_goes_once_over_each_link() {
+async fn room_message_crosses_each_link_once() {
     let mut talk = Talk::begin().await;
     talk.settle().await;
     // One copy from the room's leader to each other router that leads occupants, and one from each router to each of its occupants'
@@ -315,7 +315,7 @@ async fn what_is_said_goes_once_over_each_link() {
 
 /// Archive retention also applies to room archives.
 #[tokio::test(start_paused = true)]
-async fn what_a_room_s_archive_need_not_keep_any_longer_is_taken_away() {
+async fn expired_room_archive_messages_are_pruned() {
     let archive = xep0313_archive::Config { retention_days: 1, ..xep0313_archive::Config::default() };
     let world = World::with_modules(vec![Arc::new(Rooms::new(&Default::default(), &archive))]).await;
     let room = BareJid::parse("coven@rooms.example.com").expect("a JID");
@@ -331,7 +331,7 @@ async fn what_a_room_s_archive_need_not_keep_any_longer_is_taken_away() {
 
 /// A single process loses all room occupancy when it exits.
 #[tokio::test(start_paused = true)]
-async fn a_room_that_is_not_to_stay_goes_when_the_whole_cluster_has_begun_anew() {
+async fn temporary_room_is_destroyed_after_a_full_cluster_restart() {
     let world = World::of_one_with(vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))]).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let session = manager.online(&world.account_at(NAMES[0]).await, "phone").await;
@@ -355,7 +355,7 @@ async fn a_room_that_is_not_to_stay_goes_when_the_whole_cluster_has_begun_anew()
 
 /// P5: the next leader knows the occupants and treats none of them as gone.
 #[tokio::test(start_paused = true)]
-async fn a_room_that_is_not_to_stay_stays_while_somebody_is_there_whoever_leads_it() {
+async fn occupied_temporary_room_survives_a_leader_change() {
     let mut talk = Talk::begin().await;
     // A join that is not yet complete would be processed again.
     talk.settle().await;
@@ -369,7 +369,7 @@ async fn a_room_that_is_not_to_stay_stays_while_somebody_is_there_whoever_leads_
 
 /// P1: the room's next leader retransmits a message while the first copy is still in flight to a manager, and that copy is lost.
 #[tokio::test(start_paused = true)]
-async fn what_is_said_again_is_not_done_while_the_first_copy_is_on_its_way() {
+async fn retransmitted_room_message_is_not_acked_while_first_copy_is_in_flight() {
     let mut talk = Talk::begin().await;
     talk.settle().await;
     let account = talk.world.account_at(NAMES[2]).await;
@@ -389,7 +389,7 @@ async fn what_is_said_again_is_not_done_while_the_first_copy_is_on_its_way() {
 
 /// P2, P5: the session's new manager can report the room's high-water mark to the next leader, even with no messages since the resumption.
 #[tokio::test(start_paused = true)]
-async fn who_has_resumed_a_session_misses_nothing_when_its_leader_is_killed() {
+async fn resumed_occupant_misses_no_messages_when_its_leader_is_killed() {
     let mut talk = Talk::begin().await;
     talk.settle().await;
     let (at, session, _) = talk.occupants.pop().expect("an occupant");
@@ -410,7 +410,7 @@ async fn who_has_resumed_a_session_misses_nothing_when_its_leader_is_killed() {
 
 /// Every occupant sees a lost session leave the room exactly once.
 #[tokio::test(start_paused = true)]
-async fn who_is_lost_leaves_the_room() {
+async fn lost_session_leaves_the_room() {
     let mut talk = Talk::begin().await;
     let (at, session, _) = talk.occupants.pop().expect("an occupant");
     let nick = talk.managers[at].jid(session).to_bare();

@@ -74,7 +74,7 @@ async fn routers_come_and_go_and_every_stanza_arrives_once_and_in_order() {
 
 /// F7. No election follows that would reveal the leader to the router, so rebalancing would stall.
 #[tokio::test(start_paused = true)]
-async fn a_router_that_has_lost_sight_of_a_leader_finds_it_again() {
+async fn router_rediscovers_a_leader_without_an_election() {
     let world = World::of_three().await;
     for name in LATER {
         world.start(name).await.expect("it joins");
@@ -93,7 +93,7 @@ async fn a_router_that_has_lost_sight_of_a_leader_finds_it_again() {
 
 /// D1: a router that loses its disk loses its node id. That includes the bootstrap router, which must not bootstrap a second cluster.
 #[tokio::test(start_paused = true)]
-async fn a_router_that_has_lost_its_disk_takes_its_own_place_under_a_new_id() {
+async fn router_that_lost_its_disk_rejoins_under_a_new_node_id() {
     let world = World::of_three().await;
     let cluster = state(&world).cluster();
     let before = world.router(NAMES[0]).node();
@@ -108,7 +108,7 @@ async fn a_router_that_has_lost_its_disk_takes_its_own_place_under_a_new_id() {
 
 /// A router without the join token cannot get around it by claiming to be a member.
 #[tokio::test(start_paused = true)]
-async fn a_router_that_claims_a_place_which_is_not_its_own_is_refused() {
+async fn router_with_a_false_membership_claim_is_refused() {
     let world = World::of_three().await;
     let claim = |node, disk| AdmitRequest {
         name: "intruder".into(),
@@ -129,7 +129,7 @@ async fn a_router_that_claims_a_place_which_is_not_its_own_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_that_is_to_be_smaller_lets_the_last_routers_go_and_takes_no_more() {
+async fn shrinking_cluster_removes_the_last_routers_and_admits_no_more() {
     let world = World::of_three().await;
     assert_eq!(world.order(ClusterCommand::Resize { size: Some(2) }).await, Ok(Outcome::Done));
     soon("one is let go", async {
@@ -146,7 +146,7 @@ async fn a_cluster_that_is_to_be_smaller_lets_the_last_routers_go_and_takes_no_m
 
 /// P1, P2, P3, P5: the shards recover from the state of one surviving voter. Clients notice only a delay.
 #[tokio::test(start_paused = true)]
-async fn a_shard_that_has_lost_its_majority_goes_on_where_one_voter_is_left() {
+async fn shard_without_quorum_recovers_from_one_surviving_voter() {
     let world = World::of_three().await;
     for name in LATER {
         world.start(name).await.expect("it joins");
@@ -188,7 +188,7 @@ async fn a_shard_that_has_lost_its_majority_goes_on_where_one_voter_is_left() {
 
 /// RFC 6121 §4.5.2: only the connection managers still know the lost sessions, and none of those may keep appearing online to contacts.
 #[tokio::test(start_paused = true)]
-async fn contacts_see_those_leave_whose_sessions_are_lost_with_all_voters_of_a_shard() {
+async fn contacts_get_unavailable_presence_when_a_shard_loses_all_voters() {
     let world = World::of_three().await;
     world.start(LATER[0]).await.expect("it joins");
     soon("everything is spread", world.settled()).await;
@@ -218,7 +218,7 @@ async fn on_disks() -> Cast {
 
 /// P4: the router that recovers a shard from its own replica may restart at any moment. Its disk must still hold the shard's state.
 #[tokio::test(start_paused = true)]
-async fn a_shard_that_begins_anew_loses_nobody_when_its_router_is_started_again_meanwhile() {
+async fn router_restart_during_quorum_recovery_loses_no_sessions() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = on_disks().await;
     for moment in MOMENTS.step_by(4) {
         let last = NAMES[moment as usize % NAMES.len()];
@@ -243,7 +243,7 @@ async fn a_shard_that_begins_anew_loses_nobody_when_its_router_is_started_again_
 
 /// P4: no session is lost if a second quorum recovery is ordered, whether or not the first has started.
 #[tokio::test(start_paused = true)]
-async fn a_shard_that_begins_anew_twice_in_a_row_loses_nobody() {
+async fn two_consecutive_quorum_recoveries_lose_no_sessions() {
     let Cast { world, mut manager, receiving, .. } = on_disks().await;
     for moment in MOMENTS.step_by(4) {
         for _ in 0..2 {
@@ -259,7 +259,7 @@ async fn a_shard_that_begins_anew_twice_in_a_row_loses_nobody() {
 
 /// P4: no session is lost if the disk is so slow that it is unknown whether the new Raft group has committed its initial state.
 #[tokio::test(start_paused = true)]
-async fn a_shard_that_begins_anew_on_a_slow_disk_loses_nobody() {
+async fn quorum_recovery_on_a_slow_disk_loses_no_sessions() {
     /// Longer than the proposal timeout.
     const SYNC: Duration = Duration::from_millis(5_500);
     /// Several proposal timeouts, but too short to trigger another quorum recovery.

@@ -52,7 +52,7 @@ async fn sees_leave(manager: &mut Manager, session: SessionId, who: &str) {
 
 /// A shard's temporary loss of quorum, or a leadership transfer, causes no error for clients.
 #[tokio::test(start_paused = true)]
-async fn a_request_that_needs_the_shard_s_agreement_waits_for_it() {
+async fn request_that_needs_a_commit_waits_for_quorum() {
     let world = World::of_three().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let account = world.account_at(VERONA).await;
@@ -95,7 +95,7 @@ async fn a_login_is_answered_by_the_leader_of_the_account() {
 
 /// RFC 6120 §7.6, §7.7.
 #[tokio::test(start_paused = true)]
-async fn a_resource_is_bound_as_asked_for_or_made_up() {
+async fn bind_uses_the_requested_resource_or_generates_one() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let balcony = manager.bind("juliet@example.com/balcony").await;
@@ -106,7 +106,7 @@ async fn a_resource_is_bound_as_asked_for_or_made_up() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_asks_again_to_be_bound_gets_the_session_that_it_has() {
+async fn repeated_bind_on_a_stream_returns_the_same_session() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let first = manager.bind_stream(&juliet(), None, StreamId(77)).await;
@@ -117,7 +117,7 @@ async fn a_stream_that_asks_again_to_be_bound_gets_the_session_that_it_has() {
 
 /// RFC 6120 §7.7.2.2: the newest stream wins. RFC 6121 §4.5: the contacts see the older one leave.
 #[tokio::test(start_paused = true)]
-async fn a_conflict_ends_the_older_stream_over_whatever_link_it_is_behind() {
+async fn resource_conflict_closes_the_older_stream_on_any_manager() {
     let world = World::of_one().await;
     world.befriend(&juliet(), &romeo()).await;
     let mut one = Manager::attach(&world, "cm-1").await;
@@ -135,7 +135,7 @@ async fn a_conflict_ends_the_older_stream_over_whatever_link_it_is_behind() {
 
 /// RFC 6121 §4.5.2.
 #[tokio::test(start_paused = true)]
-async fn a_client_that_leaves_is_seen_to_leave_and_its_end_is_accepted() {
+async fn client_disconnect_is_acked_and_contacts_get_unavailable_presence() {
     let world = World::of_one().await;
     world.befriend(&juliet(), &romeo()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
@@ -155,7 +155,7 @@ fn first_frame(leader: &Arc<ShardLeader>, session: SessionId) -> AckGuard {
 
 /// P7: a room looks up its occupants just before one of them leaves. The sender must not wait forever for that occupant.
 #[tokio::test(start_paused = true)]
-async fn nobody_waits_for_a_session_that_has_gone() {
+async fn sender_does_not_wait_for_an_ended_recipient_session() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let speaking = manager.bind("romeo@example.com/orchard").await;
@@ -178,7 +178,7 @@ async fn nobody_waits_for_a_session_that_has_gone() {
 
 /// When a room relays a message to an unreachable recipient, the error goes to the room, not to the original sender.
 #[tokio::test(start_paused = true)]
-async fn who_speaks_is_told_of_no_error_that_is_for_somebody_else() {
+async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let speaking = manager.bind("romeo@example.com/orchard").await;
@@ -194,7 +194,7 @@ async fn who_speaks_is_told_of_no_error_that_is_for_somebody_else() {
 /// P1: the error for a recipient's full queue is delivered as part of the sender's frame. Sent separately, the error could be lost after
 /// the frame has been acked.
 #[tokio::test(start_paused = true)]
-async fn who_finds_a_neighbour_s_queue_full_is_told_before_the_frame_is_done() {
+async fn full_queue_error_reaches_the_sender_before_its_frame_is_acked() {
     let world = World::of_three().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let accounts = world.accounts_at(VERONA).await;
@@ -215,7 +215,7 @@ async fn who_finds_a_neighbour_s_queue_full_is_told_before_the_frame_is_done() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sessions_of_a_lost_manager_end_after_the_grace_and_their_contacts_see_it() {
+async fn lost_manager_sessions_end_after_the_grace_period_and_contacts_are_notified() {
     let world = World::of_one().await;
     world.befriend(&juliet(), &romeo()).await;
     let mut there = Manager::attach(&world, "cm-1").await;
@@ -233,7 +233,7 @@ async fn sessions_of_a_lost_manager_end_after_the_grace_and_their_contacts_see_i
 
 /// The sweep reads the replicated state, where a session appears before its manager knows of it.
 #[tokio::test(start_paused = true)]
-async fn a_session_that_the_sweep_saw_while_it_was_bound_goes_on() {
+async fn sweep_does_not_end_a_session_that_is_still_binding() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let session = manager.online(&juliet(), "balcony").await;
@@ -248,7 +248,7 @@ async fn a_session_that_the_sweep_saw_while_it_was_bound_goes_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sessions_of_a_manager_that_is_back_in_time_go_on() {
+async fn sessions_survive_if_their_manager_reconnects_in_time() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let balcony = manager.online(&juliet(), "balcony").await;
@@ -263,7 +263,7 @@ async fn sessions_of_a_manager_that_is_back_in_time_go_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_newer_run_of_a_manager_ends_the_sessions_of_the_older_one_at_once() {
+async fn manager_restart_ends_its_old_sessions_immediately() {
     let world = World::of_one().await;
     world.befriend(&juliet(), &romeo()).await;
     let mut there = Manager::attach(&world, "cm-1").await;
@@ -279,7 +279,7 @@ async fn a_newer_run_of_a_manager_ends_the_sessions_of_the_older_one_at_once() {
 
 /// P7: the client's session ends, and none of its undelivered stanzas are lost.
 #[tokio::test(start_paused = true)]
-async fn a_full_outbox_ends_the_session_and_its_stanzas_go_where_others_go_that_nobody_takes() {
+async fn full_outbox_ends_the_session_and_reroutes_its_undelivered_stanzas() {
     let world = world_with_accounts().await;
     world.make_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
@@ -303,7 +303,7 @@ async fn a_full_outbox_ends_the_session_and_its_stanzas_go_where_others_go_that_
 
 /// A leader ended a session and died before notifying anyone, or its proposal was applied after it had timed out.
 #[tokio::test(start_paused = true)]
-async fn contacts_learn_of_an_end_that_nobody_told_them_of() {
+async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
     let world = World::of_one().await;
     world.befriend(&juliet(), &romeo()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
@@ -320,7 +320,7 @@ async fn contacts_learn_of_an_end_that_nobody_told_them_of() {
 /// P1: such an unnotified end must not lose a message that a second session also held, if that session ends before the first end is
 /// noticed.
 #[tokio::test(start_paused = true)]
-async fn what_two_sessions_had_that_end_together_comes_to_who_came_later() {
+async fn message_held_by_two_sessions_that_end_together_reaches_a_later_session() {
     let world = world_with_accounts().await;
     world.make_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
@@ -343,7 +343,7 @@ async fn what_two_sessions_had_that_end_together_comes_to_who_came_later() {
 
 /// P2: when a session ends after its leader's term, that leader forwards to the new leader only the stanzas that no other session has.
 #[tokio::test(start_paused = true)]
-async fn what_another_session_has_is_not_passed_on_to_the_next_leader() {
+async fn stanza_held_by_another_session_is_not_forwarded_to_the_new_leader() {
     let world = World::of_one().await;
     world.make_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
@@ -362,7 +362,7 @@ async fn what_another_session_has_is_not_passed_on_to_the_next_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bug_in_a_handler_costs_its_own_event_and_nothing_else() {
+async fn handler_panic_fails_only_its_own_event() {
     let world = World::of_one().await;
     world.make_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
@@ -377,7 +377,7 @@ async fn a_bug_in_a_handler_costs_its_own_event_and_nothing_else() {
 
 /// T20: the stream is closed even if its manager's link to the router is down at the time.
 #[tokio::test(start_paused = true)]
-async fn a_session_that_is_closed_while_its_manager_is_away_is_closed_when_it_is_back() {
+async fn session_closed_while_its_manager_is_disconnected_closes_on_reconnect() {
     let world = World::of_one().await;
     world.make_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;

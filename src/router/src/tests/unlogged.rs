@@ -20,7 +20,7 @@ async fn cast() -> (Cast, Manager) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_only_the_leader_had_is_not_counted_and_comes_from_the_next_one() {
+async fn message_held_only_by_the_leader_stays_unacked_and_arrives_after_failover() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) = cast().await;
     second.withhold_receipts();
     first.says(sending, &chat(&recipient, "has come"));
@@ -40,7 +40,7 @@ async fn what_only_the_leader_had_is_not_counted_and_comes_from_the_next_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_sent_again_in_another_session_does_not_come_again_from_the_next_leader() {
+async fn message_resent_in_another_session_is_deduplicated_after_failover() {
     let (Cast { world, manager: mut first, sender, sending, recipient, receiving }, mut second) = cast().await;
     let content = "<body>Hist!</body><origin-id xmlns='urn:xmpp:sid:0' id='1'/>";
     let message = format!("<message type='chat' id='1' to='{recipient}'>{content}</message>");
@@ -55,7 +55,7 @@ async fn what_is_sent_again_in_another_session_does_not_come_again_from_the_next
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_counted_while_its_manager_was_lost_outlives_the_leader_as_well() {
+async fn message_acked_after_losing_the_recipient_manager_survives_leader_failure() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) = cast().await;
     second.counts(receiving, PROOF).await;
     drop(second);
@@ -78,7 +78,7 @@ async fn what_was_counted_while_its_manager_was_lost_outlives_the_leader_as_well
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_on_its_way_from_one_manager_to_another_outlives_the_leader() {
+async fn message_in_transit_during_resumption_on_another_manager_survives_failover() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) = cast().await;
     second.counts(receiving, PROOF).await;
     first.says(sending, &chat(&recipient, "1"));
@@ -128,13 +128,13 @@ async fn cut_off_with_a_message(manager_dies: bool) -> Vec<String> {
 
 /// P1, P3: the message is neither delivered after a newer one nor silently lost.
 #[tokio::test(start_paused = true)]
-async fn what_only_a_leader_has_that_was_cut_off_goes_back_to_its_sender() {
+async fn message_held_only_by_a_partitioned_leader_bounces_to_its_sender() {
     assert_eq!(cut_off_with_a_message(true).await, ["1"]);
 }
 
 /// P2.
 #[tokio::test(start_paused = true)]
-async fn what_a_manager_has_answered_for_neither_comes_again_from_such_a_leader_nor_goes_back() {
+async fn partitioned_leader_neither_resends_nor_bounces_a_message_a_manager_acked() {
     assert_eq!(cut_off_with_a_message(false).await, [""; 0]);
 }
 

@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_shown_to_nobody_but_the_receiver() {
+    fn header_values_are_redacted_except_in_the_export_request() {
         let headers = read("x-api-key = 's3cret'").expect("valid");
         let metadata = headers.to_metadata();
         assert_eq!(metadata.get("x-api-key").map(AsciiMetadataValue::as_bytes), Some(&b"s3cret"[..]));
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_not_be_sent_is_refused_by_its_name_alone() {
+    fn invalid_header_error_shows_the_name_but_not_the_value() {
         for (wrong, told) in [("'x y' = 's3cret'", "x y"), ("key = \"s3cret\\n\"", "\"key\""), ("key = 53", "\"key\"")]
         {
             let error = read(wrong).expect_err(wrong);

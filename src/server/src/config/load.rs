@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_key_is_refused_with_the_nearest_one() {
+    fn unknown_key_error_suggests_the_closest_key() {
         let error = check("[storage]\nurk = 'sqlite'", &[]).expect_err("unknown");
         assert!(error.contains("did you mean \"storage.url\""), "{error}");
         let error = check("require_tls = true", &[]).expect_err("in the wrong table");
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_value_is_refused_with_its_key() {
+    fn invalid_value_error_names_its_key() {
         let error = check("[limits]\nstanza = 'big'", &[]).expect_err("no size");
         assert!(error.contains("limits.stanza") && error.contains("KiB") && !error.contains("environment"), "{error}");
         let error = check("", &[("VESTA_LIMITS_STANZA", "big")]).expect_err("no size");

@@ -138,21 +138,21 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_can_not_forge_a_line_for_people() {
+    fn peer_input_cannot_forge_a_human_format_log_line() {
         let output = written(LogFormat::Human, false);
         assert_one_harmless_line(&output, "");
         assert!(output.contains("refused romeo\\n2026") && output.contains('é'), "{output}");
     }
 
     #[test]
-    fn colours_are_the_formatters_own() {
+    fn only_the_formatter_can_emit_ansi_escapes() {
         let output = written(LogFormat::Human, true);
         assert_one_harmless_line(&output, "\u{1b}");
         assert!(output.contains("\u{1b}[") && !output.contains("\u{1b}[2J"), "{output}");
     }
 
     #[test]
-    fn json_carries_fields_flat_and_harmless() {
+    fn json_log_fields_are_flat_and_escaped() {
         let output = written(LogFormat::Json, true);
         assert_one_harmless_line(&output, "");
         let object: serde_json::Value = serde_json::from_str(&output).expect("one JSON object");

@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_those_of_the_text_that_is_scraped() {
+    fn exported_metric_names_match_the_prometheus_scrape() {
         let mut scraped = String::new();
         text::encode(&mut scraped, &registry()).expect("encoded");
         let names: Vec<_> = metrics().into_iter().map(|metric| metric.name).collect();
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn each_bucket_of_a_histogram_counts_its_own() {
+    fn exported_histogram_buckets_are_not_cumulative() {
         let point = HistogramDataPoint {
             start_time_unix_nano: 1,
             time_unix_nano: 2,

@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn a_receiver_that_was_away_is_found_again() {
+    async fn exporter_reconnects_after_a_collector_outage() {
         let (place, metrics) = (Place::new(), ExportMetrics::default());
         let settings = settings(&place.address());
         let export = Export::resolve(&settings.telemetry, []).unwrap();

@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_kernels_files_are_understood() {
+    fn proc_files_are_parsed_correctly() {
         assert_eq!(resident_bytes("Name:\tvesta\nVmRSS:\t    2048 kB\nThreads:\t3\n"), Some(2 << 20));
         let limits = "Limit            Soft Limit  Hard Limit  Units\nMax open files   20000       30000       files\n";
         assert_eq!(files_limit(limits), Some(20_000));

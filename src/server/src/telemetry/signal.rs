@@ -233,7 +233,7 @@ mod tests {
     const QUEUE: usize = 2_048;
 
     #[test]
-    fn a_receiver_that_is_away_is_told_once_and_so_is_its_return() {
+    fn collector_outage_and_recovery_are_each_logged_once() {
         let signal = Signal::new("logs", "http://sink", QUEUE, &ExportMetrics::default());
         let lines = Lines::default();
         let layer = logs::layer(LogFormat::Human, lines.clone(), false);
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_is_bounded_and_what_does_not_fit_is_counted() {
+    fn export_queue_is_bounded_and_drops_are_counted() {
         let signal = Signal::new("traces", "http://sink", QUEUE, &ExportMetrics::default());
         let admitted = (0..QUEUE + 3).filter(|_| signal.admit()).count();
         assert_eq!((admitted, signal.dropped.get()), (QUEUE, 3));

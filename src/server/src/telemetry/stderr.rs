@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_line_is_written_or_counted_however_late_it_is_read() {
+    fn each_line_is_written_or_counted_as_dropped_with_a_slow_reader() {
         const LINE: &[u8] = &[b'.'; 100];
         let ((mut reader, writer), dropped) = (io::pipe().expect("a pipe"), Counter::default());
         let (mut queue, guard) = Queue::before(writer, dropped.clone());

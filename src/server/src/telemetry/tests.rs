@@ -235,7 +235,7 @@ async fn a_receiver_gets_logs_spans_and_metrics() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_receiver_that_is_away_keeps_nobody_from_ending() {
+async fn unreachable_collector_does_not_block_shutdown() {
     let (place, metrics) = (Place::new(), ExportMetrics::default());
     telemetry_of_some_work(&place.address(), &metrics).with_metrics(Arc::new(Registry::default())).end().await;
     let counts = counted(&metrics);
@@ -244,7 +244,7 @@ async fn a_receiver_that_is_away_keeps_nobody_from_ending() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_receiver_that_never_answers_keeps_nobody_from_ending() {
+async fn unresponsive_collector_does_not_block_shutdown() {
     let place = Place::new();
     let address = place.address();
     // The kernel accepts connections, but nothing answers.

@@ -185,21 +185,21 @@ mod tests {
         LazyLock::new(|| Bulk::new(&[("a", Kind::Integer), ("b", Kind::Text)], "SELECT a, b FROM rows"));
 
     #[test]
-    fn rows_are_an_array_for_each_column_or_a_parameter_for_each_value() {
+    fn bulk_rows_bind_as_arrays_on_postgres_and_single_values_on_sqlite() {
         let arrays = "WITH rows (a, b) AS (SELECT unnest($1::bigint[]), unnest($2::text[])) SELECT a, b FROM rows";
         assert_eq!(BULK.postgres, arrays);
         assert_eq!(BULK.sqlite[0], "WITH rows (a, b) AS (VALUES (?, ?)) SELECT a, b FROM rows");
     }
 
     #[test]
-    fn sqlite_need_not_take_a_statement_back() {
+    fn sqlite_bulk_insert_uses_or_fail_to_avoid_statement_rollback() {
         let bulk = Bulk::new(&[("a", Kind::Integer)], "INSERT INTO t SELECT a FROM rows");
         assert_eq!(bulk.sqlite[0], "WITH rows (a) AS (VALUES (?)) INSERT OR FAIL INTO t SELECT a FROM rows");
         assert!(bulk.postgres.ends_with(" INSERT INTO t SELECT a FROM rows"), "PostgreSQL knows no such thing");
     }
 
     #[test]
-    fn any_number_of_rows_is_made_up_of_few_statements() {
+    fn bulk_rows_are_split_into_fixed_size_chunks() {
         let values = [Value::Integer(1), Value::Text("one")].repeat(64 + 64 + 28);
         let chunks: Vec<_> = BULK.in_chunks(&values).map(|chunk| (chunk.values.len() / 2, chunk.missing / 2)).collect();
         assert_eq!(chunks, [(64, 0), (64, 0), (28, 4)]);

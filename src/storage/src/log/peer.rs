@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_hash_is_the_same_for_ever_and_for_all_resources() {
+    fn peer_hash_is_stable_and_ignores_the_resource() {
         let of = |jid: &str| hash(&Jid::parse(jid).expect("a JID"));
         assert_eq!(of("foobar"), i64::from(0xbf9c_f968_u32.cast_signed()), "a published value of FNV-1a");
         assert_eq!(of("juliet@capulet.example"), of("juliet@capulet.example/balcony"));

@@ -29,7 +29,7 @@ fn questions() -> impl Iterator<Item = (PlannedIndex, &'static str)> {
 }
 
 #[tokio::test]
-async fn questions_walk_along_their_index_on_sqlite() {
+async fn queries_use_their_index_on_sqlite() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let path = directory.path().join("vesta.sqlite");
     SqlStore::open_sqlite(&path).await.expect("opens").close().await;
@@ -44,7 +44,7 @@ async fn questions_walk_along_their_index_on_sqlite() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn questions_walk_along_their_index_on_postgres() {
+async fn queries_use_their_index_on_postgres() {
     let server = std::env::var("VESTA_TEST_POSTGRES").expect("VESTA_TEST_POSTGRES is set: use tests/run");
     let schema = format!("test_plans_{}", std::process::id());
     let mut connection = PgConnection::connect(&server).await.expect("the server answers");

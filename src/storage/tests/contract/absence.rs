@@ -74,7 +74,7 @@ async fn until_back(store: &SqlStore) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_store_starts_without_its_database_and_finds_it_later() {
+async fn store_opens_without_its_database_and_connects_later() {
     let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
     let store = SqlStore::open_postgres(&url, short_timeout()).await.expect("absence is no error");
@@ -92,7 +92,7 @@ async fn a_store_starts_without_its_database_and_finds_it_later() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn while_the_database_is_away_all_is_unavailable_and_then_well_again() {
+async fn operations_fail_as_unavailable_during_an_outage_and_then_recover() {
     let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
     relay.up().await;
@@ -119,7 +119,7 @@ async fn while_the_database_is_away_all_is_unavailable_and_then_well_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_short_absence_is_not_noticed_by_writes() {
+async fn writes_succeed_across_a_short_outage() {
     let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
     relay.up().await;
@@ -137,7 +137,7 @@ async fn a_short_absence_is_not_noticed_by_writes() {
 
 /// F11: a fail-over of some seconds.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_comes_while_the_database_is_away_is_done_when_it_is_back() {
+async fn requests_made_during_an_outage_complete_after_recovery() {
     let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
     relay.up().await;
@@ -163,7 +163,7 @@ async fn what_comes_while_the_database_is_away_is_done_when_it_is_back() {
 
 /// F12: after a fail-over, the address may lead to a standby that is not yet the primary and has not applied everything that it received.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_only_reads_is_as_good_as_away() {
+async fn read_only_standby_is_treated_as_unavailable() {
     let place = Place::postgres().await;
     let role = "DO $$ BEGIN CREATE ROLE follower SUPERUSER LOGIN; \
                 EXCEPTION WHEN duplicate_object THEN ALTER ROLE follower RESET ALL; END $$";
@@ -189,7 +189,7 @@ async fn a_server_that_only_reads_is_as_good_as_away() {
 }
 
 #[tokio::test]
-async fn a_wrong_url_is_an_error_in_plain_words() {
+async fn invalid_url_gives_a_readable_error() {
     for url in [
         "",
         "mysql://host/db",
@@ -205,7 +205,7 @@ async fn a_wrong_url_is_an_error_in_plain_words() {
 }
 
 #[tokio::test]
-async fn a_database_that_does_not_exist_is_an_error_in_plain_words() {
+async fn missing_database_gives_a_readable_error() {
     let place = Place::postgres().await;
     let url = place.url();
     let wrong =
@@ -216,7 +216,7 @@ async fn a_database_that_does_not_exist_is_an_error_in_plain_words() {
 }
 
 #[tokio::test]
-async fn a_file_that_cannot_be_made_is_an_error_in_plain_words() {
+async fn sqlite_file_creation_error_names_the_path() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let path = directory.path().join("missing").join("vesta.sqlite");
     let error = SqlStore::open_sqlite(&path).await.err().expect("an error");

@@ -45,7 +45,7 @@ impl Drop for Server {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_killed_server_loses_nothing_acknowledged_and_is_used_again_when_it_is_back() {
+async fn killed_postgres_loses_no_acked_writes_and_the_store_reconnects() {
     let directory = std::env::temp_dir().join(format!("vesta-postgres-killed-{}", std::process::id()));
     let server = Server { directory };
     let soon = Duration::from_millis(300);

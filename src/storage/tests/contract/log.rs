@@ -76,7 +76,7 @@ async fn state(store: &SqlStore, account: &BareJid) -> LogState {
     store.log_state(LEADER, account, 0).await.expect("reads")
 }
 
-pub async fn an_entry_comes_back_as_it_was_appended(place: &Place) {
+pub async fn stored_message_round_trips_unchanged(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [entry(1, JULIET), passing(2)]).await;
@@ -86,7 +86,7 @@ pub async fn an_entry_comes_back_as_it_was_appended(place: &Place) {
     store.close().await;
 }
 
-pub async fn an_entry_is_replaced_where_it_is(place: &Place) {
+pub async fn stored_message_is_replaced_in_place(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [entry(1, JULIET), entry(2, JULIET)]).await;
@@ -98,7 +98,7 @@ pub async fn an_entry_is_replaced_where_it_is(place: &Place) {
     store.close().await;
 }
 
-pub async fn a_new_leader_learns_the_last_id_what_waits_and_the_newest_marks(place: &Place) {
+pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_keys(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     assert_eq!(store.log_state(LEADER, &romeo, 5).await, Ok(LogState::default()));
@@ -117,7 +117,7 @@ pub async fn a_new_leader_learns_the_last_id_what_waits_and_the_newest_marks(pla
     store.close().await;
 }
 
-pub async fn nothing_of_an_older_leader_comes_after_the_state_was_read(place: &Place) {
+pub async fn reading_message_store_state_fences_the_older_leader(place: &Place) {
     let (old, new) = (place.open().await, place.open().await);
     let romeo = account(&old, "romeo@montague.example").await;
     append(&old, &romeo, [entry(1, JULIET)]).await;
@@ -130,7 +130,7 @@ pub async fn nothing_of_an_older_leader_comes_after_the_state_was_read(place: &P
     new.close().await;
 }
 
-pub async fn what_waits_waits_until_it_is_settled(place: &Place) {
+pub async fn offline_messages_stay_pending_until_marked_delivered(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [passing(1), waiting(2), entry(3, JULIET), passing(4), waiting(5)]).await;
@@ -148,7 +148,7 @@ pub async fn what_waits_waits_until_it_is_settled(place: &Place) {
     store.close().await;
 }
 
-pub async fn it_is_known_for_whom_of_many_something_waits(place: &Place) {
+pub async fn bulk_lookup_finds_the_accounts_with_offline_messages(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let benvolio = account(&store, "benvolio@montague.example").await;
@@ -165,7 +165,7 @@ pub async fn it_is_known_for_whom_of_many_something_waits(place: &Place) {
     store.close().await;
 }
 
-pub async fn an_id_that_was_given_is_remembered_when_its_entry_is_forgotten(place: &Place) {
+pub async fn last_id_is_kept_after_its_message_is_deleted(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [entry(1, JULIET), passing(2)]).await;
@@ -177,7 +177,7 @@ pub async fn an_id_that_was_given_is_remembered_when_its_entry_is_forgotten(plac
     store.close().await;
 }
 
-pub async fn changes_of_a_log_happen_in_their_order(place: &Place) {
+pub async fn message_store_changes_apply_in_order(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let settle = |number| Change::LogSettle { from: id(number), up_to: id(number) };
@@ -202,7 +202,7 @@ pub async fn changes_of_a_log_happen_in_their_order(place: &Place) {
     store.close().await;
 }
 
-pub async fn an_entry_that_is_appended_again_stays_as_it_is(place: &Place) {
+pub async fn appending_an_existing_id_leaves_the_message_unchanged(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [waiting(1), entry(2, JULIET)]).await;
@@ -215,7 +215,7 @@ pub async fn an_entry_that_is_appended_again_stays_as_it_is(place: &Place) {
     store.close().await;
 }
 
-pub async fn an_account_that_is_not_there_has_no_log(place: &Place) {
+pub async fn storing_a_message_for_a_missing_account_fails(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let nobody = jid("nobody@montague.example");
@@ -230,7 +230,7 @@ pub async fn an_account_that_is_not_there_has_no_log(place: &Place) {
     store.close().await;
 }
 
-pub async fn a_log_is_read_by_all_conditions_at_once(place: &Place) {
+pub async fn message_query_applies_all_filters_together(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let tybalt = account(&store, "tybalt@capulet.example").await;
@@ -279,7 +279,7 @@ pub async fn a_log_is_read_by_all_conditions_at_once(place: &Place) {
     store.close().await;
 }
 
-pub async fn a_removed_account_leaves_a_log_that_nobody_reads_and_pruning_takes(place: &Place) {
+pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, (1..=5).map(passing)).await;
@@ -297,7 +297,7 @@ pub async fn a_removed_account_leaves_a_log_that_nobody_reads_and_pruning_takes(
     store.close().await;
 }
 
-pub async fn what_is_too_old_goes_in_small_steps_unless_it_waits(place: &Place) {
+pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(place: &Place) {
     let store = place.open().await;
     let (mut accounts, mut left) = (Vec::new(), 0);
     // More accounts than one batch covers.
@@ -327,7 +327,7 @@ pub async fn what_is_too_old_goes_in_small_steps_unless_it_waits(place: &Place) 
 }
 
 /// Tests a migration of tables that already hold data.
-pub async fn offline_messages_of_before_wait_in_the_log(place: &Place) {
+pub async fn migration_moves_legacy_offline_messages_into_the_message_store(place: &Place) {
     place.migrate_to(1).await;
     place
         .execute(
@@ -368,7 +368,7 @@ pub async fn offline_messages_of_before_wait_in_the_log(place: &Place) {
 }
 
 /// A node of an older version, which has no message store, creates such an account.
-pub async fn an_account_without_a_log_gets_one_when_its_state_is_read(place: &Place) {
+pub async fn legacy_account_gets_a_message_store_when_its_state_is_read(place: &Place) {
     let store = place.open().await;
     place
         .execute("INSERT INTO accounts (account, domain, created_at) VALUES ('romeo@montague.example', 'montague.example', 1)")

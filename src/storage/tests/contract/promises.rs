@@ -68,7 +68,7 @@ pub async fn verifiers_are_replaced_as_a_whole(place: &Place) {
 }
 
 /// Concurrent reads are batched into one statement. For any batch size, each read must get its own result.
-pub async fn many_reads_of_verifiers_at_once_each_get_their_own(place: &Place) {
+pub async fn concurrent_verifier_reads_each_get_their_own_result(place: &Place) {
     let store = place.open().await;
     for number in 0..40_u8 {
         let own = credentials(&[Hash::Sha1, Hash::Sha256], number);
@@ -98,7 +98,7 @@ pub async fn many_reads_of_verifiers_at_once_each_get_their_own(place: &Place) {
     store.close().await;
 }
 
-pub async fn a_verifier_that_cannot_be_read_fails_its_own_account_alone(place: &Place) {
+pub async fn corrupt_verifier_fails_only_its_own_account(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let juliet = account(&store, "juliet@capulet.example").await;
@@ -146,7 +146,7 @@ pub async fn accounts_are_listed_by_host_in_the_order_of_their_jids(place: &Plac
     store.close().await;
 }
 
-pub async fn a_roster_comes_back_as_it_was_put(place: &Place) {
+pub async fn stored_roster_round_trips_unchanged(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let full = RosterItem {
@@ -179,7 +179,7 @@ pub async fn a_roster_comes_back_as_it_was_put(place: &Place) {
     store.close().await;
 }
 
-pub async fn a_roster_version_never_falls(place: &Place) {
+pub async fn roster_version_never_decreases(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let contact = jid("nurse@capulet.example");
@@ -191,7 +191,7 @@ pub async fn a_roster_version_never_falls(place: &Place) {
     store.close().await;
 }
 
-pub async fn values_of_modules_are_kept_by_account_and_key(place: &Place) {
+pub async fn module_data_is_stored_by_account_and_key(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let juliet = account(&store, "juliet@capulet.example").await;
@@ -207,7 +207,7 @@ pub async fn values_of_modules_are_kept_by_account_and_key(place: &Place) {
     store.close().await;
 }
 
-pub async fn values_of_modules_are_listed_by_account_and_by_host(place: &Place) {
+pub async fn module_data_is_listed_by_account_and_by_host(place: &Place) {
     let store = place.open().await;
     let put = |key: &str, value: &'static str| Change::DataPut { key: key.into(), value: value.into() };
     for (name, value) in
@@ -267,7 +267,7 @@ pub async fn everything_is_there_after_a_restart(place: &Place) {
     store.close().await;
 }
 
-pub async fn stores_may_be_opened_at_once(place: &Place) {
+pub async fn stores_can_be_opened_concurrently(place: &Place) {
     if let Place::Sqlite(_) = place {
         // Only one process opens an SQLite file. A cluster's nodes share a PostgreSQL server.
         return;

@@ -18,7 +18,7 @@ fn log(number: u64) -> Change {
     Change::Log(entry(number, "juliet@capulet.example/balcony"))
 }
 
-pub async fn changes_of_one_write_happen_together_or_not_at_all(place: &Place) {
+pub async fn changes_in_one_write_are_atomic(place: &Place) {
     let store = place.open().await;
     let nobody = jid("nobody@montague.example");
     let changes = vec![Change::LogSettle { from: id(1), up_to: id(1) }, log(2)];
@@ -28,7 +28,7 @@ pub async fn changes_of_one_write_happen_together_or_not_at_all(place: &Place) {
     store.close().await;
 }
 
-pub async fn a_write_may_be_repeated(place: &Place) {
+pub async fn repeating_a_write_is_idempotent(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let push = |number| Change::Log(passing(number));
@@ -51,7 +51,7 @@ pub async fn an_older_leader_is_fenced_off(place: &Place) {
     new.close().await;
 }
 
-pub async fn terms_start_anew_in_each_generation(place: &Place) {
+pub async fn newer_generation_outranks_any_term_of_an_older_one(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     assert_eq!(store.write(leader(1, 9), &romeo, put("a", "1")).await, Ok(()));
@@ -70,7 +70,7 @@ pub async fn a_fence_holds_for_its_shard_alone(place: &Place) {
     store.close().await;
 }
 
-pub async fn many_writes_at_once_all_happen_in_their_order(place: &Place) {
+pub async fn concurrent_writes_all_apply_in_order(place: &Place) {
     let store = Arc::new(place.open().await);
     let mut writers = JoinSet::new();
     for number in 0..20 {
@@ -93,7 +93,7 @@ pub async fn many_writes_at_once_all_happen_in_their_order(place: &Place) {
     store.close().await;
 }
 
-pub async fn a_refused_write_does_not_fail_its_neighbours(place: &Place) {
+pub async fn refused_write_does_not_fail_the_rest_of_its_batch(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let nobody = jid("nobody@montague.example");
@@ -148,7 +148,7 @@ pub async fn a_refused_row_is_isolated_from_the_other_writes_of_its_shard(place:
 }
 
 /// This happens when a write is retried after its commit's acknowledgement was lost.
-pub async fn an_entry_that_is_there_does_not_fail_its_neighbours(place: &Place) {
+pub async fn duplicate_message_does_not_fail_the_rest_of_its_batch(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     assert_eq!(store.write(LEADER, &romeo, vec![log(1)]).await, Ok(()));
@@ -162,7 +162,7 @@ pub async fn an_entry_that_is_there_does_not_fail_its_neighbours(place: &Place) 
     store.close().await;
 }
 
-pub async fn a_fenced_write_does_not_fail_its_neighbours(place: &Place) {
+pub async fn fenced_write_does_not_fail_the_rest_of_its_batch(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     assert_eq!(store.write(leader(1, 5), &romeo, Vec::new()).await, Ok(()));
@@ -184,7 +184,7 @@ pub async fn a_closed_store_writes_no_more(place: &Place) {
     assert!(matches!(outcome, Err(StoreError::Unavailable(_))), "{outcome:?}");
 }
 
-pub async fn submitted_writes_are_done_in_their_order_and_tell_so_in_it(place: &Place) {
+pub async fn submitted_writes_apply_and_complete_in_order(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let nobody = jid("nobody@montague.example");
@@ -215,7 +215,7 @@ pub async fn submitted_writes_are_done_in_their_order_and_tell_so_in_it(place: &
     store.close().await;
 }
 
-pub async fn a_store_that_closes_tells_everyone_who_waits(place: &Place) {
+pub async fn closing_the_store_calls_back_every_pending_write(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let (told, mut outcomes) = unbounded_channel();

@@ -75,7 +75,7 @@ fn router() -> RouterInfo {
 }
 
 #[test]
-fn what_managers_say_to_routers_is_read_as_it_was_meant() {
+fn manager_to_router_wire_format_stays_compatible() {
     let (request, stream, epoch) = (RequestId(1), StreamId(4), Epoch(1));
     let salt = Question::Salt { account: account(), hash: Hash::Sha256 };
     let proof = Question::Proof {
@@ -159,7 +159,7 @@ fn what_managers_say_to_routers_is_read_as_it_was_meant() {
 }
 
 #[test]
-fn what_routers_say_to_managers_is_read_as_it_was_meant() {
+fn router_to_manager_wire_format_stays_compatible() {
     let (request, epoch) = (RequestId(1), Epoch(1));
     let bound = BoundSession { session: SESSION, epoch, jid: jid(), term: Term(3) };
     let resumed = ResumedSession {
@@ -228,7 +228,7 @@ fn what_routers_say_to_managers_is_read_as_it_was_meant() {
 }
 
 #[test]
-fn what_routers_say_to_each_other_is_read_as_it_was_meant() {
+fn router_to_router_wire_format_stays_compatible() {
     let ingress = IngressId { session: SESSION, epoch: Epoch(1), sequence: Sequence(3), part: 2 };
     let stanza = |ingress, restarts| ToOwner::Stanza {
         number: 40,
@@ -261,7 +261,7 @@ fn what_routers_say_to_each_other_is_read_as_it_was_meant() {
 }
 
 #[test]
-fn the_entries_that_leaders_send_are_read_as_they_were_meant() {
+fn raft_entry_wire_format_stays_compatible() {
     let id = |index| LogId { term: 3, index };
     let membership = Membership { voters: vec![vec![NodeId(1), NodeId(2)], vec![NodeId(2)]], members: vec![router()] };
     let payloads = [Payload::Blank, Payload::Command("command".into()), Payload::Membership(membership)];

@@ -412,22 +412,22 @@ fn append() -> impl Strategy<Value = AppendRequest> {
 
 proptest! {
     #[test]
-    fn frames_to_a_router_cross(frame in to_router()) {
+    fn frames_to_a_router_round_trip(frame in to_router()) {
         crosses::<_, proto::ToRouter>(frame);
     }
 
     #[test]
-    fn frames_to_a_manager_cross(frame in to_manager()) {
+    fn frames_to_a_manager_round_trip(frame in to_manager()) {
         crosses::<_, proto::ToManager>(frame);
     }
 
     #[test]
-    fn frames_to_an_owner_cross(frame in to_owner()) {
+    fn frames_to_a_shard_owner_round_trip(frame in to_owner()) {
         crosses::<_, proto::ToOwner>(frame);
     }
 
     #[test]
-    fn frames_from_an_owner_cross(frame in from_owner()) {
+    fn frames_from_a_shard_owner_round_trip(frame in from_owner()) {
         crosses::<_, proto::FromOwner>(frame);
     }
 
@@ -437,7 +437,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_make_a_conversion_panic(bytes in vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_never_panic_a_conversion(bytes in vec(any::<u8>(), 0..200)) {
         if let Ok(frame) = proto::ToRouter::decode(bytes.as_slice()) {
             let _ = ToRouter::try_from(frame);
         }
@@ -450,7 +450,7 @@ proptest! {
     }
 
     #[test]
-    fn a_damaged_frame_is_an_error_or_another_frame(frame in to_router(), at in any::<prop::sample::Index>(), bit in 0..8u8) {
+    fn corrupted_frame_decodes_or_fails_without_panic(frame in to_router(), at in any::<prop::sample::Index>(), bit in 0..8u8) {
         let mut bytes = proto::ToRouter::from(frame).encode_to_vec();
         if !bytes.is_empty() {
             let at = at.index(bytes.len());
@@ -463,7 +463,7 @@ proptest! {
 }
 
 #[test]
-fn a_stanza_shares_the_buffer_that_it_came_in() {
+fn decoded_stanza_shares_the_receive_buffer() {
     let mut envelope = Envelope::new(StanzaType::Message(MessageType::Chat));
     envelope.content = vec![b'x'; 1000].into();
     let sent: WireEnvelope = envelope.into();
@@ -515,7 +515,7 @@ struct GeneratedName {
 
 proptest! {
     #[test]
-    fn the_envelope_that_is_written_by_hand_is_that_of_the_contract(envelope in envelope()) {
+    fn custom_envelope_codec_matches_the_generated_protobuf_type(envelope in envelope()) {
         let sent = WireEnvelope::from(envelope.clone()).encode_to_vec();
         let generated = Generated::decode(sent.as_slice()).expect("the generator's type reads it");
         prop_assert_eq!(generated.from.as_deref(), envelope.from.as_ref().map(Jid::as_str));
@@ -538,7 +538,7 @@ fn an_envelope_without_kind_or_with_a_bad_address_is_malformed() {
 }
 
 #[test]
-fn what_must_be_there_is_missed() {
+fn missing_or_invalid_required_field_is_reported_by_name() {
     let malformed = |frame| ToRouter::try_from(proto::ToRouter { frame }).expect_err("malformed").0;
     use proto::to_router::{Announce, Ask, Bind, Frame, Inbound};
     assert_eq!(malformed(None), "to_router.frame");
@@ -551,7 +551,7 @@ fn what_must_be_there_is_missed() {
 }
 
 #[test]
-fn an_unknown_condition_counts_as_the_general_one() {
+fn unknown_error_condition_maps_to_undefined_condition() {
     let error = proto::StanzaError { kind: "later".into(), condition: "too-blue".into(), text: None };
     assert_eq!(StanzaError::from(error).condition, Condition::UndefinedCondition);
     let error = proto::StreamError { condition: "too-blue".into(), text: None };
@@ -559,7 +559,7 @@ fn an_unknown_condition_counts_as_the_general_one() {
 }
 
 #[test]
-fn a_prepared_address_is_taken_over_in_its_parts() {
+fn prepared_jid_is_split_into_its_parts() {
     for text in ["example.com", "a@example.com", "a@example.com/r", "example.com/r", "a@example.com/r/s@t"] {
         let jid = Jid::from_prepared(text).expect("a prepared JID");
         let parts = (jid.local().unwrap_or_default(), jid.domain(), jid.resource().unwrap_or_default());

@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_is_larger_than_its_limit_by_one_frame_at_most() {
+    fn batch_exceeds_its_limit_by_at_most_one_frame() {
         let mut outbox: VecDeque<_> = [100 * 1024, 100 * 1024, 200 * 1024, 10].into_iter().map(frame).collect();
         let batch: proto::ToRouterBatch = next_batch(&mut outbox, 7);
         assert_eq!((batch.frames.len(), batch.credits), (3, 7));
@@ -136,7 +136,7 @@ mod tests {
 
     /// A room sends a message to occupants on three shards, with a stanza for a single recipient in between.
     #[test]
-    fn frames_in_a_row_share_a_stanza_for_many() {
+    fn consecutive_frames_share_one_copy_of_a_fan_out_stanza() {
         let said = |text: &'static str| {
             let mut stanza = Envelope::new(StanzaType::Message(MessageType::Groupchat));
             stanza.content = text.as_bytes().into();

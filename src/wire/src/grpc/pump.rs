@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn room_is_granted_and_granted_again_as_the_owner_reads() {
+    async fn credits_are_granted_and_replenished_as_frames_are_read() {
         let mut played = play();
         granted(&mut played.sent, FRAMES_MAX).await;
         played.incoming.send(Ok(pongs(FRAMES_MAX))).await.expect("the pump runs");
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_acknowledgement_goes_with_what_follows_or_alone_a_moment_later() {
+    async fn ack_is_batched_with_the_next_frame_or_sent_alone_after_a_delay() {
         let mut played = play();
         granted(&mut played.sent, FRAMES_MAX).await;
         let grant = proto::ToManagerBatch { frames: vec![], credits: 10 };

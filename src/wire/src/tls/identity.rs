@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_identity_is_read_as_it_is_written() {
+    fn node_identity_round_trips_through_text() {
         for role in Role::ALL {
             let identity = NodeIdentity { role, name: Some("node-1.a_b".to_owned()) };
             assert_eq!(identity.to_string().parse(), Ok(identity));
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn what_names_no_node_is_refused() {
+    fn invalid_node_identity_is_rejected() {
         for text in [
             "",
             "vesta://",

@@ -4,7 +4,7 @@ use super::{DEPTH_MAX, Element, ElementError, Node};
 use crate::ns;
 
 #[test]
-fn an_element_is_read_with_its_names_resolved_and_its_text_joined() {
+fn parse_resolves_namespaces_and_merges_adjacent_text() {
     let read = Element::parse(
         b"<a xmlns='urn:a&amp;b' xmlns:p=\"urn:p\" p:x='1&#10;2\n3' xml:lang='en'> t&lt;<![CDATA[<&]]>&#x21;\r\n<p:b/>u<c xmlns=''/></a>",
     );
@@ -20,7 +20,7 @@ fn an_element_is_read_with_its_names_resolved_and_its_text_joined() {
 }
 
 #[test]
-fn what_is_written_is_read_again_as_it_was() {
+fn element_round_trips_through_xml() {
     let mut element = Element::new(ns::CLIENT, "message").with("to", "a'b\"<&>\n").with_text("]]>\r");
     element.set_namespaced("urn:p", "x", "1");
     element.set_namespaced("urn:p", "y", "");
@@ -42,7 +42,7 @@ fn depth_is_bounded() {
 }
 
 #[test]
-fn one_element_alone_is_read_and_nothing_else() {
+fn parse_accepts_only_a_single_well_formed_element() {
     for text in
         ["", " ", "a", "<a>", "</a>", "<a></b>", "<a/><b/>", "<a/>b", "b<a/>", "<p:a/>", "<a p:b=''/>", "<a>&b;</a>"]
     {

@@ -53,7 +53,7 @@ fn the_invalid_examples_of_the_specification_are_refused() {
 }
 
 #[test]
-fn each_excluded_character_is_refused_in_a_localpart_also_where_mapping_brings_it_in() {
+fn localpart_rejects_excluded_characters_and_their_full_width_forms() {
     for character in "\"&'/:<>@ \t\0\u{7F}".chars() {
         assert_eq!(prepare_local(&format!("a{character}b")), Err(JidError::Forbidden(Part::Local)), "{character:?}");
     }
@@ -64,7 +64,7 @@ fn each_excluded_character_is_refused_in_a_localpart_also_where_mapping_brings_i
 }
 
 #[test]
-fn spellings_of_one_account_are_one_jid() {
+fn equivalent_spellings_normalize_to_the_same_jid() {
     for text in ["Juliet@Example.COM", "juliet@example.com.", "\u{FF2A}uliet@example\u{3002}com", "JULIET@EXAMPLE.com"]
     {
         assert_eq!(Jid::parse(text).map(|jid| jid.to_string()), Ok("juliet@example.com".into()), "{text:?}");
@@ -73,14 +73,14 @@ fn spellings_of_one_account_are_one_jid() {
 }
 
 #[test]
-fn case_counts_in_a_resourcepart_and_other_spaces_become_plain() {
+fn resourcepart_preserves_case_and_maps_non_ascii_spaces() {
     assert_eq!(prepare_resource("Balcony").as_deref(), Ok("Balcony"));
     assert_eq!(prepare_resource("the\u{A0}balcony").as_deref(), Ok("the balcony"));
     assert_eq!(prepare_resource("tab\tbed"), Err(JidError::Forbidden(Part::Resource)));
 }
 
 #[test]
-fn a_domainpart_has_one_form() {
+fn domainpart_is_normalized_to_canonical_form() {
     for (text, prepared) in [
         ("localhost", "localhost"),
         ("LOCALHOST.", "localhost"),
@@ -99,7 +99,7 @@ fn a_domainpart_has_one_form() {
 }
 
 #[test]
-fn what_is_no_domain_is_refused() {
+fn invalid_domainpart_is_rejected() {
     let long_label = format!("{}.example", "a".repeat(64));
     let long_u_label = format!("{}.example", "\u{FC}".repeat(60));
     for text in [
@@ -153,7 +153,7 @@ fn a_part_has_at_most_1023_bytes_after_preparation() {
 }
 
 #[test]
-fn characters_that_hang_on_their_surroundings_are_checked_and_counted() {
+fn precis_contextual_characters_are_validated_and_limited() {
     assert_eq!(prepare_local("col\u{B7}la").as_deref(), Ok("col\u{B7}la"));
     assert_eq!(prepare_local("co\u{B7}lla"), Err(JidError::Forbidden(Part::Local)));
     assert_eq!(prepare_resource("\u{660}\u{6F0}"), Err(JidError::Forbidden(Part::Resource)));
@@ -165,7 +165,7 @@ fn characters_that_hang_on_their_surroundings_are_checked_and_counted() {
 }
 
 #[test]
-fn emoji_pass_in_resourceparts_as_they_are() {
+fn emoji_are_preserved_in_resourceparts() {
     for emoji in
         ["👍", "🤣", "❤\u{FE0F}", "👨\u{200D}👩\u{200D}👧", "🏳\u{FE0F}\u{200D}🌈", "👋🏽", "1\u{FE0F}\u{20E3}", "🇩🇪"]
     {
@@ -191,7 +191,7 @@ fn invisible_characters_outside_emoji_stay_forbidden() {
 }
 
 #[test]
-fn text_that_never_settles_or_leaves_the_known_characters_is_refused() {
+fn localpart_that_maps_outside_the_precis_tables_is_rejected() {
     // U+13A0 has had a lowercase form only since Unicode 8, which is newer than the PRECIS tables.
     assert_eq!(prepare_local("\u{13A0}"), Err(JidError::Forbidden(Part::Local)));
 }
@@ -212,7 +212,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(4000))]
 
     #[test]
-    fn preparing_twice_changes_nothing(text in text()) {
+    fn jid_preparation_is_idempotent(text in text()) {
         for prepare in [prepare_local, prepare_domain, prepare_resource] {
             if let Ok(prepared) = prepare(&text) {
                 prop_assert!((1..=PART_BYTES_MAX).contains(&prepared.len()));
@@ -223,7 +223,7 @@ proptest! {
     }
 
     #[test]
-    fn a_jid_is_made_of_its_parts(text in text()) {
+    fn jid_round_trips_through_its_text_and_its_parts(text in text()) {
         if let Ok(jid) = Jid::parse(&text) {
             prop_assert_eq!(Jid::parse(jid.as_str()), Ok(jid.clone()));
             prop_assert_eq!(Jid::from_parts(jid.local(), jid.domain(), jid.resource()), Ok(jid.clone()));
@@ -232,7 +232,7 @@ proptest! {
     }
 
     #[test]
-    fn ascii_by_the_table_is_ascii_by_the_profiles(text in "[ -~]{1,12}") {
+    fn ascii_fast_path_matches_the_precis_profiles(text in "[ -~]{1,12}") {
         use precis_profiles::precis_core::profile::PrecisFastInvocation as _;
         let excluded = |text: &str| text.contains(['"', '&', '\'', '/', ':', '<', '>', '@']);
         let local = precis_profiles::UsernameCaseMapped::enforce(&*text).ok().filter(|text| !excluded(text));

@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_server_says_is_read() {
+    fn server_stream_management_elements_are_parsed() {
         let enabled = |id: Option<&str>, max, location: Option<&str>| {
             Ok(Some(Notice::Enabled { id: id.map(Into::into), max, location: location.map(Into::into) }))
         };
@@ -129,14 +129,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_malformed_is_refused() {
+    fn malformed_stream_management_elements_are_rejected() {
         assert_eq!(read("<a xmlns='urn:xmpp:sm:3'/>"), Err(StreamCondition::InvalidXml));
         assert_eq!(read("<resumed xmlns='urn:xmpp:sm:3' h='-1'/>"), Err(StreamCondition::InvalidXml));
         assert_eq!(read("<enable xmlns='urn:xmpp:sm:3'/>"), Err(StreamCondition::UnsupportedStanzaType));
     }
 
     #[test]
-    fn a_command_comes_back_as_it_was_written() {
+    fn command_round_trips_through_xml() {
         for command in [
             Command::Enable { resume: true, max: Some(60) },
             Command::Enable { resume: false, max: None },

@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_made_of_the_bytes_handed_in() {
+    fn token_encodes_the_supplied_random_bytes() {
         assert_eq!(token(&mut |bytes: &mut [u8]| bytes.fill(0xFF)), "_".repeat(24));
     }
 }

@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn a_query_with_everything_in_it_comes_back_as_it_was_written() {
+    fn query_with_all_fields_round_trips() {
         let query = Query {
             query_id: Some("f27".into()),
             node: Some("fdp/submitted".into()),
@@ -361,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn a_field_that_nobody_knows_is_told_and_a_malformed_one_refused() {
+    fn unknown_field_is_reported_and_malformed_field_is_rejected() {
         let with = |field| {
             let form = Form::of_type(FormKind::Submit, ns::ARCHIVE).with(field);
             Query::parse(&Element::new(ns::ARCHIVE, "query").with_child(form.to_element()))
@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn a_result_comes_back_as_it_was_written() {
+    fn archive_result_round_trips_through_xml() {
         let stanza = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(jid("witch@shakespeare.lit"));
         for query_id in [None, Some("<f27>".to_owned())] {
             let forwarded = Forwarded { delay: None, stanza: stanza.clone() };
@@ -389,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_a_page_comes_back_as_it_was_written() {
+    fn fin_round_trips_through_xml() {
         for (complete, unstable) in [(true, false), (false, true)] {
             let fin = Fin { complete, unstable, page: rsm::Page { count: Some(3), ..rsm::Page::default() } };
             assert_eq!(Fin::parse(&fin.to_element()), Ok(fin));
@@ -398,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn metadata_come_back_as_they_were_written() {
+    fn metadata_round_trips_through_xml() {
         let bound = |id: &str, at| Some(Bound { id: id.into(), timestamp: DateTime(at) });
         for metadata in [Metadata::default(), Metadata { start: bound("a", 0), end: bound("b", 1_000) }] {
             assert_eq!(Metadata::parse(&metadata.to_element()), Ok(metadata));
@@ -406,7 +406,7 @@ mod tests {
     }
 
     #[test]
-    fn preferences_come_back_as_they_were_written() {
+    fn preferences_round_trip_through_xml() {
         for default in [Policy::Always, Policy::Never, Policy::Roster] {
             let always = vec![jid("romeo@montague.lit")];
             let preferences = Preferences { default, always, never: vec![jid("montague.lit"), jid("a@b/c")] };

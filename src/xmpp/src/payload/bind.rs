@@ -58,7 +58,7 @@ mod tests {
     use crate::jid::JidError;
 
     #[test]
-    fn a_request_names_a_resource_or_none() {
+    fn bind_request_round_trips_with_and_without_resource() {
         for resource in [None, Some("balcony".to_owned())] {
             let request = Request { resource };
             assert_eq!(Request::parse(&request.to_element()), Ok(request));
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn the_answer_holds_a_full_jid() {
+    fn bind_result_requires_a_full_jid() {
         let bound = Bound { jid: FullJid::parse("juliet@im.example.com/balcony").expect("a full JID") };
         assert_eq!(Bound::parse(&bound.to_element()), Ok(bound));
         let bare = Element::new(ns::BIND, "bind").with_child(Element::new(ns::BIND, "jid").with_text("a@b"));

@@ -89,7 +89,7 @@ mod tests {
     use crate::{Envelope, MessageType, StanzaType};
 
     #[test]
-    fn a_copy_comes_back_as_it_was_written() {
+    fn carbon_round_trips_through_xml() {
         for direction in [Direction::Received, Direction::Sent] {
             let stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
             let carbon = Carbon { direction, forwarded: Forwarded { delay: None, stanza } };

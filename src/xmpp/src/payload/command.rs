@@ -125,7 +125,7 @@ mod tests {
     use crate::payload::data_form::FormKind;
 
     #[test]
-    fn a_command_comes_back_as_it_was_written() {
+    fn command_round_trips_through_xml() {
         for (action, status) in Action::ALL.into_iter().zip(Status::ALL.into_iter().cycle()) {
             let command = Command {
                 node: "config".into(),

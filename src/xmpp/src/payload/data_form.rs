@@ -287,7 +287,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_form_with_everything_in_it_comes_back_as_it_was_written() {
+    fn fully_populated_form_round_trips() {
         let list = Field {
             kind: Some(FieldKind::ListMulti),
             label: Some("What features will the bot support?".into()),
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_of_results_keeps_its_head_and_its_rows() {
+    fn result_form_round_trips_reported_fields_and_items() {
         let row = |name: &str| vec![Field::new("name", [name])];
         let form = Form {
             reported: vec![Field { label: Some("Name".into()), ..Field::new("name", [""; 0]) }],
@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn every_field_type_has_a_name_of_its_own() {
+    fn every_field_type_round_trips_through_its_name() {
         for kind in FieldKind::ALL {
             assert_eq!(FieldKind::from_name(kind.name()), Some(kind));
         }

@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn known_instants_are_written_and_read() {
+    fn known_timestamps_are_formatted_and_parsed() {
         for (milliseconds, text) in [
             (0, "1970-01-01T00:00:00Z"),
             (951_782_400_000, "2000-02-29T00:00:00Z"),
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn every_day_of_ten_thousand_years_survives_the_calendar() {
+    fn civil_date_conversion_round_trips_for_years_0_to_9999() {
         for days in (FIRST_MS / DAY_MS)..=(LAST_MS / DAY_MS) {
             let (year, month, day) = civil_from_days(days);
             assert_eq!(days_from_civil(year, month, day), days);
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_of_the_profile_is_refused() {
+    fn text_outside_the_xep_0082_datetime_profile_is_rejected() {
         for text in [
             "",
             "T",
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn offsets_are_written_as_they_are_read() {
+    fn time_zone_offsets_round_trip() {
         for minutes in [0, 60, -360, 345, -570, 840] {
             assert_eq!(parse_offset(&format_offset(minutes)), Some(minutes));
         }

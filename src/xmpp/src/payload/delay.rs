@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_delay_comes_back_as_it_was_written() {
+    fn delay_round_trips_through_xml() {
         let delay = Delay {
             from: Some(Jid::parse("capulet.com").expect("a JID")),
             stamp: DateTime(1_031_699_305_000),

@@ -168,7 +168,7 @@ mod tests {
     use crate::payload::data_form::{Field, FormKind};
 
     #[test]
-    fn information_comes_back_as_it_was_written() {
+    fn disco_info_round_trips_through_xml() {
         let contact = Field::new("abuse-addresses", ["mailto:abuse@shakespeare.lit"]);
         let info = Info {
             node: Some("rooms".into()),
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn items_come_back_as_they_were_written() {
+    fn disco_items_round_trip_through_xml() {
         let rooms = Jid::parse("rooms.shakespeare.lit").expect("a JID");
         let named = Item { node: Some("n".into()), name: Some("Rooms".into()), ..Item::new(rooms.clone()) };
         let items = Items { node: None, items: vec![Item::new(rooms), named] };
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_schema_requires_must_be_there() {
+    fn missing_required_attributes_are_rejected() {
         let query = |child| Element::new(ns::DISCO_INFO, "query").with_child(Element::new(ns::DISCO_INFO, child));
         assert_eq!(Info::parse(&query("identity")), Err(PayloadError::Missing("category")));
         assert_eq!(Info::parse(&query("feature")), Err(PayloadError::Missing("var")));

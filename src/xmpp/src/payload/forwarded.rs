@@ -47,7 +47,7 @@ mod tests {
     use crate::{Jid, MessageType, StanzaType};
 
     #[test]
-    fn a_stanza_comes_back_as_it_was_forwarded() {
+    fn forwarded_stanza_round_trips_through_xml() {
         let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat))
             .with_from(Jid::parse("romeo@montague.lit/orchard").expect("a JID"));
         stanza.append(&Element::new(ns::RECEIPTS, "request"));
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_forwarded_is_refused() {
+    fn forwarded_without_a_stanza_is_rejected() {
         let empty = Element::new(ns::FORWARD, "forwarded");
         assert_eq!(Forwarded::parse(&empty), Err(PayloadError::Missing("a stanza")));
         let no_stanza = empty.with_child(Element::new(ns::CLIENT, "query"));

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_hint_comes_back_as_it_was_written() {
+    fn every_hint_round_trips_through_xml() {
         for hint in Hint::ALL {
             assert_eq!(Hint::from_element(&hint.to_element()), Some(hint));
         }

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_comes_back_as_it_was_written() {
+    fn last_activity_round_trips_through_xml() {
         for status in [None, Some("Heading Home".to_owned())] {
             let last = LastActivity { seconds: 903, status };
             assert_eq!(LastActivity::parse(&last.to_element()), Ok(last));
@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn seconds_are_a_number_from_zero() {
+    fn negative_seconds_are_rejected() {
         let last = LastActivity::query().with("seconds", "-1");
         assert_eq!(LastActivity::parse(&last), Err(PayloadError::Invalid("seconds")));
     }

@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_malformed_payload_is_a_bad_request_and_a_malformed_address_says_so() {
+    fn payload_errors_map_to_bad_request_or_jid_malformed() {
         assert_eq!(StanzaError::from(PayloadError::Missing("jid")).condition, Condition::BadRequest);
         let address = Jid::parse("@").map(|_| ()).expect_err("no domainpart");
         assert_eq!(StanzaError::from(PayloadError::Address(address)).condition, Condition::JidMalformed);

@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ping_comes_back_as_it_was_written() {
+    fn ping_round_trips_through_xml() {
         assert_eq!(Ping::parse(&Ping.to_element()), Ok(Ping));
         assert_eq!(Ping::parse(&Element::new(ns::TIME, "time")), Err(PayloadError::Unexpected("ping")));
     }

@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_data_comes_back_as_it_was_written() {
+    fn private_data_round_trips_through_xml() {
         let prefs = Element::new("exodus:prefs", "exodus").with_child(Element::new("exodus:prefs", "defaultnick"));
         let private = Private::new(prefs);
         assert_eq!(Private::parse(&private.to_element()), Ok(private));

@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_registration_is_written_as_in_example_4() {
+    fn registration_serializes_as_in_xep_0077_example_4() {
         let register =
             Register { username: Some("bill".into()), password: Some("Calliope".into()), ..Register::default() };
         let element = register.to_element();
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_that_are_asked_for_are_empty() {
+    fn requested_fields_serialize_as_empty_elements() {
         let asked = Register { username: Some(String::new()), password: Some("".into()), ..Register::default() };
         assert_eq!(
             asked.to_element().to_bytes(ns::CLIENT),
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn removal_and_registered_are_flags() {
+    fn remove_and_registered_flags_round_trip() {
         let flags =
             [Register { remove: true, ..Register::default() }, Register { registered: true, ..Register::default() }];
         for flag in flags {
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_removal_stands_alone() {
+    fn remove_combined_with_other_fields_is_rejected() {
         let both = Register { remove: true, username: Some("bill".into()), ..Register::default() };
         assert!(Register::parse(&both.to_element()).is_err());
     }

@@ -169,13 +169,13 @@ mod tests {
     }
 
     #[test]
-    fn a_roster_comes_back_as_it_was_written() {
+    fn roster_round_trips_through_xml() {
         let roster = Roster { version: Some("ver7".into()), items: vec![juliet()] };
         assert_eq!(Roster::parse(&roster.to_element()), Ok(roster));
     }
 
     #[test]
-    fn an_item_is_written_with_the_attributes_of_section_2_1_2() {
+    fn item_serializes_with_the_attributes_of_rfc_6121_section_2_1_2() {
         assert_eq!(
             juliet().to_element().to_bytes(ns::ROSTER),
             "<item jid='juliet@example.com' name='Juliet' subscription='to' ask='subscribe' approved='true'>\
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn an_element_of_another_namespace_is_no_roster() {
+    fn query_in_another_namespace_is_rejected() {
         assert_eq!(Roster::parse(&Element::new(ns::VERSION, "query")), Err(PayloadError::Unexpected("query")));
     }
 }

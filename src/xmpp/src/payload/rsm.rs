@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_position_comes_back_as_it_was_written() {
+    fn every_paging_position_round_trips() {
         for position in [
             Position::First,
             Position::After("peterpan".into()),
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_comes_back_as_it_was_written() {
+    fn page_round_trips_through_xml() {
         let page = Page { first: Some("a".into()), first_index: Some(0), last: Some("z".into()), count: Some(800) };
         assert_eq!(
             page.to_element().to_bytes(ns::RSM),
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn two_positions_and_numbers_that_are_none_are_refused() {
+    fn conflicting_positions_and_invalid_numbers_are_rejected() {
         let child = |name, text: &str| Element::new(ns::RSM, name).with_text(text);
         let set = || Element::new(ns::RSM, "set");
         let both = set().with_child(child("after", "a")).with_child(child("before", "b"));

@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_come_back_as_they_were_written() {
+    fn stanza_ids_round_trip_through_xml() {
         let juliet = Jid::parse("juliet@capulet.lit").expect("a JID");
         let id = StanzaId { id: "28482-98726-73623".into(), by: juliet };
         assert_eq!(StanzaId::parse(&id.to_element()), Ok(id.clone()));
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_that_says_nothing_is_refused() {
+    fn id_missing_a_required_attribute_is_rejected() {
         let element = Element::new(ns::STANZA_ID, "stanza-id").with("id", "x");
         assert_eq!(StanzaId::parse(&element), Err(PayloadError::Missing("by")));
         assert_eq!(OriginId::parse(&Element::new(ns::STANZA_ID, "origin-id")), Err(PayloadError::Missing("id")));

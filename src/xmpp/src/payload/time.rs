@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_comes_back_as_it_was_written() {
+    fn entity_time_round_trips_through_xml() {
         let time = EntityTime { utc: DateTime(1_166_549_999_000), offset_minutes: -360 };
         assert_eq!(
             time.to_element().to_bytes(ns::CLIENT),
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_zone_that_is_none_is_refused() {
+    fn invalid_time_zone_offset_is_rejected() {
         let child = |name, text: &str| Element::new(ns::TIME, name).with_text(text);
         let time = EntityTime::query().with_child(child("utc", "2006-12-19T17:58:35Z")).with_child(child("tzo", "CET"));
         assert_eq!(EntityTime::parse(&time), Err(PayloadError::Invalid("tzo")));

@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn another_element_is_no_card() {
+    fn element_not_named_vcard_is_rejected() {
         assert_eq!(VCard::parse(Element::new(ns::VCARD, "vcard")), Err(PayloadError::Unexpected("vCard")));
     }
 }

@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_version_comes_back_as_it_was_written() {
+    fn version_round_trips_through_xml() {
         for os in [None, Some("Plan 9".to_owned())] {
             let version = Version { name: "Exodus".into(), version: "0.7.0.4".into(), os };
             assert_eq!(Version::parse(&version.to_element()), Ok(version));
@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn a_question_is_no_answer() {
+    fn empty_version_query_does_not_parse_as_a_result() {
         assert_eq!(Version::parse(&Version::query()), Err(PayloadError::Missing("name")));
     }
 }

@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_failure_is_read_as_it_was_written() {
+    fn sasl_failure_round_trips_through_xml() {
         for &condition in SaslCondition::ALL {
             for text in [None, Some("a & b".to_owned())] {
                 let failure = SaslFailure { condition, text };

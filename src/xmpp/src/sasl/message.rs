@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn the_hash_of_xep_0474_section_6_3_comes_out() {
+    fn downgrade_protection_hash_matches_xep_0474_section_6_3() {
         let text = offered_text(
             ["SCRAM-SHA-1", "SCRAM-SHA-1-PLUS"].into_iter(),
             ["tls-server-end-point", "tls-exporter"].into_iter(),

@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn the_vectors_of_rfc_5802_and_7677_come_out() {
+    fn scram_matches_the_rfc_5802_and_7677_test_vectors() {
         for vector in VECTORS {
             let salted = salted_password(vector.hash, &Secret::from("pencil"), &bytes(vector.salt), 4096);
             let keys = Keys::from_salted_password(vector.hash, &salted);

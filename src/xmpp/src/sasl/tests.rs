@@ -145,7 +145,7 @@ fn client_and_server_agree_for_every_mechanism_and_binding() {
 }
 
 #[test]
-fn the_exchange_of_rfc_6120_section_9_1_comes_out() {
+fn scram_exchange_matches_rfc_6120_section_9_1() {
     let unbound = ChannelBindings::default();
     let choice = choice(&unbound, &offering(Mechanism::Scram { hash: Hash::Sha1, plus: false }, unbound.clone()));
     let nonce = "oMsTAAwAAAAMAAAANP0TAAAAAABPU0AA".to_owned();
@@ -176,7 +176,7 @@ fn a_wrong_password_and_an_unknown_account_fail_alike() {
 }
 
 #[test]
-fn a_proof_made_for_another_channel_is_refused() {
+fn scram_proof_with_wrong_channel_binding_is_refused() {
     // A man in the middle relays between two TLS connections, so each side sees different keying material.
     let theirs = ChannelBindings { tls_exporter: Some(vec![8; 32]), ..both() };
     let server = offering(SHA256_PLUS, both());
@@ -185,7 +185,7 @@ fn a_proof_made_for_another_channel_is_refused() {
 }
 
 #[test]
-fn a_client_that_was_shown_no_plus_where_one_was_offered_is_refused() {
+fn server_refuses_downgrade_from_scram_plus() {
     // T13: the list of mechanisms was tampered with in transit.
     let seen = choice(&both(), &offering(SHA256, both()));
     let failure = run(&seen, &juliet("r0m30myr0m30"), &both(), context(both()));
@@ -193,14 +193,14 @@ fn a_client_that_was_shown_no_plus_where_one_was_offered_is_refused() {
 }
 
 #[test]
-fn a_client_that_cannot_bind_may_use_the_plain_variant() {
+fn client_without_channel_binding_may_use_non_plus_scram() {
     let none = ChannelBindings::default();
     let server = context(both());
     assert!(run(&choice(&none, &server), &juliet("r0m30myr0m30"), &none, server).is_ok());
 }
 
 #[test]
-fn a_client_finds_out_that_the_offer_was_edited() {
+fn client_detects_mechanism_or_channel_binding_downgrade() {
     // XEP-0474: fewer mechanisms, or fewer types of channel binding, than the server has offered.
     let end_point = ChannelBindings { tls_exporter: None, ..both() };
     for seen in [offering(SHA256_PLUS, both()), context(end_point)] {
@@ -306,7 +306,7 @@ fn malformed_final_messages_of_scram_are_refused() {
 }
 
 #[test]
-fn a_name_with_comma_and_equals_sign_comes_through() {
+fn scram_username_with_comma_and_equals_sign_is_unescaped() {
     let step = server::Exchange::new(SHA256, context(both())).respond(Some(b"n,,n=ju=2Cli=3Det,r=abc"));
     assert!(matches!(step, Step::Ask(question) if question.account().local() == Some("ju,li=et")));
 }
@@ -319,7 +319,7 @@ fn without_initial_response_an_empty_challenge_comes_first() {
 }
 
 #[test]
-fn an_exchange_that_is_over_takes_nothing_more() {
+fn finished_exchange_rejects_further_input() {
     let mut server = server::Exchange::new(Mechanism::Plain, context(both()));
     assert_eq!(condition(&server.respond(Some(b"nonsense"))), Some(SaslCondition::MalformedRequest));
     assert_eq!(condition(&server.respond(Some(b"\0juliet\0r0m30myr0m30"))), Some(SaslCondition::MalformedRequest));
@@ -328,7 +328,7 @@ fn an_exchange_that_is_over_takes_nothing_more() {
 }
 
 #[test]
-fn the_client_chooses_the_strongest_that_may_be_used() {
+fn client_chooses_the_strongest_usable_mechanism() {
     let all: Vec<String> = Mechanism::ALL.iter().map(|mechanism| mechanism.name().to_owned()).collect();
     let unbound = ChannelBindings::default();
     let bound = both();
@@ -364,7 +364,7 @@ fn the_client_chooses_the_strongest_that_may_be_used() {
 
 /// RFC 5802 §5.1.
 #[test]
-fn what_was_derived_from_a_password_serves_the_next_login_with_the_same_salt() {
+fn cached_salted_password_is_reused_only_with_the_same_salt() {
     let unbound = ChannelBindings::default();
     let server = || offering(SHA256, unbound.clone());
     let choice = choice(&unbound, &server());
@@ -377,7 +377,7 @@ fn what_was_derived_from_a_password_serves_the_next_login_with_the_same_salt() {
 }
 
 #[test]
-fn the_client_refuses_an_unfair_challenge() {
+fn client_refuses_an_invalid_scram_challenge() {
     for (challenge, expected) in [
         ("r=abcdef,s=c2FsdA==,i=4095", ClientError::Iterations(4095)),
         ("r=abcdef,s=c2FsdA==,i=4000000000", ClientError::Iterations(4_000_000_000)),
@@ -395,7 +395,7 @@ fn the_client_refuses_an_unfair_challenge() {
 }
 
 #[test]
-fn the_client_believes_no_success_without_the_servers_signature() {
+fn client_rejects_success_without_a_valid_server_signature() {
     let unbound = ChannelBindings::default();
     let start = || {
         client::Exchange::start(&choice(&unbound, &offering(SHA256, both())), &juliet("x"), &unbound, "abc".into()).0
@@ -411,7 +411,7 @@ fn the_client_believes_no_success_without_the_servers_signature() {
 
 proptest! {
     #[test]
-    fn garbage_never_breaks_either_side(messages in prop::collection::vec(message(), 1..4), at in 0..Mechanism::ALL.len()) {
+    fn random_input_never_panics_or_authenticates(messages in prop::collection::vec(message(), 1..4), at in 0..Mechanism::ALL.len()) {
         let mechanism = Mechanism::ALL[at];
         let messages: Vec<&[u8]> = messages.iter().map(Vec::as_slice).collect();
         let step = feed(mechanism, context(both()), &messages);

@@ -43,14 +43,14 @@ mod tests {
     use crate::ledger::history::Account;
 
     #[test]
-    fn a_counted_message_that_is_in_no_archive_is_lost() {
+    fn acked_message_missing_from_an_archive_is_reported_lost() {
         let lost = |account: &mut Account| set_archive(account, vec![row(9, 1), row(10, 2)]);
         assert_eq!(broken(|_, two| lost(two)), [Rule::NothingLost]);
         assert_eq!(broken(|one, _| lost(one)), [Rule::NothingLost]);
     }
 
     #[test]
-    fn a_counted_message_that_never_comes_is_not_delivered() {
+    fn acked_message_never_received_is_reported_undelivered() {
         assert_eq!(broken(|_, two| two.events.truncate(2)), [Rule::AllDelivered]);
         let in_the_archive = broken(|_, two| {
             two.events.truncate(2);
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_counted_or_was_refused_may_be_missing() {
+    fn unacked_or_refused_messages_may_be_missing() {
         let missing = |two: &mut Account| {
             two.events.pop();
             set_archive(two, vec![row(9, 1), row(10, 2)]);
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_sent_can_not_be_counted() {
+    fn ack_for_an_unsent_message_is_a_violation() {
         assert_eq!(broken(|one, _| one.events.push(Event::Miscounted)), [Rule::CountedRight]);
         let invented = broken(|one, _| one.events.push(Event::Counted(line(4))));
         assert!(invented.contains(&Rule::CountedRight));

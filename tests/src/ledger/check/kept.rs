@@ -22,7 +22,7 @@ mod tests {
     use crate::ledger::check::Rule;
 
     #[test]
-    fn nobody_leaves_whose_session_goes_on() {
+    fn unavailable_presence_from_a_live_session_is_a_violation() {
         assert_eq!(broken(|_, two| two.events.push(Event::Unavailable(1))), [Rule::PresenceKept]);
         let ended = broken(|one, two| {
             one.events.push(Event::NewSession);

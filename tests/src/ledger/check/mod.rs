@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_again_in_a_later_session_is_told_in_the_summary() {
+    fn summary_counts_redelivery_in_a_later_session() {
         let mut history = good();
         let two = history.0.get_mut(&2).expect("it is there");
         two.events.extend([Event::Disconnected, Event::NewSession, Event::Received(line(3))]);

@@ -34,14 +34,14 @@ mod tests {
     use crate::ledger::history::Account;
 
     #[test]
-    fn a_message_that_is_archived_twice_is_doubled() {
+    fn message_archived_twice_is_reported_as_a_duplicate() {
         let twice = |account: &mut Account| account.archive.push(row(0x101, 3));
         assert!(broken(|_, two| twice(two)).contains(&Rule::NothingDoubled));
         assert!(broken(|one, _| twice(one)).contains(&Rule::NothingDoubled));
     }
 
     #[test]
-    fn a_message_that_comes_twice_is_doubled_unless_the_session_is_another() {
+    fn message_received_twice_is_a_duplicate_only_within_one_session() {
         let again = |between: Vec<Event>| {
             broken(|_, two| {
                 two.events.extend(between);

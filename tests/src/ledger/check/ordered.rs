@@ -40,7 +40,7 @@ mod tests {
     use crate::ledger::check::Rule;
 
     #[test]
-    fn an_older_message_behind_a_newer_one_is_out_of_order() {
+    fn reordered_messages_are_a_violation() {
         assert_eq!(broken(|_, two| two.events.swap(0, 2)), [Rule::InOrder, Rule::InOrder]);
         assert_eq!(broken(|_, two| set_archive(two, vec![row(9, 2), row(10, 1), row(0x100, 3)])), [Rule::InOrder]);
     }

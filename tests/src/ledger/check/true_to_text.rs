@@ -47,7 +47,7 @@ mod tests {
     use crate::ledger::history::{Account, Row};
 
     #[test]
-    fn what_nobody_has_written_is_found() {
+    fn altered_or_never_sent_messages_are_detected() {
         let altered = Row { id: "101".into(), line: Err("ledger".into()) };
         let found = |rules: Vec<Rule>| rules.contains(&Rule::NothingAltered);
         assert!(found(broken(|_, two| two.archive.push(altered))));

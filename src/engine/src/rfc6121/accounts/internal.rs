@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_by_scram_reads_the_store_once_and_a_new_password_counts_at_once() {
+    fn scram_login_reads_the_store_once_and_a_new_password_applies_immediately() {
         let world = world();
         let juliet = "juliet@example.com";
         log_in_by_scram(&world, juliet, "pencil", Hash::Sha1);
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn while_the_store_is_away_a_login_fails_for_now_only() {
+    fn unavailable_store_gives_temporary_auth_failure() {
         let world = world();
         world.store().set_away(true);
         let answer = log_in_by_plain(&world, "juliet@example.com", "pencil");

@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn an_account_is_made_once() {
+    fn creating_an_existing_account_fails() {
         let world = World::new(Vec::new());
         assert_eq!(world.administer(JULIET, create("secret")), Ok(()));
         assert_eq!(world.administer(JULIET, create("other")), Err(AdminError::Exists));
@@ -242,7 +242,7 @@ mod tests {
 
     /// T20; RFC 6121 §2.5.2 and §3 for the contacts.
     #[test]
-    fn a_removed_account_is_gone_for_its_sessions_and_its_contacts() {
+    fn removing_an_account_closes_its_sessions_and_cancels_its_subscriptions() {
         let world = World::new(Vec::new());
         world.befriend(JULIET, "romeo@example.net");
         let juliet = world.online(BALCONY);
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn one_session_is_closed_or_all() {
+    fn admin_can_close_one_session_or_all_sessions() {
         let world = World::new(Vec::new());
         let balcony = world.online(BALCONY);
         let chamber = world.online("juliet@example.com/chamber");

@@ -15,7 +15,7 @@ fn friends() -> World {
 
 /// §4.2.2, §4.3.2
 #[test]
-fn initial_presence_is_told_and_the_contacts_presence_is_learnt() {
+fn initial_presence_is_broadcast_and_contacts_presence_is_received() {
     let world = friends();
     let balcony = world.online("juliet@example.com/balcony");
     balcony.sends("<presence><show>away</show></presence>");
@@ -57,7 +57,7 @@ fn resources_of_one_account_see_each_other() {
 
 /// §4.5.2: with an explicit unavailable presence, and on a lost connection.
 #[test]
-fn unavailability_is_told_in_every_way_of_leaving() {
+fn unavailable_presence_is_broadcast_when_explicit_or_on_connection_loss() {
     for lost in [false, true] {
         let world = friends();
         let juliet = world.online("juliet@example.com/balcony");
@@ -93,7 +93,7 @@ fn the_status_of_an_unavailable_presence_reaches_the_contacts() {
 
 /// §4.6: a non-contact receives directed presence, and later the unavailable presence.
 #[test]
-fn directed_presence_is_remembered_and_ended() {
+fn directed_presence_recipient_later_gets_unavailable_presence() {
     for lost in [false, true] {
         let world = World::new(Vec::new());
         let juliet = world.online("juliet@example.com/balcony");
@@ -118,7 +118,7 @@ fn directed_presence_is_remembered_and_ended() {
 
 /// §4.6: a contact that got both directed and broadcast presence gets only one unavailable presence.
 #[test]
-fn a_contact_with_directed_presence_is_told_of_the_end_once() {
+fn contact_with_directed_presence_gets_unavailable_only_once() {
     let world = friends();
     let juliet = world.online("juliet@example.com/balcony");
     let romeo = world.connect("romeo@example.net/orchard");
@@ -177,7 +177,7 @@ fn probes_are_answered_for_subscribers_only() {
 }
 
 #[test]
-fn a_server_elsewhere_that_may_not_know_is_told_unsubscribed() {
+fn unauthorized_remote_probe_is_answered_with_unsubscribed() {
     let world = World::new(Vec::new());
     world.remote_domain("capulet.example");
     world.online("romeo@example.net/orchard");
@@ -190,7 +190,7 @@ fn a_server_elsewhere_that_may_not_know_is_told_unsubscribed() {
 
 /// §4.7.2.3
 #[test]
-fn a_priority_that_is_none_is_a_bad_request_and_changes_nothing() {
+fn invalid_priority_gets_bad_request_and_changes_nothing() {
     let world = friends();
     let juliet = world.online("juliet@example.com/balcony");
     let romeo = world.connect("romeo@example.net/orchard");
@@ -204,7 +204,7 @@ fn a_priority_that_is_none_is_a_bad_request_and_changes_nothing() {
 }
 
 #[test]
-fn presence_that_can_t_be_kept_is_not_shown() {
+fn presence_that_cannot_be_replicated_is_refused_and_not_broadcast() {
     let busy = "<presence type='error' id='p'><error type='wait'>\
                 <resource-constraint xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></presence>";
     let world = friends();
@@ -245,7 +245,7 @@ fn presence_to_the_bare_jid_reaches_every_available_resource() {
 
 /// Unavailable presence is broadcast even while the store is unavailable and the cached roster needs reloading.
 #[test]
-fn unavailability_is_told_while_the_store_is_away() {
+fn unavailable_presence_is_broadcast_during_a_store_outage() {
     let world = friends();
     let juliet = world.online("juliet@example.com/balcony");
     let romeo = world.online("romeo@example.net/orchard");

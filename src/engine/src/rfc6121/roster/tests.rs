@@ -143,7 +143,7 @@ fn a_roster_has_a_version_that_grows_with_each_visible_change() {
 
 /// §3.1, §3.1.5, §3.1.6: Romeo asks, Juliet approves and asks back.
 #[test]
-fn a_subscription_is_asked_for_and_approved() {
+fn subscription_is_requested_and_approved() {
     let world = World::new(Vec::new());
     let (romeo, juliet) = strangers(&world);
 
@@ -172,7 +172,7 @@ fn a_subscription_is_asked_for_and_approved() {
 
 /// §3.1.3: a pending request is hidden from the roster, and redelivered at each login until it is answered. A denial removes it (§3.2).
 #[test]
-fn a_request_is_shown_at_each_login_until_it_is_denied() {
+fn pending_subscription_request_is_redelivered_at_each_login_until_denied() {
     let world = World::new(Vec::new());
     world.account(JULIET);
     let romeo = world.online("romeo@example.net/orchard");
@@ -203,7 +203,7 @@ fn a_request_is_shown_at_each_login_until_it_is_denied() {
 
 /// §3.2, §3.3: both ways to end a subscription.
 #[test]
-fn a_subscription_is_cancelled_and_given_up() {
+fn subscription_ends_by_unsubscribed_or_unsubscribe() {
     let world = World::new(Vec::new());
     world.befriend(ROMEO, JULIET);
     let (romeo, juliet) = strangers(&world);
@@ -244,7 +244,7 @@ fn removing_an_item_ends_both_subscriptions() {
 
 /// §3.1.3: the server approves a request from an existing subscriber immediately.
 #[test]
-fn a_request_of_somebody_who_may_see_already_is_answered_by_the_server() {
+fn request_from_existing_subscriber_is_approved_automatically() {
     let world = World::new(Vec::new());
     let contact = BareJid::parse(ROMEO).expect("a JID");
     let item = RosterItem { subscription: Subscription::From, listed: true, ..RosterItem::new(contact) };
@@ -259,7 +259,7 @@ fn a_request_of_somebody_who_may_see_already_is_answered_by_the_server() {
 
 /// §3.4: Juliet pre-approves Romeo, and then revokes the approval.
 #[test]
-fn a_subscription_can_be_approved_beforehand() {
+fn subscription_can_be_pre_approved_and_revoked() {
     let world = World::new(Vec::new());
     let (romeo, juliet) = strangers(&world);
     juliet.sends("<presence type='subscribed' to='romeo@example.net'/>");
@@ -296,7 +296,7 @@ fn an_approval_that_was_not_asked_for_is_ignored() {
 
 /// T23: a user cannot write to another user's roster, and a forged push carries the forger's address.
 #[test]
-fn a_roster_is_its_owners_alone() {
+fn user_cannot_modify_another_users_roster() {
     let world = World::new(Vec::new());
     let (romeo, juliet) = strangers(&world);
     let query = "<query xmlns='jabber:iq:roster'><item jid='paris@example.com' subscription='both'/></query>";
@@ -315,7 +315,7 @@ fn a_roster_is_its_owners_alone() {
 
 /// A change that cannot be stored has no effect, and nobody is notified of it.
 #[test]
-fn while_the_store_is_away_nothing_changes() {
+fn roster_is_unchanged_while_store_is_unavailable() {
     let world = World::new(Vec::new());
     world.befriend(ROMEO, JULIET);
     let (romeo, juliet) = strangers(&world);
@@ -337,7 +337,7 @@ fn while_the_store_is_away_nothing_changes() {
 
 /// T33, T34
 #[test]
-fn a_roster_is_bounded_for_its_owner_and_for_strangers() {
+fn roster_items_and_pending_requests_are_limited() {
     let settings = Settings { roster_items_max: 2, ..Settings::default() };
     let world = World::with_settings(settings, Vec::new());
     world.remote_domain("capulet.example");
@@ -373,7 +373,7 @@ fn is_interrupted(world: &World, actor: &Actor<'_>, xml: &str) {
 }
 
 #[test]
-fn what_a_lost_leader_has_stored_of_a_subscription_is_told_by_the_next_one() {
+fn new_leader_announces_subscription_change_stored_by_failed_leader() {
     let world = World::new(Vec::new());
     let (romeo, juliet) = strangers(&world);
     is_interrupted(&world, &romeo, "<presence type='subscribe' to='juliet@example.com'/>");
@@ -394,7 +394,7 @@ fn what_a_lost_leader_has_stored_of_a_subscription_is_told_by_the_next_one() {
 
 /// T31
 #[test]
-fn a_denial_that_is_repeated_tells_of_no_resource() {
+fn retransmitted_subscription_denial_reveals_no_resource() {
     let world = World::new(Vec::new());
     let (romeo, juliet) = strangers(&world);
     romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");

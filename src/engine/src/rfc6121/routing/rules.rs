@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_type_in_every_situation_has_one_row() {
+    fn each_stanza_type_and_situation_matches_exactly_one_rule() {
         let kinds = MessageType::ALL.iter().map(|&kind| Message(kind));
         let kinds = kinds.chain(PresenceType::ALL.iter().map(|&kind| Presence(kind)));
         for kind in kinds.chain(IqType::ALL.iter().map(|&kind| Iq(kind))) {
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn what_must_not_be_answered_never_is() {
+    fn no_rule_replies_to_a_stanza_type_that_forbids_replies() {
         for (kinds, _, verdict, section) in RULES {
             if matches!(verdict, Bounce | Answer | Keep) {
                 assert!(kinds.iter().all(|kind| kind.may_be_answered()), "§{section}");

@@ -95,7 +95,7 @@ fn entries(world: &World, account: &str) -> Vec<(bool, bool)> {
 }
 
 #[test]
-fn a_message_is_delivered_when_it_is_durable_and_what_is_not_stored_goes_on() {
+fn message_waits_until_durable_without_blocking_unstored_stanzas() {
     let world = world();
     world.befriend("romeo@example.net", JULIET);
     let (orchard, field) = (world.online(ORCHARD), world.online(FIELD));
@@ -124,7 +124,7 @@ fn a_message_is_delivered_when_it_is_durable_and_what_is_not_stored_goes_on() {
 
 /// P3
 #[test]
-fn nothing_of_the_same_full_jid_overtakes() {
+fn stanzas_from_one_full_jid_are_not_reordered() {
     let world = world();
     world.befriend("romeo@example.net", JULIET);
     let romeo = world.online(ORCHARD);
@@ -153,7 +153,7 @@ fn nothing_of_the_same_full_jid_overtakes() {
 }
 
 #[test]
-fn who_gets_a_message_is_decided_when_it_is_durable() {
+fn recipient_resources_are_chosen_once_message_is_durable() {
     let world = world();
     let romeo = world.online(ORCHARD);
     let balcony = world.online(BALCONY);
@@ -175,7 +175,7 @@ fn who_gets_a_message_is_decided_when_it_is_durable() {
 }
 
 #[test]
-fn a_message_that_nobody_takes_any_more_waits() {
+fn message_is_stored_offline_if_recipient_leaves_during_write() {
     let world = world();
     let romeo = world.online(ORCHARD);
     let juliet = world.online(BALCONY);
@@ -218,7 +218,7 @@ fn a_resource_without_presence_gets_messages_to_its_full_jid_once_and_in_order()
 
 /// RFC 6121 §8.5.2.2.1: a headline is never stored offline, even if offline messages are pending.
 #[test]
-fn a_headline_comes_to_a_resource_that_is_only_connected() {
+fn headline_reaches_connected_resource_despite_pending_offline_messages() {
     let world = world();
     let romeo = world.online(ORCHARD);
     world.account(JULIET);
@@ -231,7 +231,7 @@ fn a_headline_comes_to_a_resource_that_is_only_connected() {
 
 /// Returning an undelivered message to offline storage takes time. A message that arrives meanwhile must not be delivered first.
 #[test]
-fn what_waits_again_is_not_overtaken_meanwhile() {
+fn message_returning_to_offline_storage_stays_ahead_of_newer_ones() {
     let world = world();
     let romeo = world.online(ORCHARD);
     let lost = world.online(BALCONY);
@@ -246,7 +246,7 @@ fn what_waits_again_is_not_overtaken_meanwhile() {
 }
 
 #[test]
-fn messages_that_are_to_wait_and_are_not_durable_yet_are_handed_on_with_the_others() {
+fn offline_flush_includes_messages_that_are_not_yet_durable() {
     let world = world();
     let romeo = world.online(ORCHARD);
     world.account(JULIET);
@@ -267,7 +267,7 @@ fn messages_that_are_to_wait_and_are_not_durable_yet_are_handed_on_with_the_othe
 
 /// A message that could not be stored is not delivered, and the client's retry is not treated as a duplicate.
 #[test]
-fn what_can_not_be_stored_is_sent_back_and_may_be_tried_again() {
+fn failed_store_write_bounces_message_and_allows_retry() {
     let world = world();
     let romeo = world.online(ORCHARD);
     let juliet = world.online(BALCONY);
@@ -292,7 +292,7 @@ fn what_can_not_be_stored_is_sent_back_and_may_be_tried_again() {
 
 /// P3: messages owed to a session precede all new ones, so the engine must wait for an unavailable store.
 #[test]
-fn what_a_session_is_owed_is_asked_for_also_while_the_store_is_away() {
+fn store_is_queried_for_unacked_messages_even_while_unavailable() {
     let world = world();
     let juliet = world.online(BALCONY);
     world.store().set_away(true);
@@ -304,7 +304,7 @@ fn what_a_session_is_owed_is_asked_for_also_while_the_store_is_away() {
 /// P1: the sender gets the error even while messages from the recipient are pending, although other stanzas from that address queue behind
 /// them.
 #[test]
-fn who_could_not_send_is_told_whatever_is_under_way() {
+fn send_error_is_not_queued_behind_pending_incoming_messages() {
     const TYBALT: &str = "tybalt@montague.example/square";
     let world = world();
     world.remote_domain("montague.example");
@@ -320,7 +320,7 @@ fn who_could_not_send_is_told_whatever_is_under_way() {
 
 /// The sender's own entry is stored concurrently with routing. If storing it fails, the sender gets an error.
 #[test]
-fn a_message_is_routed_while_its_senders_entry_is_under_way() {
+fn message_is_routed_while_senders_copy_is_being_stored() {
     let world = world();
     world.remote_domain("montague.example");
     let romeo = world.online(ORCHARD);
@@ -337,7 +337,7 @@ fn a_message_is_routed_while_its_senders_entry_is_under_way() {
 
 /// P2, for each kind of stanza that can be in flight.
 #[test]
-fn what_comes_again_while_the_first_is_under_way_is_done_once() {
+fn retransmission_of_in_flight_stanza_is_deduplicated() {
     let world = world();
     let romeo = world.online(ORCHARD);
     let juliet = world.online(BALCONY);
@@ -361,7 +361,7 @@ fn what_comes_again_while_the_first_is_under_way_is_done_once() {
 
 /// A message that is not stored is deduplicated in memory by its origin id.
 #[test]
-fn a_message_that_is_not_stored_is_recognised_as_well() {
+fn unstored_message_is_deduplicated_by_origin_id() {
     let world = world();
     let romeo = world.online(ORCHARD);
     let juliet = world.online(BALCONY);
@@ -376,7 +376,7 @@ fn a_message_that_is_not_stored_is_recognised_as_well() {
 /// An offline message is retransmitted by a router that does not know it was stored. If it were counted twice, every later message would
 /// query the store for it.
 #[test]
-fn when_all_is_handed_on_the_store_is_not_asked_for_more() {
+fn store_is_not_queried_again_after_offline_flush() {
     let world = world();
     let romeo = world.online(ORCHARD);
     world.account(JULIET);
@@ -393,7 +393,7 @@ fn when_all_is_handed_on_the_store_is_not_asked_for_more() {
 
 /// P7
 #[test]
-fn only_so_many_entries_are_under_way() {
+fn in_flight_store_writes_are_limited() {
     let world = world();
     let juliet = world.online(BALCONY);
     world.hold_store();
@@ -417,7 +417,7 @@ fn only_so_many_entries_are_under_way() {
 
 /// A shard's next leader continues with greater ids, regardless of its clock.
 #[test]
-fn ids_grow_from_leader_to_leader() {
+fn message_ids_increase_across_leader_changes() {
     let world = world();
     let romeo = world.online(ORCHARD);
     world.account(JULIET);

@@ -52,7 +52,7 @@ const SUMMARY: &[(Juliet, &str, [Fate; 4])] = &[
 ];
 
 #[test]
-fn section_8_5_4_holds_row_by_row() {
+fn message_delivery_matches_rfc6121_section_8_5_4_table() {
     for (juliet, to, fates) in SUMMARY {
         for (kind, fate) in ["normal", "chat", "groupchat", "headline"].into_iter().zip(fates) {
             println!("{juliet:?}, {kind} to {to}: {fate:?}");
@@ -109,7 +109,7 @@ fn connect(world: &World, juliet: Juliet) -> (Option<Actor<'_>>, Vec<Actor<'_>>)
 }
 
 #[test]
-fn a_message_between_users_who_are_online_asks_the_store_nothing() {
+fn message_between_online_users_does_not_query_store() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
     let juliet = world.online("juliet@example.com/balcony");
@@ -177,7 +177,7 @@ fn unavailable_iq(from: &str, id: &str) -> String {
 
 /// RFC 6121 §8.4, §8.5.2.1.3
 #[test]
-fn an_iq_that_nobody_serves_is_answered_for_server_and_accounts_alike() {
+fn unhandled_iq_to_server_or_account_gets_an_error() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
     let juliet = world.online(MATCH);
@@ -195,7 +195,7 @@ fn an_iq_that_nobody_serves_is_answered_for_server_and_accounts_alike() {
 
 /// RFC 6120 §10.4
 #[test]
-fn a_domain_that_nobody_serves_is_not_found() {
+fn unknown_domain_returns_remote_server_not_found() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
     romeo.sends("<message to='juliet@nowhere.example' id='m'/>");
@@ -229,7 +229,7 @@ fn stanzas_travel_to_and_from_other_servers() {
 }
 
 #[test]
-fn a_message_that_a_lost_session_did_not_take_goes_to_another_or_back() {
+fn unacked_message_of_lost_session_is_rerouted_or_bounced() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
     let balcony = world.online(MATCH);
@@ -256,7 +256,7 @@ fn a_message_that_a_lost_session_did_not_take_goes_to_another_or_back() {
 
 /// RFC 6121 §8.5.3.2.1: a message for a resource that had gone was already delivered to all the others.
 #[test]
-fn a_message_to_a_resource_that_had_gone_comes_to_each_of_the_others_once() {
+fn message_to_offline_resource_reaches_each_other_resource_once() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
     let (balcony, garden) = (world.online(MATCH), world.online("juliet@example.com/garden"));
@@ -270,7 +270,7 @@ fn a_message_to_a_resource_that_had_gone_comes_to_each_of_the_others_once() {
 
 /// T14, T31: an unauthorized sender cannot distinguish an offline account from a nonexistent one.
 #[test]
-fn absent_and_unknown_accounts_answer_alike() {
+fn offline_and_nonexistent_accounts_are_indistinguishable() {
     let stanzas = [
         "<message to='TO' type='chat' id='1'/>",
         "<message to='TO' id='1'/>",

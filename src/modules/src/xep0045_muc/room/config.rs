@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_comes_back_from_its_form() {
+    fn room_config_round_trips_through_its_form() {
         let config = RoomConfig {
             name: "A Dark Cave".into(),
             is_public: false,
@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_form_leaves_out_stays_as_it_is() {
+    fn omitted_form_fields_keep_their_values() {
         let config = RoomConfig { is_moderated: true, ..RoomConfig::default() };
         let changed = config.changed_by(&submit(&[("persistentroom", "true"), ("unheard_of", "1")]));
         assert_eq!(changed, Ok(RoomConfig { is_persistent: true, ..config }));
@@ -324,7 +324,7 @@ mod tests {
 
     /// An owner who disables logging and omits the archiving field wants no messages stored.
     #[test]
-    fn without_a_word_on_the_archive_it_follows_the_log() {
+    fn archiving_follows_logging_when_its_field_is_omitted() {
         let is_archived = |fields: &[_]| RoomConfig::default().changed_by(&submit(fields)).map(|it| it.is_archived);
         assert_eq!(is_archived(&[("enablelogging", "0")]), Ok(false));
         assert_eq!(is_archived(&[("enablelogging", "0"), ("enablearchiving", "1")]), Ok(true));
@@ -356,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn values_that_a_field_can_not_have_are_refused() {
+    fn invalid_field_values_are_rejected() {
         let long = "x".repeat(TEXT_BYTES_MAX + 1);
         let cases = [
             ("publicroom", "perhaps"),

@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn who_enters_gets_the_newest_messages_within_all_limits() {
+    fn join_history_returns_newest_messages_within_all_limits() {
         let none = HistoryRequest::default();
         assert_eq!(ids(none.clone()).len(), UNASKED_MAX);
         assert_eq!(ids(none.clone()).last().map(String::as_str), Some("60"));
@@ -171,7 +171,7 @@ mod tests {
         assert!(ids(HistoryRequest::NONE).is_empty());
     }
     #[test]
-    fn what_was_said_lately_may_be_under_way_whatever_the_clock_has_done_since() {
+    fn recent_messages_count_as_in_flight_despite_clock_jumps() {
         let under_way = |times: &[u64]| {
             let mut history = History::default();
             for (second, logged) in times.iter().zip(1..) {

@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_minute_s_worth_may_be_said_at_once_and_then_one_by_one() {
+    fn rate_limit_allows_one_minute_burst_then_steady_rate() {
         let limits = Limits { messages_per_minute: 6, ..Limits::default() };
         let mut paces = paces(limits);
         let said = (0..10).filter(|_| allowed(&mut paces, "hag66@example.com", 1_000)).count();
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_is_set_back_silences_nobody() {
+    fn backward_clock_jump_does_not_rate_limit_senders() {
         let mut paces = paces(Limits { messages_per_minute: 60, ..Limits::default() });
         let speaker = BareJid::parse("hag66@example.com").expect("a JID");
         assert!(allowed(&mut paces, "hag66@example.com", 7_200_000));
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn all_together_have_a_limit_too_and_0_is_none() {
+    fn room_wide_rate_limit_applies_and_zero_means_unlimited() {
         let limits = Limits { messages_per_minute: 0, room_messages_per_minute: 3, ..Limits::default() };
         let mut paces = paces(limits);
         let witches = ["crone1@example.com", "hag66@example.com"];

@@ -123,7 +123,7 @@ mod tests {
 
     /// §5.1.1: each role has all privileges of the roles below it.
     #[test]
-    fn every_role_may_do_what_the_table_says() {
+    fn role_privileges_match_the_xep_table() {
         let allowed = |role| {
             let acts = [Act::Speak, Act::ChangeSubject, Act::Moderate, Act::SeeAddresses];
             acts.into_iter().filter(|act| may(role, *act)).count()
@@ -157,7 +157,7 @@ mod tests {
     ];
 
     #[test]
-    fn roles_are_changed_by_those_who_may() {
+    fn role_changes_require_sufficient_privileges() {
         for (by, of, to, fails) in ROLES {
             let outcome = RoleChange { by: *by, of: *of, to: *to }.check().map_err(|error| error.condition);
             assert_eq!(outcome.err(), *fails, "{by:?} makes {of:?} {to:?}");
@@ -166,7 +166,7 @@ mod tests {
 
     /// §5.2.2: every cell of the table. Rows are the current affiliation, columns the new one.
     #[test]
-    fn affiliations_are_changed_by_those_who_may() {
+    fn affiliation_changes_require_sufficient_privileges() {
         let check = |by, of, to| AffiliationChange { by, of, to }.check().map_err(|error| error.condition).err();
         for of in Affiliation::ALL {
             for to in Affiliation::ALL {

@@ -14,7 +14,7 @@ fn asked(world: &vesta_engine::testing::World, address: &str, is_set: bool, payl
 
 /// An administrator creates a room for a user, finds it although it is hidden, and destroys it.
 #[test]
-fn an_administrator_makes_a_room_and_ends_it() {
+fn server_admin_creates_and_destroys_a_room() {
     let world = world();
     let form = |fields: &[(&str, &str)]| {
         let field =

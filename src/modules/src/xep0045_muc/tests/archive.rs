@@ -4,7 +4,7 @@ use super::{HAG, ID, NO_SUBJECT, ROOM, configure, coven, enter, error, say, worl
 
 /// §7.9: history imported by an owner carries only its original timestamp.
 #[test]
-fn history_that_an_owner_has_brought_along_is_stamped_once() {
+fn history_imported_by_owner_keeps_only_its_original_timestamp() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     let delay = |from: &str| format!("<delay xmlns='urn:xmpp:delay' from='{from}' stamp='2004-09-29T01:54:37Z'/>");
@@ -30,7 +30,7 @@ fn history_that_an_owner_has_brought_along_is_stamped_once() {
 
 /// XEP-0313 §6.1.2: the archive of a non-anonymous room includes real JIDs, but never for users who may not see them.
 #[test]
-fn the_archive_tells_who_has_said_it_where_all_may_know() {
+fn archive_includes_real_jids_only_in_non_anonymous_rooms() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[("whois", "anyone")], [HAG]);
     let archive = || {
@@ -50,7 +50,7 @@ fn the_archive_tells_who_has_said_it_where_all_may_know() {
 
 /// XEP-0313: only users who may join the room may read its archive.
 #[test]
-fn the_archive_is_read_by_those_who_may_enter() {
+fn only_users_who_may_join_can_read_the_archive() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     say(&crone, "Thrice");

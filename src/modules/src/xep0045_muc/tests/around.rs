@@ -35,7 +35,7 @@ pub(super) fn rest(who: &Actor<'_>) -> String {
 
 /// XEP-0425 §3, §4: all occupants are notified, and the archive drops the content.
 #[test]
-fn a_moderator_takes_a_message_back() {
+fn moderator_can_retract_a_message() {
     let world = world();
     world.use_opaque_ids();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
@@ -77,7 +77,7 @@ fn a_moderator_takes_a_message_back() {
 
 /// XEP-0424 §5: only the author may retract a message.
 #[test]
-fn somebody_takes_back_what_they_have_said() {
+fn author_can_retract_own_message() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     say(&hag, "my name is Hecate");
@@ -136,7 +136,7 @@ fn a_moderator_may_use_version_0_2() {
 
 /// Room messages have the same retention as one-to-one messages, even if user archives are disabled.
 #[test]
-fn a_room_forgets_what_is_older_than_its_host_keeps() {
+fn room_messages_expire_after_the_retention_period() {
     const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
     let kept = xep0313_archive::Config { retention_days: 1, ..xep0313_archive::Config::default() };
     let world = World::new(vec![Arc::new(Rooms::new(&Config::default(), &kept))]);
@@ -152,7 +152,7 @@ fn a_room_forgets_what_is_older_than_its_host_keeps() {
 
 /// XEP-0486: an owner sets the room's avatar, and everybody can discover its hash.
 #[test]
-fn a_room_has_a_picture() {
+fn owner_sets_room_avatar_and_its_hash_is_discoverable() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     let card = "<vCard xmlns='vcard-temp'><PHOTO><TYPE>image/png</TYPE><BINVAL>YWJj</BINVAL></PHOTO></vCard>";
@@ -183,7 +183,7 @@ fn a_room_has_a_picture() {
 
 /// XEP-0500 §5: an occupant must wait between messages. The room's owners and admins are exempt.
 #[test]
-fn speakers_wait_in_slow_mode() {
+fn slow_mode_enforces_an_interval_between_messages() {
     let world = world();
     let (crone, [hag, wise]) = coven(&world, &[("slow_mode_duration", "20")], [HAG, WISE]);
     for _ in 0..2 {
@@ -223,7 +223,7 @@ fn a_flood_is_refused() {
 
 /// P7, T38: the data that a room stores about users, and the data that it sends at once, have size limits.
 #[test]
-fn what_is_too_long_is_refused() {
+fn oversized_room_data_is_rejected() {
     let world = world();
     let (crone, []) = coven(&world, &[], []);
     let long = "x".repeat(900);
@@ -248,7 +248,7 @@ fn what_is_too_long_is_refused() {
 
 /// §10.1.1: destroyed rooms no longer count against the limit.
 #[test]
-fn an_account_has_so_many_rooms_and_no_more() {
+fn rooms_per_account_are_limited() {
     let limits = Limits { rooms_per_account: 2, ..Limits::default() };
     let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
     let (crone, hag) = (world.online("crone1@example.com/desktop"), world.online(HAG.0));
@@ -272,7 +272,7 @@ fn an_account_has_so_many_rooms_and_no_more() {
 
 /// §7.2.18: a client that wrongly assumes it is an occupant is told that it is not.
 #[test]
-fn a_stranger_is_told_so() {
+fn presence_update_from_non_occupant_gets_unavailable_presence() {
     let world = world();
     coven(&world, &[], []);
     let hag = world.online(HAG.0);
@@ -287,7 +287,7 @@ fn a_stranger_is_told_so() {
 
 /// §10.5, §10.7: the configuration form lists the room's owners and admins.
 #[test]
-fn administrators_are_named_in_the_form() {
+fn config_form_lists_room_owners_and_admins() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     let made = |nick: &str, item: &str, codes: &[u16]| {
@@ -304,7 +304,7 @@ fn administrators_are_named_in_the_form() {
 
 /// §9.3: an absent user's new affiliation is announced to the occupants who may see it.
 #[test]
-fn an_absent_one_gets_an_affiliation() {
+fn affiliation_change_of_non_occupant_is_announced() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     crone.sends(&format!(

@@ -31,7 +31,7 @@ fn command(who: &Actor<'_>, name: &str, fields: &[(&str, &str)]) -> String {
 }
 
 #[test]
-fn an_administrator_makes_finds_and_ends_rooms_by_commands() {
+fn server_admin_creates_lists_and_destroys_rooms_with_ad_hoc_commands() {
     let world = world(Creation::Nobody);
     let nurse = world.online(NURSE);
     let asked = command(&nurse, "create", &[]);
@@ -54,7 +54,7 @@ fn an_administrator_makes_finds_and_ends_rooms_by_commands() {
 }
 
 #[test]
-fn commands_are_for_administrators() {
+fn ad_hoc_commands_are_restricted_to_server_admins() {
     const COMMANDS: &str =
         "<query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'/>";
     let world = world(Creation::Local);
@@ -67,7 +67,7 @@ fn commands_are_for_administrators() {
 
 /// The room is hidden, and the nurse has no affiliation with it.
 #[test]
-fn an_administrator_owns_every_room() {
+fn server_admin_has_owner_privileges_in_every_room() {
     let world = world(Creation::Local);
     let (crone, [_hag]) = coven(&world, &[("publicroom", "0"), ("membersonly", "0")], [HAG]);
     let nurse = world.online(NURSE);

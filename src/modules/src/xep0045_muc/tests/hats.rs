@@ -30,7 +30,7 @@ fn hag_with(hats: &str) -> String {
 }
 
 #[test]
-fn an_owner_makes_a_hat_and_gives_it_to_somebody() {
+fn owner_creates_and_assigns_a_hat() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     command(&crone, "create", &[("hats#title", "Teacher"), ("hats#uri", TEACHER), ("hats#hue", "327.2")]);
@@ -53,7 +53,7 @@ fn an_owner_makes_a_hat_and_gives_it_to_somebody() {
 
 /// §3.2: a command without input returns its form. Only owners may run it.
 #[test]
-fn a_command_asks_for_what_it_needs() {
+fn hat_command_without_input_returns_its_form() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     let begin =

@@ -6,7 +6,7 @@ use super::{HAG, ROOM, configure, coven, enter, present, world};
 
 /// §7.8.2: an occupant sends an invitation, and the invitee declines.
 #[test]
-fn somebody_is_invited_and_declines() {
+fn mediated_invitation_is_delivered_and_declined() {
     let world = world();
     let (crone, []) = coven(&world, &[], []);
     let hecate = world.online("hecate@example.com/broom");
@@ -30,7 +30,7 @@ fn somebody_is_invited_and_declines() {
 
 /// §7.8.2, §7.9, §9.3, XEP-0249: the invitee receives everything needed to join, and becomes a member of a members-only room.
 #[test]
-fn who_is_invited_may_enter_and_knows_how() {
+fn invitee_gets_room_password_and_membership() {
     let world = world();
     let config = [("membersonly", "1"), ("passwordprotectedroom", "1"), ("roomsecret", "cauldronburn")];
     let (crone, []) = coven(&world, &config, []);
@@ -58,7 +58,7 @@ fn who_is_invited_may_enter_and_knows_how() {
 
 /// §7.8.2, §9.3: members may invite to a members-only room if its owner allows it. A domain cannot be made an admin.
 #[test]
-fn members_invite_into_a_room_for_members_where_they_may() {
+fn members_can_invite_to_members_only_room_if_allowed() {
     let ask = |who: &Actor<'_>, affiliation: &str, jid: &str| {
         who.sends(&format!(
             "<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
@@ -87,7 +87,7 @@ fn members_invite_into_a_room_for_members_where_they_may() {
 
 /// T35: no response reveals a room's occupants to an outsider.
 #[test]
-fn a_declined_invitation_does_not_tell_who_is_there() {
+fn declining_an_invitation_does_not_reveal_occupants() {
     let world = world();
     let (crone, []) = coven(&world, &[], []);
     let hecate = world.online("hecate@example.com/broom");

@@ -11,7 +11,7 @@ use super::{HAG, ROOM, WISE, configure, coven, enter, error, gone, present, room
 type Fields = &'static [(&'static str, &'static str)];
 
 #[test]
-fn lists_are_read_by_those_who_may() {
+fn reading_affiliation_lists_requires_privileges() {
     #[rustfmt::skip]
     let cases: [(Fields, &str, &[&str]); 8] = [
         // the room                                        who asks       may read
@@ -52,7 +52,7 @@ fn lists_are_read_by_those_who_may() {
 
 /// §16.5.3: an occupant whose presence is no longer broadcast appears to leave, and reappears when it is broadcast again.
 #[test]
-fn nobody_is_left_behind_as_a_ghost() {
+fn occupant_appears_to_leave_when_its_presence_is_no_longer_broadcast() {
     let world = world();
     let (crone, [hag, wise]) = coven(&world, &[("presencebroadcast", "participant")], [HAG, WISE]);
     crone.sends(&format!(
@@ -77,7 +77,7 @@ fn nobody_is_left_behind_as_a_ghost() {
 
 /// §6.3: a truncated room list is marked as partial.
 #[test]
-fn a_part_of_the_rooms_says_so() {
+fn truncated_room_list_is_marked_as_partial() {
     let limits = Limits { rooms_per_account: 0, ..Limits::default() };
     let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
     let crone = world.online("crone1@example.com/desktop");
@@ -96,7 +96,7 @@ fn a_part_of_the_rooms_says_so() {
 
 /// "Information Leaks": outsiders who may not read a hidden room see neither its subject nor its occupant count.
 #[test]
-fn a_hidden_room_keeps_its_subject_to_itself() {
+fn hidden_room_does_not_reveal_subject_to_outsiders() {
     let world = world();
     let (crone, []) = coven(&world, &[("publicroom", "0"), ("membersonly", "1")], []);
     let hag = world.online(HAG.0);
@@ -147,7 +147,7 @@ fn a_whole_domain_is_banned() {
 
 /// A large room broadcasts presence only for moderators and for occupants who speak.
 #[test]
-fn who_is_silent_in_a_large_room_is_not_heard_of() {
+fn large_room_does_not_broadcast_presence_of_silent_occupants() {
     let limits = Limits { occupant_list_max: 2, ..Limits::default() };
     let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
     let (crone, [hag]) = coven(&world, &[], [HAG]);

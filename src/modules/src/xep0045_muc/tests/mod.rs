@@ -103,7 +103,7 @@ const WISE: (&str, &str) = ("wiccarocks@example.net/laptop", "secondwitch");
 
 /// §10.1.2: joining a nonexistent room creates it, and an empty form unlocks it.
 #[test]
-fn an_instant_room_is_made_by_who_enters_it() {
+fn joining_a_nonexistent_room_creates_an_instant_room() {
     let world = world();
     let (crone, hag) = (world.online("crone1@example.com/desktop"), world.online("hag66@example.com/pda"));
     enter(&crone, "firstwitch");
@@ -136,7 +136,7 @@ fn an_instant_room_is_made_by_who_enters_it() {
 
 /// §7.4: a groupchat message reaches all occupants, including its sender, in one order, and is stored for later joiners.
 #[test]
-fn what_is_said_reaches_everybody_and_who_comes_later() {
+fn groupchat_message_reaches_all_occupants_and_later_joiners() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     hag.sends(&format!("<message type='groupchat' id='1' to='{ROOM}'><body>Harpier cries</body></message>"));
@@ -158,7 +158,7 @@ fn what_is_said_reaches_everybody_and_who_comes_later() {
 
 /// P5: the occupants and the history survive a leader change.
 #[test]
-fn a_room_goes_on_when_its_leader_is_gone() {
+fn room_state_survives_a_leader_change() {
     let world = world();
     let (crone, [hag, wise]) = coven(&world, &[("moderatedroom", "1"), ("roomname", "A Dark Cave")], [HAG, WISE]);
     say(&crone, "Thrice");
@@ -181,7 +181,7 @@ fn a_room_goes_on_when_its_leader_is_gone() {
 
 /// A temporary room and its history are deleted when the last occupant leaves.
 #[test]
-fn a_temporary_room_ends_with_its_last_occupant_and_a_persistent_one_stays() {
+fn empty_room_is_destroyed_unless_persistent() {
     for (persistent, code) in [("0", &[110, 170, 201][..]), ("1", &[110, 170])] {
         let world = world();
         let (crone, []) = coven(&world, &[("persistentroom", persistent)], []);
@@ -198,7 +198,7 @@ fn a_temporary_room_ends_with_its_last_occupant_and_a_persistent_one_stays() {
 
 /// §10.1.3, §17.2: an unconfigured room is visible only to its owner.
 #[test]
-fn a_room_that_is_not_configured_yet_is_not_there_for_others() {
+fn locked_room_is_visible_only_to_its_owner() {
     let world = world();
     let (crone, hag) = (world.online("crone1@example.com/desktop"), world.online("hag66@example.com/pda"));
     enter(&crone, "firstwitch");
@@ -217,7 +217,7 @@ fn a_room_that_is_not_configured_yet_is_not_there_for_others() {
 
 /// §10.1.3: an unconfigured room is destroyed when its creator leaves.
 #[test]
-fn a_room_that_was_never_configured_ends_with_who_has_made_it() {
+fn unconfigured_room_is_destroyed_when_its_creator_leaves() {
     let world = world();
     let crone = world.online("crone1@example.com/desktop");
     enter(&crone, "firstwitch");
@@ -232,7 +232,7 @@ fn a_room_that_was_never_configured_ends_with_who_has_made_it() {
 
 /// §8.2, §9.1: a moderator kicks an occupant, and an admin bans one permanently.
 #[test]
-fn somebody_is_kicked_and_banned() {
+fn occupant_can_be_kicked_and_banned() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     let change = |item: &str| {
@@ -264,7 +264,7 @@ fn somebody_is_kicked_and_banned() {
 
 /// §7.5: a private message reaches one occupant, from the sender's occupant JID.
 #[test]
-fn a_private_message_reaches_one() {
+fn private_message_reaches_only_the_addressed_occupant() {
     let world = world();
     let (_, [hag, wise]) = coven(&world, &[], [HAG, WISE]);
     wise.sends(&format!(
@@ -288,7 +288,7 @@ fn a_private_message_reaches_one() {
 
 /// T36: an occupant cannot impersonate the room or another occupant.
 #[test]
-fn what_only_the_room_may_say_is_taken_out() {
+fn forged_room_elements_are_stripped_from_messages() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[("enablelogging", "0")], [HAG]);
     hag.sends(&format!(
@@ -301,7 +301,7 @@ fn what_only_the_room_may_say_is_taken_out() {
 
 /// §4.2: everybody may speak in an unmoderated room. §5.1.3: an assigned role survives an affiliation change.
 #[test]
-fn roles_follow_the_room_and_outlast_affiliations() {
+fn roles_follow_room_moderation_and_survive_affiliation_changes() {
     let world = world();
     let (crone, [hag, wise]) = coven(&world, &[("moderatedroom", "1")], [HAG, WISE]);
     let ask = |item: &str| {
@@ -323,7 +323,7 @@ fn roles_follow_the_room_and_outlast_affiliations() {
 
 /// §7.13: a visitor requests voice, and a moderator grants it.
 #[test]
-fn voice_is_asked_for_and_given() {
+fn visitor_requests_voice_and_moderator_grants_it() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[("moderatedroom", "1")], [HAG]);
     let form = |kind: &str, allow: &str| {
@@ -344,7 +344,7 @@ fn voice_is_asked_for_and_given() {
 
 /// §8.1: only moderators may set the subject, and later joiners receive it.
 #[test]
-fn the_subject_is_set_and_told_to_newcomers() {
+fn moderator_sets_subject_and_later_joiners_receive_it() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     let subject = format!("<message type='groupchat' to='{ROOM}'><subject>Fire Burn</subject></message>");
@@ -374,7 +374,7 @@ fn a_message_with_a_thread_does_not_change_the_subject() {
 
 /// §10.9: the room is destroyed, and all occupants receive the alternate venue.
 #[test]
-fn an_owner_ends_the_room() {
+fn owner_destroys_the_room() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[("persistentroom", "1")], [HAG]);
     let destroy = "<destroy jid='heath@rooms.example.com'><reason>Macbeth doth come.</reason></destroy>";
@@ -398,7 +398,7 @@ fn an_owner_ends_the_room() {
 
 /// §17.4: a request to an occupant, and its answer.
 #[test]
-fn requests_go_between_occupants() {
+fn iqs_are_relayed_between_occupants() {
     let world = world();
     let (_, [hag, wise]) = coven(&world, &[], [HAG, WISE]);
     hag.sends(&format!("<iq type='get' id='v' to='{ROOM}/secondwitch'><query xmlns='jabber:iq:version'/></iq>"));
@@ -419,7 +419,7 @@ fn requests_go_between_occupants() {
 /// If the store fails to write a message, the sender gets an error, no occupant receives it, and the room keeps working. A retry is
 /// delivered.
 #[test]
-fn what_can_not_be_kept_is_not_said() {
+fn message_that_cannot_be_stored_is_bounced_and_not_broadcast() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     world.hold_store();
@@ -472,7 +472,7 @@ fn rooms_are_found_by_discovery() {
 }
 
 #[test]
-fn rooms_are_made_by_those_who_may() {
+fn room_creation_follows_the_configured_policy() {
     for (creation, jid, may) in [
         (Creation::Local, "crone1@example.com/desktop", true),
         (Creation::Local, "wiccarocks@example.net/laptop", false),

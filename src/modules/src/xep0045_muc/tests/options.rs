@@ -8,7 +8,7 @@ use super::{HAG, ROOM, WISE, configure, coven, enter, gone, say, world};
 
 /// §10.2.1: each privacy-related change has its own status code, and all other changes share one.
 #[test]
-fn everybody_is_told_what_has_changed() {
+fn config_changes_are_announced_with_status_codes() {
     let changes: [(&[(&str, &str)], u16); 5] = [
         (&[("enablelogging", "0"), ("enablearchiving", "1")], 171),
         (&[("enablelogging", "1"), ("enablearchiving", "1")], 170),
@@ -29,7 +29,7 @@ fn everybody_is_told_what_has_changed() {
 
 /// §10.2: non-members are removed when the room becomes members-only.
 #[test]
-fn a_room_for_members_keeps_nobody_else() {
+fn switching_to_members_only_removes_non_members() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     configure(&crone, &[("membersonly", "1")]);
@@ -41,7 +41,7 @@ fn a_room_for_members_keeps_nobody_else() {
 
 /// §7.5: the sender's role decides whether a private message is allowed, regardless of the recipient.
 #[test]
-fn private_messages_are_for_those_who_may_send_them() {
+fn private_messages_are_restricted_by_sender_role() {
     let cases = [
         // who may         visitor, participant, moderator
         ("anyone", [true, true, true]),
@@ -67,7 +67,7 @@ fn private_messages_are_for_those_who_may_send_them() {
 
 /// §6.4: the room's disco#info response to any requester.
 #[test]
-fn a_room_describes_itself() {
+fn room_disco_info_reflects_its_configuration() {
     let described = [
         ("roomname", "A Dark Cave"),
         ("roomdesc", "The place for all good witches!"),
@@ -86,7 +86,7 @@ fn a_room_describes_itself() {
 
 /// With archiving disabled nothing is stored, even though occupants are told that the room is logged.
 #[test]
-fn a_room_without_an_archive_keeps_nothing() {
+fn room_with_archiving_disabled_stores_no_messages() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[("enablelogging", "1"), ("enablearchiving", "0")], [HAG]);
     say(&crone, "Thrice the brinded cat hath mew'd");
@@ -98,7 +98,7 @@ fn a_room_without_an_archive_keeps_nothing() {
 
 /// §7.2.13: a joiner gets no more history than the room's limit.
 #[test]
-fn a_room_limits_what_newcomers_hear() {
+fn join_history_is_capped_by_the_room_limit() {
     let world = world();
     let (crone, []) = coven(&world, &[], []);
     crone.sends(&format!(
@@ -116,7 +116,7 @@ fn a_room_limits_what_newcomers_hear() {
 
 /// XEP-0307: the service generates a unique room name.
 #[test]
-fn the_service_makes_up_names() {
+fn service_generates_unique_room_names() {
     let world = world();
     let hag = world.online(HAG.0);
     let name = || {

@@ -6,7 +6,7 @@ use super::{HAG, ID, NO_SUBJECT, ROOM, WISE, coven, enter, error, gone, present,
 
 /// §7.2.5 to §7.2.9: the errors for a refused join.
 #[test]
-fn who_may_not_enter_is_told_why() {
+fn refused_join_returns_the_matching_error() {
     /// Fields of the room's configuration.
     type Fields = &'static [(&'static str, &'static str)];
     let cases: [(Fields, &str, &str, &str); 5] = [
@@ -29,7 +29,7 @@ fn who_may_not_enter_is_told_why() {
 
 /// §7.2.1: a join without a nick does not create a room.
 #[test]
-fn a_room_is_not_made_without_a_nick() {
+fn join_without_nick_does_not_create_a_room() {
     let world = world();
     let hag = world.online("hag66@example.com/pda");
     hag.sends(&format!("<presence to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
@@ -39,7 +39,7 @@ fn a_room_is_not_made_without_a_nick() {
 
 /// §7.2.5: the correct password admits the user.
 #[test]
-fn the_password_opens_the_room() {
+fn correct_password_allows_joining_the_room() {
     let world = world();
     coven(&world, &[("passwordprotectedroom", "1"), ("roomsecret", "cauldronburn")], []);
     let wise = world.online("wiccarocks@example.net/laptop");
@@ -51,7 +51,7 @@ fn the_password_opens_the_room() {
 
 /// §7.6: unavailable presence for the old nick, then available presence for the new one.
 #[test]
-fn a_nick_changes_for_all_to_see() {
+fn nick_change_is_broadcast_to_all_occupants() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     hag.sends(&format!("<presence to='{ROOM}/oldhag'/>"));
@@ -68,7 +68,7 @@ fn a_nick_changes_for_all_to_see() {
 
 /// §7.2.2, §7.6: a rejoin under another nick changes the nick and resends the full join sequence.
 #[test]
-fn who_enters_again_under_another_nick_is_told_everything() {
+fn rejoin_under_another_nick_resends_the_join_sequence() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     enter(&hag, "oldhag");
@@ -86,7 +86,7 @@ fn who_enters_again_under_another_nick_is_told_everything() {
 
 /// RFC 6121 §4.3: an occupant that may have missed presence probes another occupant.
 #[test]
-fn occupants_are_told_how_another_one_is() {
+fn occupant_can_probe_another_occupants_presence() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     crone.sends(&format!("<presence to='{ROOM}/firstwitch'><show>away</show></presence>"));
@@ -114,7 +114,7 @@ fn occupants_are_told_how_another_one_is() {
 
 /// §7.14, RFC 6121 §4.5: the room broadcasts unavailable presence when an occupant leaves or its session ends.
 #[test]
-fn who_leaves_or_is_lost_is_gone_for_all() {
+fn leave_or_disconnect_broadcasts_unavailable_presence() {
     let world = world();
     let (crone, [hag, wise]) = coven(&world, &[], [HAG, WISE]);
     hag.sends(&format!(
@@ -150,7 +150,7 @@ fn an_occupant_pings_itself() {
 
 /// Two clients of one account share a nick, and join and leave independently.
 #[test]
-fn an_account_is_in_the_room_with_two_clients_under_one_nick() {
+fn two_clients_of_one_account_share_a_nick() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     let phone = world.online("hag66@example.com/phone");
@@ -170,7 +170,7 @@ fn an_account_is_in_the_room_with_two_clients_under_one_nick() {
 
 /// If the shard cannot commit a change, no presence is broadcast and the room stays unchanged.
 #[test]
-fn who_enters_is_told_when_the_shard_has_agreed() {
+fn uncommitted_occupant_change_is_not_applied_or_broadcast() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     let wise = world.connect("wiccarocks@example.net/laptop");
@@ -185,7 +185,7 @@ fn who_enters_is_told_when_the_shard_has_agreed() {
 
 /// P5: the leader that committed an occupant's exit may have failed before broadcasting it.
 #[test]
-fn who_leaves_once_more_is_told_of_once_more_if_they_can_have_been_there() {
+fn repeated_leave_is_rebroadcast_if_user_could_have_been_an_occupant() {
     let absent = |codes: &[u16]| gone("thirdwitch", "affiliation='none' role='none'", codes).replace(ID, "");
     let leave = format!("<presence type='unavailable' to='{ROOM}/thirdwitch'/>");
     for (members_only, is_told) in [("0", true), ("1", false)] {

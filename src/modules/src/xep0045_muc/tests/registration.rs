@@ -26,7 +26,7 @@ fn refusal(who: &Actor<'_>) -> String {
 
 /// §7.10, §7.12: an open room accepts a registration immediately and reserves the nick.
 #[test]
-fn who_registers_is_a_member_and_has_a_nick() {
+fn registration_grants_membership_and_reserves_the_nick() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     register(&hag, "thirdwitch");
@@ -60,7 +60,7 @@ fn who_registers_is_a_member_and_has_a_nick() {
 
 /// §7.10, §9.3: admins cannot assign a nick that another user has reserved. A ban releases the user's nick.
 #[test]
-fn a_nick_is_given_and_taken_away_by_administrators() {
+fn admins_assign_and_release_reserved_nicks() {
     let world = world();
     let (crone, [hag]) = coven(&world, &[], [HAG]);
     let change = |item: &str| {
@@ -82,7 +82,7 @@ fn a_nick_is_given_and_taken_away_by_administrators() {
 
 /// §7.10: a registered user can query the registration, and cancel it (XEP-0077 §3.2).
 #[test]
-fn a_member_may_be_one_no_longer() {
+fn member_can_query_and_cancel_registration() {
     let world = world();
     let (_, [hag]) = coven(&world, &[], [HAG]);
     let question = format!("<iq type='get' id='r' to='{ROOM}'><query xmlns='jabber:iq:register'/></iq>");
@@ -105,7 +105,7 @@ fn a_member_may_be_one_no_longer() {
 
 /// §9.9: in a members-only room an admin approves registrations, even while not in the room.
 #[test]
-fn an_administrator_lets_somebody_in() {
+fn admin_approves_registration_in_members_only_room() {
     let world = world();
     let (crone, []) = coven(&world, &[("membersonly", "1"), ("persistentroom", "1")], []);
     crone.sends(&format!("<presence to='{ROOM}/firstwitch' type='unavailable'/>"));

@@ -22,7 +22,7 @@ fn until(told: &str) -> String {
 }
 
 #[test]
-fn who_knows_a_version_is_told_what_has_changed() {
+fn known_affiliation_version_returns_only_changes() {
     let world = world();
     let (crone, [_hag]) = coven(&world, &[("persistentroom", "1"), ("whois", "anyone")], [HAG]);
     let make = |jid: &str, affiliation: &str| {

@@ -183,7 +183,7 @@ impl Stage {
 }
 
 #[test]
-fn from_one_router_to_sixteen_and_back_everything_is_spread_evenly() {
+fn shards_stay_balanced_when_scaling_from_one_router_to_sixteen_and_back() {
     for (shards, seed) in [(64, 1), (8, 2), (100, 3)] {
         let mut stage = Stage::founded(shards, seed);
         for size in [1, 3, 5, 9, 16, 9, 5, 3, 1, 2, 1] {
@@ -201,7 +201,7 @@ fn from_one_router_to_sixteen_and_back_everything_is_spread_evenly() {
 }
 
 #[test]
-fn whatever_happens_meanwhile_it_comes_to_rest_with_everything_in_place() {
+fn placement_converges_after_random_disturbances() {
     for seed in 1..=100 {
         println!("seed {seed}");
         let shards = 1 + seed as usize % 24;
@@ -224,7 +224,7 @@ fn whatever_happens_meanwhile_it_comes_to_rest_with_everything_in_place() {
 }
 
 #[test]
-fn a_router_more_or_less_moves_only_what_it_gains_or_loses() {
+fn adding_or_removing_a_router_moves_only_its_share_of_replicas() {
     let mut stage = Stage::founded(64, 7);
     stage.join_up_to(5);
     stage.settle();
@@ -240,7 +240,7 @@ fn a_router_more_or_less_moves_only_what_it_gains_or_loses() {
 }
 
 #[test]
-fn a_router_that_only_does_not_answer_keeps_what_it_has() {
+fn unreachable_router_keeps_its_replicas() {
     let mut stage = Stage::founded(16, 8);
     stage.join_up_to(5);
     stage.settle();
@@ -273,7 +273,7 @@ fn the_voters_of_a_shard_stand_in_different_zones() {
 }
 
 #[test]
-fn a_step_that_no_majority_could_agree_on_is_not_taken() {
+fn membership_change_without_a_reachable_quorum_is_not_planned() {
     let member = |node, leaving, lost| Member { node: NodeId(node), name: "".into(), zone: "".into(), leaving, lost };
     let shard = Placed { voters: [1, 2, 3].map(NodeId).into(), next: Vec::new(), leader: Some(NodeId(1)) };
     // Two would be left, one of which does not answer.
@@ -282,7 +282,7 @@ fn a_step_that_no_majority_could_agree_on_is_not_taken() {
 }
 
 #[test]
-fn meta_has_an_odd_number_of_voters_and_keeps_those_that_it_has() {
+fn meta_group_prefers_an_odd_voter_count_and_keeps_current_voters() {
     let members = |count| -> Vec<_> {
         let member =
             |node| Member { node: NodeId(node), name: "".into(), zone: "".into(), leaving: false, lost: false };

@@ -104,14 +104,14 @@ fn places_of_marks(bytes: &[u8]) -> Vec<usize> {
 }
 
 #[tokio::test]
-async fn what_was_written_is_read_again() {
+async fn written_entries_survive_reopening_the_directory() {
     let directory = filled().await;
     assert_eq!(entries_in(directory.path()).await.unwrap(), ENTRIES as usize);
     assert_eq!(entries_in(directory.path()).await.unwrap(), ENTRIES as usize);
 }
 
 #[tokio::test]
-async fn no_flipped_bit_among_durable_batches_is_overlooked() {
+async fn bit_flips_in_durable_batches_never_lose_entries_silently() {
     let directory = filled().await;
     let bytes = fs::read(journal(directory.path())).unwrap();
     let last = *places_of_marks(&bytes).last().unwrap();
@@ -132,7 +132,7 @@ async fn no_flipped_bit_among_durable_batches_is_overlooked() {
 }
 
 #[tokio::test]
-async fn without_one_of_its_files_a_directory_is_refused_or_whole_or_nobody_s() {
+async fn directory_missing_a_file_is_rejected_or_intact_or_has_no_node_identity() {
     let directory = settled().await;
     let mut refused = 0;
     for file in files(directory.path()) {
@@ -155,7 +155,7 @@ async fn without_one_of_its_files_a_directory_is_refused_or_whole_or_nobody_s() 
 }
 
 #[tokio::test]
-async fn no_damage_to_tables_is_overlooked() {
+async fn corrupt_table_files_never_lose_entries_silently() {
     let directory = settled().await;
     let tables: Vec<_> = files(directory.path()).into_iter().filter(|file| file.components().any(is_tables)).collect();
     assert!(!tables.is_empty());
@@ -183,7 +183,7 @@ fn is_tables(part: std::path::Component<'_>) -> bool {
 }
 
 #[tokio::test]
-async fn a_sector_of_zeros_among_durable_batches_refuses_the_directory() {
+async fn zeroed_sector_in_durable_batches_fails_the_open() {
     let directory = filled().await;
     let bytes = fs::read(journal(directory.path())).unwrap();
     let middle = places_of_marks(&bytes)[ENTRIES as usize / 2] / 512 * 512;
@@ -203,7 +203,7 @@ async fn a_damaged_directory_stays_refused() {
 }
 
 #[tokio::test]
-async fn a_hole_in_the_log_refuses_the_directory() {
+async fn gap_in_the_log_fails_the_open() {
     let directory = filled().await;
     let disk = Disk::open(directory.path(), no_failure()).unwrap();
     disk.group(GROUP).write_durably(vec![Change::remove(7)]).await.unwrap();
@@ -212,7 +212,7 @@ async fn a_hole_in_the_log_refuses_the_directory() {
 }
 
 #[tokio::test]
-async fn a_record_that_vanished_in_the_database_refuses_the_directory() {
+async fn record_missing_from_the_database_fails_the_open() {
     let directory = filled().await;
     {
         let database = fjall::Database::builder(directory.path().join("log")).open().unwrap();
@@ -224,7 +224,7 @@ async fn a_record_that_vanished_in_the_database_refuses_the_directory() {
 }
 
 #[tokio::test]
-async fn a_torn_tail_that_was_never_durable_is_given_up() {
+async fn torn_tail_that_was_never_durable_is_discarded() {
     let directory = tempfile::tempdir().unwrap();
     let disk = Disk::open(directory.path(), no_failure()).unwrap();
     disk.group(GROUP).write_durably(vec![Change::append(&entry(0))]).await.unwrap();

@@ -174,7 +174,7 @@ fn read_snapshots(records: &[Vec<u8>], read: impl Fn(&[u8]) -> String) -> Vec<St
 }
 
 #[test]
-fn the_log_of_a_shard_comes_to_what_it_came_to() {
+fn golden_shard_log_replays_to_the_same_state() {
     let commands: Vec<_> = shard_commands().iter().map(Command::encode).collect();
     formats::check(FOLDER, "shard-log", &log(&commands), |records| {
         let mut state = ShardState::default();
@@ -186,7 +186,7 @@ fn the_log_of_a_shard_comes_to_what_it_came_to() {
 }
 
 #[test]
-fn the_snapshot_of_a_shard_is_read_as_it_was_meant() {
+fn golden_shard_snapshot_decodes_to_the_same_state() {
     let mut state = ShardState::default();
     // Before and after the session is replaced.
     let mut records = Vec::new();
@@ -206,7 +206,7 @@ fn the_snapshot_of_a_shard_is_read_as_it_was_meant() {
 }
 
 #[test]
-fn the_log_and_the_snapshot_of_meta_come_to_what_they_came_to() {
+fn golden_meta_log_and_snapshot_yield_the_same_state() {
     let commands: Vec<_> = meta_commands().iter().map(MetaCommand::encode).collect();
     // One entry per command, because ids are derived from the log index.
     let entries = (1..).zip(&commands).map(|(index, command)| {
@@ -230,7 +230,7 @@ fn the_log_and_the_snapshot_of_meta_come_to_what_they_came_to() {
 }
 
 #[test]
-fn votes_and_a_nodes_identity_are_read_as_they_were_meant() {
+fn golden_votes_and_node_identity_decode_to_the_same_values() {
     let votes = [Vote::new(7, 3), Vote::new_committed(8, 1)].map(|vote| codec::encode_vote(&vote));
     formats::check(FOLDER, "votes", &votes, |records| {
         records.iter().map(|record| format!("{:?}", codec::decode_vote(record))).collect()

@@ -88,7 +88,7 @@ async fn when_a_leader_s_process_has_ended_the_others_elect_another_at_once() {
 
 /// The followers cannot rule out that a partitioned leader is still leading.
 #[tokio::test]
-async fn a_leader_that_is_only_out_of_reach_keeps_its_lease() {
+async fn partitioned_leader_keeps_its_lease() {
     let cluster = Cluster::in_memory(3, 3, long_timeouts()).await;
     cluster.propose("bind").await;
     let leader = cluster.leader().await;
@@ -102,7 +102,7 @@ async fn a_leader_that_is_only_out_of_reach_keeps_its_lease() {
 
 /// A standalone node has no replicas, so it needs no log.
 #[tokio::test]
-async fn a_node_that_is_alone_applies_commands_in_order_and_logs_none() {
+async fn standalone_node_applies_commands_in_order_without_a_log() {
     let cluster = Cluster::in_memory(1, 1, RaftSettings::alone()).await;
     let group = cluster.group(cluster.leader().await);
     let (logged, mut applied) = (group.status().last_log, group.applied());
@@ -116,7 +116,7 @@ async fn a_node_that_is_alone_applies_commands_in_order_and_logs_none() {
 
 /// The only traffic in an idle group is the leader's heartbeats.
 #[tokio::test(start_paused = true)]
-async fn an_idle_group_keeps_its_leader_and_hears_of_it_at_each_heartbeat() {
+async fn idle_group_keeps_its_leader_and_sends_only_heartbeats() {
     let cluster = Cluster::in_memory(3, 3, RaftSettings::default()).await;
     cluster.propose("before").await;
     let leader = cluster.leader().await;
@@ -144,7 +144,7 @@ async fn concurrent_proposals_share_entries_and_each_gets_its_own_reply() {
 }
 
 #[tokio::test]
-async fn a_machine_that_names_things_by_index_gets_an_entry_for_each_command() {
+async fn state_machine_that_uses_log_indexes_gets_one_entry_per_command() {
     let host = RaftHost::in_memory(long_timeouts(), no_failure());
     let group = host.open_group(GROUP, NodeId(1), Indexed, Arc::new(Nobody)).await.unwrap();
     group.initialize(&[router(1)]).await.unwrap();
@@ -174,7 +174,7 @@ async fn a_request_for_another_node_is_refused() {
 
 /// The leader may still rely on this follower for its lease, and serve reads locally.
 #[tokio::test]
-async fn a_follower_that_comes_back_gives_nobody_else_its_vote_before_the_lease_is_over() {
+async fn restarted_follower_refuses_other_candidates_until_the_lease_expires() {
     let lease = Duration::from_secs(10);
     let settings = RaftSettings { election_timeout: (Duration::from_millis(600), lease), ..settings() };
     let mut cluster = Cluster::on_disk(3, settings).await;
@@ -219,7 +219,7 @@ async fn all_members_apply_the_same_commands() {
 }
 
 #[tokio::test]
-async fn a_follower_names_the_leader_to_those_who_propose_to_it() {
+async fn follower_rejects_proposals_with_a_leader_hint() {
     let cluster = Cluster::in_memory(3, 3, settings()).await;
     let leader = cluster.leader().await;
     let follower = cluster.group(leader % 3 + 1);
@@ -229,7 +229,7 @@ async fn a_follower_names_the_leader_to_those_who_propose_to_it() {
 }
 
 #[tokio::test]
-async fn the_others_go_on_when_the_leader_is_lost() {
+async fn group_keeps_committing_after_leader_failure() {
     let mut cluster = Cluster::in_memory(3, 3, settings()).await;
     cluster.propose("before").await;
     let lost = cluster.leader().await;
@@ -241,7 +241,7 @@ async fn the_others_go_on_when_the_leader_is_lost() {
 }
 
 #[tokio::test]
-async fn a_leader_that_is_cut_off_knows_that_it_leads_no_more_and_what_it_proposed_is_undecided() {
+async fn partitioned_leader_steps_down_and_reports_its_proposal_undecided() {
     let cluster = Cluster::in_memory(3, 3, settings()).await;
     cluster.propose("before").await;
     let cut_off = cluster.leader().await;
@@ -278,7 +278,7 @@ async fn a_follower_that_missed_purged_entries_gets_a_snapshot() {
 }
 
 #[tokio::test]
-async fn everything_is_there_again_after_all_nodes_were_restarted() {
+async fn state_survives_a_restart_of_all_nodes() {
     let settings = RaftSettings { snapshot_every: 10, keep_entries: 2, ..settings() };
     let mut cluster = Cluster::on_disk(3, settings).await;
     for _ in 0..25 {
@@ -297,7 +297,7 @@ async fn everything_is_there_again_after_all_nodes_were_restarted() {
 }
 
 #[tokio::test]
-async fn a_closed_group_can_be_opened_again_with_all_it_had() {
+async fn closed_group_reopens_with_its_state_intact() {
     let cluster = Cluster::on_disk(1, long_timeouts()).await;
     for _ in 0..20 {
         cluster.propose("before").await;
@@ -327,7 +327,7 @@ async fn a_node_remembers_its_identity() {
 }
 
 #[tokio::test]
-async fn contradicting_times_are_refused() {
+async fn inconsistent_heartbeat_and_election_timeouts_are_rejected() {
     let settings = RaftSettings { heartbeat: Duration::from_secs(3), ..RaftSettings::default() };
     let host = RaftHost::in_memory(settings, no_failure());
     let opened = host.open_group(GROUP, NodeId(1), Ledger::default(), Arc::new(Nobody)).await;

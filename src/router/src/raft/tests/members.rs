@@ -9,7 +9,7 @@ use super::cluster::{Cluster, router, settings, wait_for, wait_for_commands};
 use crate::raft::{ChangeError, RaftSettings};
 
 #[tokio::test]
-async fn a_group_grows_from_one_member_to_three_and_moves_away_from_its_founder() {
+async fn group_grows_from_one_voter_to_three_and_removes_the_bootstrap_node() {
     let cluster = Cluster::in_memory(4, 1, settings()).await;
     cluster.propose("alone").await;
     let founder = cluster.group(1);
@@ -42,7 +42,7 @@ async fn a_group_of_one_moves_to_another_node() {
 
 /// A new member that never catches up does not block the group, and the next change removes it.
 #[tokio::test]
-async fn a_change_that_can_t_be_finished_is_given_up_for_another() {
+async fn stalled_membership_change_is_superseded_by_the_next() {
     let cluster = Cluster::in_memory(3, 1, settings()).await;
     cluster.propose("alone").await;
     cluster.wires.cut(2);
@@ -54,7 +54,7 @@ async fn a_change_that_can_t_be_finished_is_given_up_for_another() {
 }
 
 #[tokio::test]
-async fn a_leader_hands_over_and_leads_no_more() {
+async fn leader_steps_down_after_leadership_transfer() {
     let cluster = Cluster::in_memory(3, 3, settings()).await;
     cluster.propose("before").await;
     let leader = cluster.leader().await;
@@ -68,7 +68,7 @@ async fn a_leader_hands_over_and_leads_no_more() {
 
 /// The transfer's target may have just died. The leader keeps leading, so no election is needed.
 #[tokio::test]
-async fn a_leadership_is_kept_from_who_does_not_answer() {
+async fn leadership_is_not_transferred_to_an_unreachable_node() {
     let cluster = Cluster::in_memory(3, 3, settings()).await;
     cluster.propose("before").await;
     let leader = cluster.leader().await;
@@ -84,7 +84,7 @@ async fn a_leadership_is_kept_from_who_does_not_answer() {
 }
 
 #[tokio::test]
-async fn only_a_leader_can_hand_over_and_only_to_a_voter() {
+async fn only_the_leader_can_transfer_leadership_and_only_to_a_voter() {
     let cluster = Cluster::in_memory(3, 3, settings()).await;
     let leader = cluster.leader().await;
     let stranger = cluster.group(leader).transfer_leadership(NodeId(9), ready(())).await;
@@ -97,7 +97,7 @@ async fn only_a_leader_can_hand_over_and_only_to_a_voter() {
 
 /// A standalone node keeps no log that it could replicate to a new member.
 #[tokio::test]
-async fn a_node_that_is_alone_takes_no_other_member() {
+async fn standalone_node_rejects_new_members() {
     let cluster = Cluster::in_memory(1, 1, RaftSettings::alone()).await;
     let refused = cluster.group(1).reshape(&[1, 2].map(router), &[], ready(())).await;
     assert!(matches!(refused, Err(ChangeError::Refused(_))), "{refused:?}");

@@ -82,14 +82,14 @@ mod tests {
     }
 
     #[test]
-    fn copies_of_chat_states_are_left_out() {
+    fn carbons_of_chat_states_are_dropped() {
         let mut mailbox = CsiBuffer::default();
         assert!(mailbox.keep(&message(Flags::CHAT_STATE | Flags::COPY)));
         assert!(mailbox.take().is_empty());
     }
 
     #[test]
-    fn the_last_presence_and_chat_state_of_each_sender_wait() {
+    fn latest_presence_and_chat_state_per_sender_are_buffered() {
         let mut mailbox = CsiBuffer::default();
         let (romeo, nurse) = ("romeo@example.net/orchard", "nurse@example.com/house");
         assert!(mailbox.keep(&presence(romeo, "away")));
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn what_matters_does_not_wait() {
+    fn important_stanzas_are_not_buffered() {
         let mut mailbox = CsiBuffer::default();
         for flags in [Flags::BODY, Flags::CHAT_STATE | Flags::BODY, Flags::CHAT_STATE | Flags::OTHER, Flags::MARKER] {
             assert!(!mailbox.keep(&message(flags)), "{flags:?}");
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn so_many_wait_and_no_more() {
+    fn csi_buffer_size_is_bounded() {
         let mut mailbox = CsiBuffer::default();
         for number in 0..BUFFERED_MAX {
             assert!(mailbox.keep(&presence(&format!("room@example.com/{number}"), "away")));

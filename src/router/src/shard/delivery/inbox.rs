@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_are_taken_once_and_in_order() {
+    fn duplicate_and_out_of_order_frames_are_detected() {
         let mut inbox = Inbox::default();
         assert_eq!(inbox.arrive(Sequence(1)), Arrival::Next);
         assert_eq!(inbox.arrive(Sequence(1)), Arrival::Duplicate);
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_frame_holds_back_those_behind_it() {
+    fn unfinished_frame_delays_the_ack_of_later_frames() {
         let mut inbox = Inbox::default();
         for sequence in 1..=3 {
             inbox.arrive(Sequence(sequence));
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_leader_goes_on_behind_what_was_accepted() {
+    fn new_leader_resumes_after_the_last_accepted_frame() {
         let mut inbox = Inbox::inherited(Sequence(7), Sequence(8));
         assert_eq!(inbox.arrive(Sequence(7)), Arrival::Duplicate);
         assert_eq!(inbox.arrive(Sequence(8)), Arrival::Repeated);

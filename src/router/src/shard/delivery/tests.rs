@@ -61,7 +61,7 @@ fn two_sessions_behind_one_manager_share_a_frame() {
 }
 
 #[test]
-fn what_finds_the_link_full_is_sent_later_in_order() {
+fn stanzas_blocked_by_a_full_link_are_sent_later_in_order() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(1);
     delivery.bound(KEY, link.clone());
@@ -79,7 +79,7 @@ fn what_finds_the_link_full_is_sent_later_in_order() {
 }
 
 #[test]
-fn a_session_of_an_earlier_leader_gets_its_stanzas_once_it_is_announced() {
+fn inherited_session_gets_its_stanzas_once_its_manager_announces_it() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
     delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
@@ -94,7 +94,7 @@ fn a_session_of_an_earlier_leader_gets_its_stanzas_once_it_is_announced() {
 }
 
 #[test]
-fn an_old_epoch_is_not_heard_and_what_was_meant_for_it_is_for_the_new_one() {
+fn old_epoch_is_ignored_and_its_stanzas_go_to_the_new_epoch() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     delivery.bound(SessionKey { number: 1, epoch: 2 }, link);
@@ -107,7 +107,7 @@ fn an_old_epoch_is_not_heard_and_what_was_meant_for_it_is_for_the_new_one() {
 /// P6: of two concurrent resumptions, the earlier one may still be pending briefly after the later one has won. It must not fence the new
 /// epoch.
 #[test]
-fn who_waits_for_an_epoch_that_is_over_keeps_nobody_from_being_heard() {
+fn pending_resumption_of_stale_epoch_does_not_fence_the_new_epoch() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     delivery.bound(KEY, link.clone());
@@ -119,7 +119,7 @@ fn who_waits_for_an_epoch_that_is_over_keeps_nobody_from_being_heard() {
 }
 
 #[test]
-fn what_was_not_taken_is_given_back_when_the_session_ends() {
+fn unconfirmed_stanzas_are_returned_when_the_session_ends() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     delivery.bound(KEY, link);
@@ -131,7 +131,7 @@ fn what_was_not_taken_is_given_back_when_the_session_ends() {
 
 /// P1: the manager may no longer accept an in-flight stanza, so its ack guard stays with the undelivered stanza.
 #[test]
-fn what_is_on_its_way_to_a_session_that_ends_is_still_waited_for() {
+fn in_flight_stanza_keeps_its_ack_guard_when_the_session_ends() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     delivery.bound(KEY, link);
@@ -166,7 +166,7 @@ fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again()
 }
 
 #[test]
-fn what_comes_for_a_session_that_has_left_its_manager_waits_here() {
+fn stanzas_for_a_session_that_left_its_manager_stay_in_the_outbox() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     delivery.bound(KEY, link);
@@ -182,7 +182,7 @@ fn what_comes_for_a_session_that_has_left_its_manager_waits_here() {
 
 /// P1: an offline message stays in the message store until one of its recipient sessions has taken it.
 #[test]
-fn a_message_is_not_taken_while_all_lag_or_have_just_left_that_were_handed_it() {
+fn message_is_not_taken_while_all_its_recipient_sessions_lag_or_just_left() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let other = SessionKey { number: 2, epoch: 1 };
     let [(narrow, _narrow), (wide, _wide)] = [1, 8].map(link);
@@ -217,7 +217,7 @@ fn a_message_is_not_taken_while_all_lag_or_have_just_left_that_were_handed_it() 
 }
 
 #[test]
-fn a_stream_that_asks_to_be_bound_again_over_a_new_link_gets_everything_there() {
+fn rebind_over_a_new_link_retransmits_all_stanzas() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (first, _receiver) = link(8);
     delivery.bound(KEY, first.clone());
@@ -236,7 +236,7 @@ fn a_stream_that_asks_to_be_bound_again_over_a_new_link_gets_everything_there() 
 }
 
 #[test]
-fn a_session_bound_over_a_link_that_has_gone_is_not_known_to_have_one() {
+fn session_bound_over_a_lost_link_counts_as_unannounced() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     link.set_gone();
@@ -260,7 +260,7 @@ fn a_full_outbox_ends_its_session_once_and_loses_nothing() {
 
 /// P1: even the stanza that overflows the outbox must not count as held by other sessions.
 #[test]
-fn all_that_a_full_outbox_holds_was_handed_to_nobody_else() {
+fn stanzas_in_a_full_outbox_do_not_count_as_held_by_other_sessions() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     for _ in 0..=super::outbox::STANZAS_MAX {
         delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
@@ -271,7 +271,7 @@ fn all_that_a_full_outbox_holds_was_handed_to_nobody_else() {
 /// P1: a message for a vanished resource went to all other sessions (RFC 6121 §8.5.3.2.1). Each session that ends leaves the
 /// responsibility to the remaining ones.
 #[test]
-fn who_is_the_last_to_hold_what_was_for_another_device_answers_for_it() {
+fn last_session_holding_a_rerouted_message_is_responsible_for_it() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let other = SessionKey { number: 2, epoch: 1 };
     let gone = Jid::parse("juliet@example.com/gone").expect("a JID");
@@ -283,7 +283,7 @@ fn who_is_the_last_to_hold_what_was_for_another_device_answers_for_it() {
 }
 
 #[test]
-fn after_the_end_nothing_is_delivered_and_what_was_not_sent_is_given_back() {
+fn close_stops_delivery_and_returns_unsent_stanzas() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(1);
     delivery.bound(KEY, link);
@@ -304,7 +304,7 @@ fn presence(show: &str) -> Arc<Envelope> {
 
 /// XEP-0352: sequence numbers have no gaps, and only stanzas in the CSI buffer can be reordered.
 #[test]
-fn what_can_wait_goes_before_the_next_stanza_that_can_not() {
+fn csi_buffer_is_flushed_before_the_next_urgent_stanza() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     delivery.bound(KEY, link.clone());
@@ -329,7 +329,7 @@ fn what_can_wait_goes_before_the_next_stanza_that_can_not() {
 }
 
 #[test]
-fn a_leader_that_was_not_told_of_the_beginning_knows_that_presence_was_missed() {
+fn new_leader_assumes_an_already_inactive_client_missed_presence() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     delivery.announced(KEY, link, Progress::default());
@@ -339,7 +339,7 @@ fn a_leader_that_was_not_told_of_the_beginning_knows_that_presence_was_missed() 
 }
 
 #[test]
-fn announcing_a_session_again_and_again_takes_no_room() {
+fn repeated_session_announcements_do_not_grow_the_lagging_list() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
@@ -351,7 +351,7 @@ fn announcing_a_session_again_and_again_takes_no_room() {
 
 /// P4: senders retransmit the messages that earlier leaders stored, in any order, and the session may be announced again in between.
 #[test]
-fn an_older_entry_that_comes_after_a_younger_one_is_sent_all_the_same() {
+fn older_stored_message_is_delivered_after_a_newer_one() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, mut receiver) = link(8);
     let entry = |id: &str, logged| {
@@ -375,7 +375,7 @@ fn an_older_entry_that_comes_after_a_younger_one_is_sent_all_the_same() {
 
 /// P4: an older entry is also delivered if yet another leader took over before it arrived.
 #[test]
-fn an_older_entry_comes_also_from_the_leader_after_the_next() {
+fn older_stored_message_is_delivered_after_two_leader_changes() {
     let delivery = Delivery::new(ShardId(0), Term(3), Arc::default());
     let (link, mut receiver) = link(8);
     let entries = Entries::new(0, [10, 30]);
@@ -390,7 +390,7 @@ fn an_older_entry_comes_also_from_the_leader_after_the_next() {
 
 /// P2: an earlier leader flushed the offline messages, and failed before the message store recorded that.
 #[test]
-fn what_has_waited_is_not_handed_on_again_to_who_has_it() {
+fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
     let flush_offline = |delivery: &Delivery| {
         for (id, logged) in [("waits for long", 10), ("had before", 20), ("waits", 30)] {
             let mut waited = Envelope { logged, ..Envelope::clone(&message(id)) };
@@ -421,7 +421,7 @@ fn what_has_waited_is_not_handed_on_again_to_who_has_it() {
 /// XEP-0280 §7: the session received carbons while it declined messages. An offline message is flushed to it only if the carbon might not
 /// arrive.
 #[test]
-fn what_has_waited_is_not_handed_on_to_who_has_a_copy() {
+fn offline_message_is_not_flushed_to_a_session_that_has_its_carbon() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     delivery.bound(KEY, link);
@@ -442,7 +442,7 @@ fn what_has_waited_is_not_handed_on_to_who_has_a_copy() {
 /// P1: an earlier leader sent the session two carbons, and its client acked one. The session that had the originals has ended, so they are
 /// redelivered.
 #[test]
-fn what_comes_again_is_sent_to_who_has_but_a_copy_that_its_client_has_not_got() {
+fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, mut receiver) = link(8);
     let entry = |id: &str, logged, flags| Arc::new(Envelope { logged, flags, ..Envelope::clone(&message(id)) });
@@ -462,7 +462,7 @@ fn what_comes_again_is_sent_to_who_has_but_a_copy_that_its_client_has_not_got() 
 
 /// P1: both devices received the message, and only one of them remains.
 #[test]
-fn who_is_passed_over_with_a_message_answers_for_it() {
+fn session_skipped_as_a_duplicate_becomes_responsible_for_the_message() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     let other = SessionKey { number: 2, epoch: 1 };
@@ -477,7 +477,7 @@ fn who_is_passed_over_with_a_message_answers_for_it() {
 
 /// P3: the session that was bound first became available later than the other.
 #[test]
-fn what_absent_sessions_hold_is_shared_in_its_order() {
+fn messages_of_detached_sessions_are_shared_in_order() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let other = SessionKey { number: 2, epoch: 1 };
     let juliet = Jid::parse("juliet@example.com").expect("a JID");
@@ -492,7 +492,7 @@ fn what_absent_sessions_hold_is_shared_in_its_order() {
 
 /// P2, P3: a chat state stays in an inactive client's CSI buffer, so that client gets it after newer stanzas.
 #[test]
-fn what_absent_sessions_hold_in_different_orders_is_shared_once() {
+fn differently_ordered_queues_of_detached_sessions_merge_without_duplicates() {
     let [first, second, alone] = ["1", "2", "3"].map(message);
     let mut shared = vec![first.clone(), second.clone()];
     merge(&mut shared, vec![second.clone(), alone.clone(), first.clone()]);
@@ -509,7 +509,7 @@ fn said(id: &str, logged: u64, flags: Flags) -> Arc<Envelope> {
 /// P2: a room's new leader has already retransmitted the newest messages when the old leader's originals arrive, which are not flagged as
 /// retransmissions.
 #[test]
-fn what_a_room_s_old_leader_says_behind_the_new_one_is_not_heard() {
+fn late_messages_from_old_room_leader_are_deduplicated() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     delivery.bound(KEY, link);
@@ -528,7 +528,7 @@ fn what_a_room_s_old_leader_says_behind_the_new_one_is_not_heard() {
 /// P2: the room's messages are also deduplicated if the session's shard has a new leader too, to which the manager has not yet announced
 /// the session.
 #[test]
-fn what_a_room_s_old_leader_says_before_the_session_is_announced_is_heard_once() {
+fn room_messages_are_deduplicated_before_the_session_is_announced() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
     let none = Flags::default();

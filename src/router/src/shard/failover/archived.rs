@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_proposal_speaks_of_so_many_entries_and_the_next_one_of_the_rest() {
+    fn redeliveries_over_the_entry_limit_go_into_the_next_proposal() {
         let redelivery = |number, entries: usize| Redelivery {
             key: SessionKey { number, epoch: 1 },
             more: (0..entries as u64).map(LogId).collect(),

@@ -126,7 +126,7 @@ mod tests {
     use crate::shard::state::Outcome;
 
     #[test]
-    fn a_new_group_begins_with_all_that_is_left() {
+    fn recovered_raft_group_starts_with_all_surviving_state() {
         let mut left = ShardState::default();
         let mut last = None;
         for stream in 0..2 * AT_ONCE as u64 + 1 {

@@ -366,7 +366,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_counts_of_ended_sessions_are_kept_for_a_while() {
+    fn handled_counts_of_ended_sessions_are_kept_up_to_a_limit() {
         let digest = |number: usize| {
             let mut bytes = [0; 32];
             bytes[..8].copy_from_slice(&number.to_be_bytes());

@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn events_of_an_account_run_in_order_and_what_follows_from_one_goes_first() {
+    fn account_events_run_in_order_with_follow_up_events_first() {
         let queues = Queues::default();
         let account = start(&queues, ended(1));
         assert!(matches!(queues.push(&juliet(), ended(2)), Pushed::Waits));
@@ -388,7 +388,7 @@ mod tests {
 
     /// P3: completed writes are older than the queued events, and keep their order.
     #[test]
-    fn what_has_become_durable_goes_before_what_waits_and_behind_what_was_not_taken() {
+    fn completed_writes_run_in_order_before_queued_events() {
         let queues = Queues::default();
         let account = start(&queues, ended(1));
         queues.push(&juliet(), message());
@@ -405,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn held_events_wait_and_run_in_order_when_the_leadership_is_sure_again() {
+    fn suspended_events_run_in_order_when_leadership_is_confirmed() {
         let queues = Queues::default();
         let account = start(&queues, ended(1));
         assert_eq!(queues.enter(Phase::Suspended).len(), 0);
@@ -417,7 +417,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_at_the_end_is_handed_on_before_what_comes_later() {
+    fn queued_events_are_forwarded_before_later_ones_when_leadership_ends() {
         let queues = Queues::default();
         let account = start(&queues, ended(1));
         queues.push(&juliet(), ended(2));
@@ -430,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn stanzas_to_an_account_are_held_for_a_moment_only() {
+    fn suspended_leader_holds_inbound_stanzas_only_briefly() {
         let queues = Queues::default();
         let account = start(&queues, ended(1));
         queues.push(&juliet(), ended(2));
@@ -452,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_held_is_handed_on_when_the_leadership_ends_after_all() {
+    fn suspended_events_are_forwarded_when_leadership_ends() {
         let queues = Queues::default();
         queues.enter(Phase::Suspended);
         queues.push(&juliet(), ended(1));
@@ -461,7 +461,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_queue_refuses_what_may_be_refused_and_nothing_else() {
+    fn full_queue_refuses_only_refusable_events() {
         let queues = Queues::default();
         let _running = start(&queues, ended(1));
         for _ in 0..WAITING_MAX {
@@ -481,7 +481,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_nest_only_so_deep() {
+    fn inline_run_nesting_depth_is_limited() {
         fn nest(depth: u32) -> u32 {
             let mut deepest = depth;
             let inner = Box::pin(async { deepest = nest(depth + 1) });

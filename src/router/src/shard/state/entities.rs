@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn records_come_and_go_and_an_entity_without_any_is_forgotten() {
+    fn entity_is_removed_with_its_last_record() {
         let coven = BareJid::parse("coven@rooms.example.com").expect("a JID");
         let mut entities = Entities::default();
         let entered = vec![change("firstwitch", Some("1")), change("secondwitch", Some("2"))];
@@ -92,7 +92,7 @@ mod tests {
 
     /// Granting voice to thousands of visitors at once produces more changes than fit in one message.
     #[test]
-    fn many_changes_come_in_pieces_and_few_stay_together() {
+    fn large_change_sets_are_split_and_small_ones_are_not() {
         let change = |number: usize, bytes: usize| RecordChange {
             name: number.to_string(),
             value: Some(vec![b'x'; bytes].into()),

@@ -73,7 +73,7 @@ fn resume(state: &mut ShardState, key: SessionKey, by: &str, stream: u64) -> Out
 }
 
 #[test]
-fn a_detached_session_stays_bound_and_goes_on_in_its_next_epoch() {
+fn detached_session_stays_bound_and_resumes_in_the_next_epoch() {
     let mut state = ShardState::default();
     let session = key(&bind(&mut state, "juliet@example.com/balcony", 1));
     state.apply(Command::MakeResumable { key: session, resumption: resumption() });
@@ -90,7 +90,7 @@ fn a_detached_session_stays_bound_and_goes_on_in_its_next_epoch() {
 }
 
 #[test]
-fn what_a_session_is_owed_is_remembered_until_it_has_it() {
+fn pending_entries_are_kept_until_the_session_receives_them() {
     let mut state = ShardState::default();
     let session = key(&bind(&mut state, "juliet@example.com/balcony", 1));
     state.apply(Command::MakeResumable { key: session, resumption: resumption() });
@@ -115,7 +115,7 @@ fn what_a_session_is_owed_is_remembered_until_it_has_it() {
 }
 
 #[test]
-fn of_two_who_resume_a_session_at_once_one_has_it_and_a_repeated_one_gets_what_it_has() {
+fn concurrent_resumptions_have_one_winner_and_retries_are_idempotent() {
     let mut state = ShardState::default();
     let session = key(&bind(&mut state, "juliet@example.com/balcony", 1));
     assert_eq!(resume(&mut state, session, "cm-2", 4), Outcome::Unknown, "nobody asked for that");

@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_of_the_time_between_two_turns_is_forgotten_whatever_the_clock_says() {
+    fn deduplication_window_covers_the_last_interval_despite_clock_skew() {
         let mut window_start = WindowStart::default();
         let mut since = |at| {
             window_start.turn(Timestamp(at));

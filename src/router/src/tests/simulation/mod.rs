@@ -18,7 +18,7 @@
 //! | [`one_order`], [`occupants`], [`visits`] | checks of rooms: message order, occupancy, and joins and leaves |
 //! | [`bugs`], [`epochs`] | planted bugs that the simulation must find |
 //!
-//! `VESTA_SIMULATION_SEEDS=300..400 tests/run promises_hold --no-capture` runs other seeds. With `VESTA_SIMULATION_BUG=NoFence`, it runs
+//! `VESTA_SIMULATION_SEEDS=300..400 tests/run account_invariants --no-capture` runs other seeds. With `VESTA_SIMULATION_BUG=NoFence`, it runs
 //! them until one finds that bug. `VESTA_SIMULATION_LOG=vesta_router=debug` shows the routers' logs. To run another scenario, replace
 //! `promises_hold` with `rooms_hold` (rooms), `contacts_are_told` (contacts), `phones_keep` (phones) or `no_archive_come` (accounts
 //! without archives).
@@ -62,9 +62,9 @@ use runs::{Outcome, run};
 
 /// The names of the tests that run one seed when started in their own process.
 const ACCOUNTS: &str = "tests::simulation::one_seed";
-const NO_ARCHIVE: &str = "tests::simulation::one_seed_without_archives";
+const NO_ARCHIVE: &str = "tests::simulation::accounts_scenario_without_archives_runs_one_seed";
 const ROOMS: &str = "tests::simulation::one_seed_in_rooms";
-const CONTACTS: &str = "tests::simulation::one_seed_among_contacts";
+const CONTACTS: &str = "tests::simulation::contacts_scenario_runs_one_seed";
 const PHONES: &str = "tests::simulation::one_seed_with_phones";
 /// The minimum number of acked stanzas for a run to be meaningful.
 const TELLING: usize = 100;
@@ -114,7 +114,7 @@ fn one_seed() {
 
 #[test]
 #[ignore = "the other tests start it, in a process for each seed"]
-fn one_seed_without_archives() {
+fn accounts_scenario_without_archives_runs_one_seed() {
     perform(|seed| accounts::play(seed, runs::bug(), Archives::None));
 }
 
@@ -126,7 +126,7 @@ fn one_seed_in_rooms() {
 
 #[test]
 #[ignore = "the other tests start it, in a process for each seed"]
-fn one_seed_among_contacts() {
+fn contacts_scenario_runs_one_seed() {
     perform(|seed| contacts::play(seed, runs::bug()));
 }
 
@@ -151,27 +151,27 @@ fn hold(play: &str) {
 }
 
 #[test]
-fn the_promises_hold_whatever_the_seed() {
+fn account_invariants_hold_across_seeds() {
     hold(ACCOUNTS);
 }
 
 #[test]
-fn messages_in_no_archive_come_whatever_the_seed() {
+fn delivery_invariants_hold_without_archives_across_seeds() {
     hold(NO_ARCHIVE);
 }
 
 #[test]
-fn rooms_hold_whatever_the_seed() {
+fn room_invariants_hold_across_seeds() {
     hold(ROOMS);
 }
 
 #[test]
-fn contacts_are_told_whatever_the_seed() {
+fn presence_invariants_hold_across_seeds() {
     hold(CONTACTS);
 }
 
 #[test]
-fn phones_keep_their_sessions_whatever_the_seed() {
+fn phones_keep_their_sessions_across_seeds() {
     hold(PHONES);
 }
 
@@ -185,14 +185,14 @@ fn hold_again(play: &str, once_failed: &[u64]) {
 
 /// A handover before a manager is linked, and one just after a broken link.
 #[test]
-fn contacts_are_told_under_seeds_that_once_failed() {
+fn presence_invariants_hold_for_regression_seeds() {
     hold_again(CONTACTS, &[107, 171]);
 }
 
 /// Covers a join response lost with a second leader, a retransmitted join with and without a preceding leave, and messages sent after a
 /// session has ended.
 #[test]
-fn rooms_hold_under_seeds_that_once_failed() {
+fn room_invariants_hold_for_regression_seeds() {
     hold_again(ROOMS, &[43, 259, 385, 381]);
 }
 

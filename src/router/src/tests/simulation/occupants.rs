@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_who_has_lost_a_session_is_seen_to_leave() {
+    fn only_occupants_that_lost_a_session_may_be_seen_leaving() {
         let leaves = |room, who| Movement { room, who, enters: false };
         let seen = [leaves(7, 1), leaves(7, 2), leaves(8, 2)];
         assert_eq!(moved(&seen, 7, &[1]), ["2 was seen to leave"]);
@@ -42,7 +42,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_refused_in_the_end_is_in_the_room_no_longer() {
+    fn occupant_counts_as_removed_if_its_last_message_is_refused() {
         let line = |to, sequence| Line { from: 1, to, sequence };
         let events = [Event::Sent(line(7, 1)), Event::Refused(line(7, 1)), Event::Sent(line(7, 2))];
         assert!(!is_silenced(&events, 7), "it may have been too late for the first one");

@@ -16,7 +16,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_one_speaker_says_behind_another_is_heard_behind_it() {
+    fn room_messages_from_different_senders_must_arrive_in_archive_order() {
         let [first, second, third] = [(1, 1), (2, 1), (1, 2)].map(|(from, sequence)| Line { from, to: 9, sequence });
         let archive = [first, second, third].map(|line| Row { id: String::new(), line: Ok(line) });
         assert_eq!(overtaken(&archive, &[first, second, third]).len(), 0);

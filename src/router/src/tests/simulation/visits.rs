@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_enters_is_in_when_the_subject_follows_their_own_presence() {
+    fn join_completes_when_the_subject_follows_self_presence() {
         let own = Envelope { id: Some("1".into()), ..Envelope::new(StanzaType::Presence(PresenceType::Available)) };
         let subject = Envelope { flags: Flags::SUBJECT, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)) };
         let after = |id: &str, heard: [&Envelope; 2]| {

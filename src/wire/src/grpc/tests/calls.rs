@@ -304,7 +304,7 @@ async fn snapshots_of_any_length_arrive_whole() {
 }
 
 #[tokio::test]
-async fn refusals_of_raft_calls_are_told_from_broken_links() {
+async fn raft_refusals_are_distinguished_from_broken_links() {
     let (router, dialer) = (router().await, dialer(Security::PlainText));
     let stopped = RaftRefusal::Stopped("the disk is full".to_owned());
     for (group, refusal) in [(2, stopped), (3, RaftRefusal::NoReplica(GroupId(3)))] {
@@ -328,7 +328,7 @@ async fn refusals_of_raft_calls_are_told_from_broken_links() {
 
 /// The groups share one link, and each append gets its own reply.
 #[tokio::test]
-async fn what_many_groups_append_is_answered_one_by_one() {
+async fn appends_of_groups_sharing_a_link_each_get_their_own_reply() {
     let (router, dialer) = (router().await, dialer(Security::PlainText));
     let astray = AppendRequest { receiver: Receiver { group: GroupId(1), node: NodeId(2) }, ..append(1, vec![]) };
     let beats = [append(1, vec![]), append(2, vec![]), append(3, vec![]), astray];
@@ -348,7 +348,7 @@ async fn what_many_groups_append_is_answered_one_by_one() {
 
 /// Followers need not wait for a leader whose process has exited.
 #[tokio::test]
-async fn followers_learn_whose_link_is_lost_and_whether_somebody_is_left_there() {
+async fn followers_learn_of_a_lost_leader_link_and_whether_its_process_exited() {
     let (lost, mut told) = mpsc::unbounded_channel();
     let services = Services { raft: Some(Arc::new(Bereaved(lost))), ..Services::default() };
     let router = TestRouter::start("sr-1", Security::PlainText, services).await;
@@ -396,7 +396,7 @@ async fn cluster_calls_arrive() {
 }
 
 #[tokio::test]
-async fn an_operator_is_served_over_the_socket() {
+async fn admin_api_is_served_over_the_unix_socket() {
     let directory = TempDir::new().expect("a directory");
     let path = directory.path().join("administration.socket");
     let listener = bind_socket(&path).expect("a socket");
@@ -435,7 +435,7 @@ async fn an_operator_is_served_over_the_socket() {
 }
 
 #[tokio::test]
-async fn a_socket_is_replaced_only_where_nobody_listens() {
+async fn only_a_stale_unix_socket_is_replaced() {
     let directory = TempDir::new().expect("a directory");
     let path = directory.path().join("administration.socket");
     let live = bind_socket(&path).expect("a socket");

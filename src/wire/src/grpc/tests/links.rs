@@ -44,7 +44,7 @@ async fn linked(security: Security) -> (TestRouter, ManagerLink, RouterLink) {
 }
 
 #[tokio::test]
-async fn frames_cross_both_ways_over_mutual_tls_and_the_peer_is_named() {
+async fn frames_flow_both_ways_over_mutual_tls_and_the_peer_is_identified() {
     let cluster = Cluster::new();
     let security = cluster.node(Role::SessionRouter, "sr-1");
     let mut router = TestRouter::start("sr-1", security, Services::default()).await;
@@ -76,7 +76,7 @@ async fn routers_forward_over_mutual_tls() {
 }
 
 #[tokio::test]
-async fn large_frames_cross_in_order() {
+async fn large_frames_arrive_in_order() {
     let (_router, manager, mut accepted) = linked(Security::PlainText).await;
     let tasks = TaskTracker::new();
     tasks.spawn(async move {
@@ -91,7 +91,7 @@ async fn large_frames_cross_in_order() {
 }
 
 #[tokio::test]
-async fn an_owner_that_does_not_read_stops_the_other_side() {
+async fn receiver_that_stops_reading_applies_backpressure_to_the_sender() {
     let (_router, manager, mut accepted) = linked(Security::PlainText).await;
     let total = 5 * FRAMES_MAX;
     // Both channels full, plus the frames buffered in the two pumps and the stream between them.
@@ -116,7 +116,7 @@ async fn an_owner_that_does_not_read_stops_the_other_side() {
 }
 
 #[tokio::test]
-async fn what_was_sent_before_leaving_arrives_and_then_the_end() {
+async fn frames_sent_before_closing_arrive_before_end_of_stream() {
     let (_router, manager, mut accepted) = linked(Security::PlainText).await;
     for number in 0..2000 {
         manager.sender.send(inbound(number, 10)).await.expect("the link is up");
@@ -130,7 +130,7 @@ async fn what_was_sent_before_leaving_arrives_and_then_the_end() {
 }
 
 #[tokio::test]
-async fn a_manager_sees_that_its_router_has_left() {
+async fn manager_sees_link_close_when_router_drops_it() {
     let (_router, mut manager, accepted) = linked(Security::PlainText).await;
     accepted.sender.send(ToManager::Pong).await.expect("the link is up");
     drop(accepted);
@@ -140,7 +140,7 @@ async fn a_manager_sees_that_its_router_has_left() {
 }
 
 #[tokio::test]
-async fn a_router_that_stops_ends_its_links_and_itself() {
+async fn router_shutdown_closes_links_and_ends_its_tasks() {
     let (router, mut manager, mut accepted) = linked(Security::PlainText).await;
     router.stop.cancel();
     assert!(manager.receiver.recv().await.is_none());
@@ -149,7 +149,7 @@ async fn a_router_that_stops_ends_its_links_and_itself() {
 }
 
 #[tokio::test]
-async fn a_frozen_router_is_noticed() {
+async fn unresponsive_router_link_is_detected() {
     let mut router = TestRouter::start("sr-1", Security::PlainText, Services::default()).await;
     let (through, frozen) = freezable(router.info.address.to_string()).await;
     let mut manager = dialer(Security::PlainText).attach(&through).await.expect("a link");

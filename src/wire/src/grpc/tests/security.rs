@@ -57,7 +57,7 @@ async fn each_role_may_call_its_services_and_no_other() {
 }
 
 #[tokio::test]
-async fn a_refused_role_is_told_so() {
+async fn unauthorized_role_gets_a_refusal_with_a_reason() {
     let cluster = Cluster::new();
     let router = TestRouter::start("sr-1", cluster.node(Role::SessionRouter, "sr-1"), all_services()).await;
     let error = dialer(cluster.node(Role::ConnectionManager, "cm-1")).forward(&router.info).await.expect_err("refused");
@@ -65,7 +65,7 @@ async fn a_refused_role_is_told_so() {
 }
 
 #[tokio::test]
-async fn only_the_router_that_was_meant_is_taken() {
+async fn dialer_rejects_certificate_with_wrong_role_or_name() {
     let cluster = Cluster::new();
     let managers = dialer(cluster.node(Role::ConnectionManager, "cm-1"));
     for (role, name) in
@@ -79,7 +79,7 @@ async fn only_the_router_that_was_meant_is_taken() {
 }
 
 #[tokio::test]
-async fn nodes_of_another_authority_are_turned_away_on_both_sides() {
+async fn certificates_from_another_ca_are_rejected_by_both_sides() {
     let (ours, theirs) = (Cluster::new(), Cluster::new());
     let mut router = TestRouter::start("sr-1", ours.node(Role::SessionRouter, "sr-1"), Services::default()).await;
     let error = dialer(theirs.node(Role::ConnectionManager, "cm-1")).attach(&router.info).await.expect_err("untrusted");
@@ -105,7 +105,7 @@ async fn plain_text_is_refused_where_tls_is_on() {
 }
 
 #[tokio::test]
-async fn nobody_at_the_address_is_not_a_refusal() {
+async fn unreachable_address_is_not_reported_as_a_refusal() {
     let nobody = RouterInfo { node: NodeId(1), name: "sr-1".into(), address: "127.0.0.1:1".into() };
     for address in ["127.0.0.1:1", "no port", ""] {
         let nobody = RouterInfo { address: address.into(), ..nobody.clone() };
@@ -130,7 +130,7 @@ fn a_changed_certificate_is_used_for_new_connections_and_a_broken_one_is_not() {
 }
 
 #[test]
-fn unusable_files_are_named() {
+fn tls_load_error_names_the_invalid_file() {
     let cluster = Cluster::new();
     let mut files = cluster.files(Role::SessionRouter, "sr-1");
     write(&files.key, "nonsense");

@@ -29,7 +29,7 @@ fn features(mechanisms: &[&str]) -> String {
 }
 
 #[test]
-fn who_we_are_is_said_only_inside_tls() {
+fn stream_header_includes_from_only_after_tls() {
     // RFC 6120 §4.7.1
     assert!(!Client::new(config()).tell(Event::Connected).contains(" from="));
     let secured = Client::new(config()).tell(Event::TlsEstablished(bindings()));
@@ -37,7 +37,7 @@ fn who_we_are_is_said_only_inside_tls() {
 }
 
 #[test]
-fn a_refusal_to_start_tls_stops_the_client() {
+fn client_aborts_on_starttls_failure() {
     let mut client = Client::new(config());
     client.tell(Event::Connected);
     let starttls = "<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>";
@@ -57,7 +57,7 @@ fn tls_is_used_wherever_it_is_offered() {
 }
 
 #[test]
-fn a_server_that_does_not_keep_to_the_protocol_stops_the_client() {
+fn client_aborts_on_server_protocol_violation() {
     let protocol = |outcome: Option<Result<String, Failure>>| matches!(outcome, Some(Err(Failure::Protocol(_))));
     assert!(protocol(outcome(&[&OPEN.replace(" version='1.0'", "")])));
     assert!(protocol(outcome(&[&OPEN.replace("im.example.com", "evil.example")])));
@@ -75,7 +75,7 @@ fn a_server_without_a_usable_mechanism_stops_the_client() {
 }
 
 #[test]
-fn a_success_without_proof_stops_the_client() {
+fn client_rejects_scram_success_without_server_signature() {
     let scram = features(&["SCRAM-SHA-256"]);
     let success = "<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>=</success>";
     assert_eq!(outcome(&[OPEN, &scram, success]), Some(Err(Failure::ServerNotAuthentic)));
@@ -101,7 +101,7 @@ const MANAGED: &str = "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/><sm xmlns
 
 /// XEP-0198 §5: resumption replaces resource binding.
 #[test]
-fn an_earlier_stream_goes_on_instead_of_a_new_session() {
+fn stream_resumption_replaces_resource_binding() {
     let (mut client, sent) = resuming(MANAGED);
     assert_eq!(sent, "<resume xmlns='urn:xmpp:sm:3' h='7' previd='some-long-id'/>");
     assert_eq!(client.hear("<resumed xmlns='urn:xmpp:sm:3' h='3' previd='some-long-id'/>"), "");
@@ -109,7 +109,7 @@ fn an_earlier_stream_goes_on_instead_of_a_new_session() {
 }
 
 #[test]
-fn after_a_refusal_a_resource_is_bound_on_the_same_stream() {
+fn failed_resumption_falls_back_to_binding_on_the_same_stream() {
     let (mut client, _) = resuming(MANAGED);
     let refusal =
         "<failed xmlns='urn:xmpp:sm:3' h='5'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
@@ -119,14 +119,14 @@ fn after_a_refusal_a_resource_is_bound_on_the_same_stream() {
 }
 
 #[test]
-fn where_streams_are_not_managed_a_resource_is_bound_at_once() {
+fn client_binds_immediately_if_stream_management_is_not_offered() {
     let (client, sent) = resuming(BIND);
     assert!(sent.contains("<resource>balcony</resource>"), "{sent}");
     assert_eq!(client.refusal, Some(Failed { condition: None, handled: None }));
 }
 
 #[test]
-fn an_answer_to_a_resumption_that_is_none_stops_the_client() {
+fn client_aborts_on_invalid_response_to_resume() {
     for answer in ["<resumed xmlns='urn:xmpp:sm:3'/>", "<enabled xmlns='urn:xmpp:sm:3'/>", "<message/>"] {
         let (mut client, _) = resuming(MANAGED);
         client.hear(answer);

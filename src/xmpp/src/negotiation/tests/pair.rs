@@ -122,7 +122,7 @@ impl Pair {
 const ESTABLISHED: &str = "juliet@im.example.com/balcony";
 
 #[test]
-fn client_and_server_come_up_over_starttls_and_over_direct_tls() {
+fn negotiation_succeeds_over_starttls_and_direct_tls() {
     for direct in [false, true] {
         let mut pair = Pair::new(offer(), config());
         pair.direct = direct;
@@ -132,7 +132,7 @@ fn client_and_server_come_up_over_starttls_and_over_direct_tls() {
 }
 
 #[test]
-fn client_and_server_come_up_by_every_mechanism() {
+fn negotiation_succeeds_with_every_sasl_mechanism() {
     for mechanism in Mechanism::ALL {
         for direct in [false, true] {
             let mut pair = Pair::new(offer(), Config { mechanisms: vec![*mechanism], ..config() });
@@ -147,14 +147,14 @@ fn client_and_server_come_up_by_every_mechanism() {
 }
 
 #[test]
-fn in_clear_both_sides_must_want_it() {
+fn plaintext_requires_both_sides_to_allow_it() {
     let clear = || Offer { starttls: false, require_tls: false, ..offer() };
     assert_eq!(Pair::new(clear(), Config { require_tls: false, ..config() }).run(), Ok(ESTABLISHED.into()));
     assert_eq!(Pair::new(clear(), config()).run(), Err(Failure::TlsNotOffered));
 }
 
 #[test]
-fn tls_that_is_stripped_stops_the_client() {
+fn client_aborts_when_starttls_is_stripped() {
     // T7: a man in the middle strips the STARTTLS feature.
     let mut pair = Pair::new(offer(), config());
     pair.edit = Box::new(|text| {
@@ -175,7 +175,7 @@ fn tls_that_is_stripped_stops_the_client() {
 }
 
 #[test]
-fn mechanisms_and_bindings_that_are_edited_on_the_way_are_found_out() {
+fn sasl_mechanism_and_channel_binding_downgrades_are_detected() {
     // T13
     let mut pair = Pair::new(offer(), config());
     pair.edit = Box::new(|text| text.replace("-PLUS", "-OTHER"));
@@ -211,7 +211,7 @@ fn a_domain_that_is_not_served_fails() {
 }
 
 #[test]
-fn a_resource_that_is_refused_fails() {
+fn refused_resource_binding_fails_negotiation() {
     let mut pair = Pair::new(offer(), config());
     pair.server.refusal = Some(crate::stanza_error::Condition::ResourceConstraint.into());
     assert!(matches!(pair.run(), Err(Failure::Bind(_))));

@@ -64,7 +64,7 @@ fn a_stream_error_of_the_client_is_answered_by_closing() {
 }
 
 #[test]
-fn a_client_logs_in_as_in_section_9_1() {
+fn login_matches_rfc_6120_section_9_1() {
     let mut server = Server::new(offer());
     assert_eq!(
         server.hear(OPEN),
@@ -111,7 +111,7 @@ fn a_client_logs_in_as_in_section_9_1() {
 }
 
 #[test]
-fn a_wrong_header_is_answered_with_ours_and_an_error() {
+fn invalid_stream_header_gets_a_response_header_and_stream_error() {
     // RFC 6120 §4.7.2, §4.7.5, §4.9.1.2, §4.9.3.6
     for (attributes, condition) in [
         ("version='1.0'", "host-unknown"),
@@ -130,21 +130,21 @@ fn a_wrong_header_is_answered_with_ours_and_an_error() {
 }
 
 #[test]
-fn a_later_version_and_another_spelling_of_the_domain_are_fine() {
+fn higher_version_and_unnormalized_domain_are_accepted() {
     for attributes in ["to='IM.Example.com.' version='1.0'", "to='im.example.com' version='2.7'"] {
         assert!(Server::new(offer()).hear(&open_with(attributes)).contains("<starttls"), "{attributes}");
     }
 }
 
 #[test]
-fn the_header_answers_from_with_to() {
+fn response_header_is_addressed_to_the_clients_from() {
     let answer =
         Server::new(offer()).hear(&open_with("from='juliet@im.example.com' to='im.example.com' version='1.0'"));
     assert!(answer.contains(" from='im.example.com' to='juliet@im.example.com' "), "{answer}");
 }
 
 #[test]
-fn what_is_no_stream_is_answered_with_our_header_and_an_error() {
+fn non_xmpp_input_gets_a_response_header_and_stream_error() {
     let answer = Server::new(offer()).hear("GET / HTTP/1.1\r\n");
     assert!(answer.starts_with(&header("im.example.com")), "{answer}");
     assert!(answer.contains("<stream:error>") && answer.ends_with("</stream:stream>[close]"), "{answer}");
@@ -186,7 +186,7 @@ fn after_authentication_from_must_be_the_account() {
 }
 
 #[test]
-fn nothing_is_authenticated_in_clear_where_tls_is_required() {
+fn plaintext_authentication_is_refused_when_tls_is_required() {
     // T7
     let mut server = Server::new(offer());
     assert!(!server.hear(OPEN).contains("mechanism"));
@@ -196,7 +196,7 @@ fn nothing_is_authenticated_in_clear_where_tls_is_required() {
 }
 
 #[test]
-fn in_clear_scram_is_offered_where_tls_is_not_required_but_never_plain() {
+fn plaintext_stream_offers_scram_but_not_plain_when_tls_is_optional() {
     let mut server = Server::new(Offer { require_tls: false, ..offer() });
     let features = server.hear(OPEN);
     assert!(features.contains("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"), "{features}");
@@ -206,13 +206,13 @@ fn in_clear_scram_is_offered_where_tls_is_not_required_but_never_plain() {
 }
 
 #[test]
-fn without_bindings_no_plus_is_offered() {
+fn scram_plus_is_not_offered_without_channel_bindings() {
     let features = Server::secured(offer(), ChannelBindings::default()).hear(OPEN);
     assert!(features.contains("PLAIN") && !features.contains("PLUS") && !features.contains("sasl-cb"), "{features}");
 }
 
 #[test]
-fn a_stream_that_leads_nowhere_is_refused() {
+fn stream_is_refused_when_tls_is_required_but_starttls_is_off() {
     let answer = Server::new(Offer { starttls: false, ..offer() }).hear(OPEN);
     assert!(answer.contains("<policy-violation "), "{answer}");
 }
@@ -231,7 +231,7 @@ fn starttls_where_it_is_not_offered_fails() {
 }
 
 #[test]
-fn between_proceed_and_the_handshake_there_is_no_stream_to_fail_on() {
+fn no_stream_error_is_sent_between_proceed_and_tls_handshake() {
     let mut server = Server::new(offer());
     server.hear(OPEN);
     server.hear(STARTTLS);
@@ -239,7 +239,7 @@ fn between_proceed_and_the_handshake_there_is_no_stream_to_fail_on() {
 }
 
 #[test]
-fn whatever_comes_before_authentication_ends_the_stream() {
+fn unexpected_element_before_authentication_closes_the_stream() {
     // RFC 6120 §4.9.3.12; T4: no compression.
     for xml in [
         "<message to='romeo@example.net'><body>hi</body></message>",
@@ -271,7 +271,7 @@ fn stream_management_is_refused_before_authentication() {
 }
 
 #[test]
-fn before_binding_nothing_but_a_request_to_bind_is_taken() {
+fn only_a_bind_request_is_accepted_before_binding() {
     for xml in [
         "<message to='romeo@example.net'><body>hi</body></message>",
         "<presence/>",
@@ -286,7 +286,7 @@ fn before_binding_nothing_but_a_request_to_bind_is_taken() {
 
 /// XEP-0198 §5.
 #[test]
-fn a_stream_is_resumed_in_the_place_of_binding_or_bound_after_all() {
+fn resume_replaces_binding_and_failed_resume_still_allows_binding() {
     let resume =
         |previous: &str, handled: u32| format!("<resume xmlns='urn:xmpp:sm:3' previd='{previous}' h='{handled}'/>");
     assert_eq!(
@@ -331,7 +331,7 @@ fn failed_authentications_are_answered_and_counted() {
 }
 
 #[test]
-fn a_client_may_try_again() {
+fn client_may_retry_after_failed_authentication() {
     let mut server = Server::secured(offer(), ChannelBindings::default());
     server.hear(OPEN);
     server.hear(&plain("\0juliet\0wrong"));
@@ -339,7 +339,7 @@ fn a_client_may_try_again() {
 }
 
 #[test]
-fn sasl_errors_have_the_conditions_of_section_6_5() {
+fn sasl_failure_conditions_match_rfc_6120_section_6_5() {
     for (xml, condition) in [
         (format!("<auth {SASL} mechanism='X-OTHER'>=</auth>"), "invalid-mechanism"),
         (format!("<auth {SASL}>=</auth>"), "invalid-mechanism"),
@@ -357,7 +357,7 @@ fn sasl_errors_have_the_conditions_of_section_6_5() {
 }
 
 #[test]
-fn an_exchange_may_start_empty_and_may_be_aborted() {
+fn sasl_exchange_may_omit_initial_response_and_may_be_aborted() {
     // RFC 6120 §6.4.2, §6.4.4
     let mut server = Server::secured(offer(), ChannelBindings::default());
     server.hear(OPEN);
@@ -369,7 +369,7 @@ fn an_exchange_may_start_empty_and_may_be_aborted() {
 }
 
 #[test]
-fn without_a_resource_the_server_makes_one() {
+fn server_generates_a_resource_if_none_is_requested() {
     for bind in [
         "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>",
         "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource/></bind>",
@@ -381,7 +381,7 @@ fn without_a_resource_the_server_makes_one() {
 }
 
 #[test]
-fn a_resource_is_prepared_and_a_bad_one_may_be_replaced() {
+fn bind_normalizes_the_resource_and_allows_retry_after_an_invalid_one() {
     let bind = |resource: &str| {
         format!(
             "<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>{resource}</resource></bind></iq>"
@@ -428,7 +428,7 @@ fn the_driver_ends_a_stream_with_an_error_in_any_phase() {
 
 proptest! {
     #[test]
-    fn no_order_of_elements_breaks_the_machine_or_lets_anybody_in(
+    fn arbitrary_element_order_never_panics_or_bypasses_authentication(
         said in prop::collection::vec(prop::sample::select(fragments()), 0..12),
         secured in any::<bool>(),
     ) {

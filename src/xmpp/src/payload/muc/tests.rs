@@ -16,7 +16,7 @@ fn jid(text: &str) -> Jid {
 }
 
 #[test]
-fn what_a_room_tells_comes_back_as_it_was_written() {
+fn muc_user_payload_round_trips_through_xml() {
     let item = Item {
         affiliation: Some(Affiliation::Admin),
         role: Some(Role::None),
@@ -40,7 +40,7 @@ fn what_a_room_tells_comes_back_as_it_was_written() {
 }
 
 #[test]
-fn who_enters_says_how_much_history_is_wanted() {
+fn join_with_history_request_round_trips() {
     let since = DateTime::parse("1970-01-01T00:00:00Z");
     let history = HistoryRequest { max_characters: Some(65_000), max_stanzas: Some(20), seconds: Some(180), since };
     let join = Join { password: Some("cauldronburn".into()), history, versions: Some(Versions::default()) };
@@ -52,7 +52,7 @@ fn who_enters_says_how_much_history_is_wanted() {
 }
 
 #[test]
-fn what_administrators_and_owners_ask_comes_back_as_it_was_written() {
+fn admin_and_owner_queries_round_trip() {
     let item =
         Item { affiliation: Some(Affiliation::Outcast), jid: Some(jid("earl@shakespeare.lit")), ..Item::default() };
     let query = admin::Query { items: vec![item] };
@@ -65,7 +65,7 @@ fn what_administrators_and_owners_ask_comes_back_as_it_was_written() {
 }
 
 #[test]
-fn affiliations_roles_and_statuses_that_there_are_not_are_refused_or_passed_over() {
+fn unknown_affiliations_roles_and_status_codes_are_rejected_or_ignored() {
     let item = |name, value| Element::new(ns::MUC_ADMIN, "item").with(name, value);
     assert_eq!(Item::parse(&item("affiliation", "king")), Err(PayloadError::Invalid("affiliation")));
     assert_eq!(Item::parse(&item("role", "fool")), Err(PayloadError::Invalid("role")));

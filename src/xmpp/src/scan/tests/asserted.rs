@@ -16,7 +16,7 @@ fn stripped(content: &str) -> (Envelope, usize) {
 }
 
 #[test]
-fn every_copy_goes_whatever_it_is_called() {
+fn forged_server_elements_are_stripped_in_every_spelling() {
     let (envelope, taken) = stripped(
         "<body>a</body><stanza-id xmlns='urn:xmpp:sid:0' by='juliet@capulet.example' id='1'/>\
          <s:stanza-id by='juliet@CAPULET.example' id='2'><s:stanza-id/></s:stanza-id >text\
@@ -33,7 +33,7 @@ fn every_copy_goes_whatever_it_is_called() {
 }
 
 #[test]
-fn what_others_say_of_themselves_and_what_is_further_inside_stays() {
+fn third_party_and_nested_elements_are_not_stripped() {
     let content = "<s:stanza-id by='room@montague.example' id='1'/><delay xmlns='urn:xmpp:delay' stamp=''/>\
                    <delay xmlns='urn:xmpp:delay' from='montague.example' stamp=''/><s:origin-id id='2'/>\
                    <private xmlns='urn:xmpp:carbons:2'/><stanza-id/>\
@@ -43,7 +43,7 @@ fn what_others_say_of_themselves_and_what_is_further_inside_stays() {
 }
 
 #[test]
-fn the_scan_says_whether_there_is_anything_to_look_at() {
+fn scanner_flags_stanzas_that_may_need_stripping() {
     for (content, expected) in [
         ("<body/>", false),
         ("<delay xmlns='urn:xmpp:delay' stamp=''/>", false),

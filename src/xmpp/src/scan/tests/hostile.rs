@@ -51,7 +51,7 @@ fn check_1_no_declarations_instructions_or_comments() {
 }
 
 #[test]
-fn check_2_no_character_that_xml_cannot_carry() {
+fn check_2_illegal_xml_characters_are_refused() {
     for bad in ["\u{0}", "\u{1}", "\u{8}", "\u{b}", "\u{c}", "\u{1f}", "\u{fffe}", "\u{ffff}"] {
         refused(
             NotWellFormed,
@@ -67,7 +67,7 @@ fn check_2_no_character_that_xml_cannot_carry() {
 }
 
 #[test]
-fn check_3_no_reference_to_such_a_character() {
+fn check_3_references_to_illegal_characters_are_refused() {
     for bad in ["&#0;", "&#1;", "&#x1F;", "&#xD800;", "&#xFFFE;", "&#65535;", "&#x110000;", "&#99999999999999;"] {
         refused(NotWellFormed, [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>")]);
     }
@@ -75,7 +75,7 @@ fn check_3_no_reference_to_such_a_character() {
 }
 
 #[test]
-fn check_4_no_entity_but_the_five() {
+fn check_4_only_predefined_entities_are_accepted() {
     for bad in ["&lol;", "&nbsp;", "&LT;", "&a:b;", "&xml;"] {
         refused(RestrictedXml, [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>"), bad.to_owned()]);
     }
@@ -115,7 +115,7 @@ fn checks_6_and_7_attributes_are_quoted_and_spaced_and_hold_no_markup() {
 }
 
 #[test]
-fn checks_8_and_9_names_are_names() {
+fn checks_8_and_9_invalid_xml_names_are_refused() {
     for bad in ["1a", "a$b", "-a", ".a", "a:b:c", "a:", ":a", "a:1b", "\u{b7}a", "a\u{d7}", "\u{2190}", "a;", "a&amp;"]
     {
         refused(NotWellFormed, [format!("<message><{bad}/></message>"), format!("<message {bad}='x'/>")]);
@@ -152,7 +152,7 @@ fn check_11_attributes_differ_by_their_expanded_names() {
 }
 
 #[test]
-fn check_12_declarations_keep_to_the_rules() {
+fn check_12_illegal_namespace_declarations_are_refused() {
     refused(
         NotWellFormed,
         [
@@ -200,7 +200,7 @@ fn check_13_only_xml_1_0_in_utf_8() {
 }
 
 #[test]
-fn bytes_are_utf_8_wherever_they_stand() {
+fn invalid_utf_8_is_refused_in_every_position() {
     // A lone continuation byte, an overlong slash, a surrogate, a code point above U+10FFFF, and a truncated sequence.
     for bad in [&b"\x80"[..], b"\xC0\xAF", b"\xED\xA0\x80", b"\xF4\x90\x80\x80", b"\xE2\x82"] {
         for (before, behind) in [
@@ -218,7 +218,7 @@ fn bytes_are_utf_8_wherever_they_stand() {
 }
 
 #[test]
-fn check_14_nothing_stands_behind_the_streams_end() {
+fn check_14_data_after_stream_end_and_mismatched_end_tags_are_refused() {
     refused(NotWellFormed, ["</stream:stream><message/>", "</stream:stream>x", "</stream:stream></stream:stream>"]);
     refused(NotWellFormed, ["</stream>", "</message>", "</stream:stream x='y'>", "<message></stream:stream>"]);
     refused(NotWellFormed, ["<message></presence>", "<message><a></message></a>", "<message></message x>"]);
@@ -226,7 +226,7 @@ fn check_14_nothing_stands_behind_the_streams_end() {
 }
 
 #[test]
-fn check_15_limits_end_the_stream() {
+fn check_15_exceeding_a_limit_ends_the_stream() {
     let attributes = |count: usize| (0..count).map(|at| format!(" a{at}=''")).collect::<String>();
     let declarations = |count: usize| (0..count).map(|at| format!(" xmlns:a{at}='u'")).collect::<String>();
     let nested = |depth: usize| "<a>".repeat(depth) + &"</a>".repeat(depth);
@@ -279,7 +279,7 @@ fn a_stanza_may_be_as_long_as_the_limit_and_no_byte_longer() {
 }
 
 #[test]
-fn new_limits_hold_from_the_next_element_on() {
+fn new_limits_apply_from_the_next_element() {
     let mut scanner = crate::scan::Scanner::new(Limits { stanza_bytes: 200, ..Limits::AUTHENTICATED });
     let body = "x".repeat(300);
     let long = format!("<message>{body}</message>");
@@ -297,13 +297,13 @@ fn new_limits_hold_from_the_next_element_on() {
 }
 
 #[test]
-fn check_16_only_white_space_stands_between_stanzas() {
+fn check_16_only_whitespace_is_allowed_between_stanzas() {
     refused(BadFormat, ["x", "<message/>x", "<![CDATA[ ]]>", "\u{a0}"]);
     assert_eq!(items(" <message/>\r\n\t<message/> ").len(), 2);
 }
 
 #[test]
-fn what_cannot_be_right_any_more_is_refused_before_it_ends() {
+fn invalid_input_is_refused_before_the_element_is_complete() {
     let early: [&[u8]; 9] = [
         b"<!D",
         b"<!-",

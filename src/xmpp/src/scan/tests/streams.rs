@@ -18,7 +18,7 @@ fn jid(text: &str) -> Option<Jid> {
 }
 
 #[test]
-fn a_stream_is_its_header_its_items_and_its_end() {
+fn stream_is_scanned_into_header_elements_and_close() {
     let text = format!(
         "{HEADER}\n<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>AGE=</auth> \
          <iq id='1' type='get'><ping xmlns='urn:xmpp:ping'/></iq></stream:stream>\n"
@@ -67,14 +67,14 @@ fn a_message_becomes_an_envelope_with_its_content_untouched() {
 }
 
 #[test]
-fn a_stanza_without_content_has_none() {
+fn empty_stanza_has_empty_content() {
     for text in ["<presence/>", "<presence />", "<presence></presence>"] {
         assert!(stanza(text).content.is_empty());
     }
 }
 
 #[test]
-fn the_language_is_the_streams_where_a_stanza_has_none() {
+fn stanza_without_xml_lang_inherits_the_stream_language() {
     assert_eq!(stanza("<presence/>").lang.as_deref(), Some("en"));
     assert_eq!(stanza("<presence xml:lang='it'/>").lang.as_deref(), Some("it"));
 }
@@ -111,7 +111,7 @@ fn a_stanza_with_a_prefix_is_normalised_or_refused() {
 }
 
 #[test]
-fn both_styles_of_rfc_6120_4_8_5_are_read_and_the_header_is_checked() {
+fn prefixed_and_prefix_free_streams_parse_and_the_header_is_validated() {
     let prefix_free = "<stream xmlns='http://etherx.jabber.org/streams'><message xmlns='jabber:client'/><features/>\
                        </stream>";
     let (items, end) = scan(Limits::AUTHENTICATED, [prefix_free.as_bytes()]);
@@ -153,7 +153,7 @@ fn a_first_level_element_in_the_content_namespace_is_a_stanza_or_an_error() {
 }
 
 #[test]
-fn what_is_wrong_with_one_stanza_only_is_answered_and_the_stream_goes_on() {
+fn invalid_stanza_yields_a_stanza_error_and_the_stream_continues() {
     for (text, condition) in [
         ("<message to='@capulet.example' id='1'/>", Condition::JidMalformed),
         ("<message to='' id='1'/>", Condition::JidMalformed),
@@ -193,12 +193,12 @@ fn the_payload_of_an_iq_is_its_only_child_and_never_its_error() {
 }
 
 #[test]
-fn an_idle_scanner_owns_next_to_nothing() {
+fn scanner_struct_fits_in_128_bytes() {
     assert!(size_of::<Scanner>() <= 128, "{}", size_of::<Scanner>());
 }
 
 #[test]
-fn a_stanza_that_was_written_alone_is_read_alone() {
+fn standalone_stanza_serialization_round_trips() {
     let envelope = stanza("<message type='chat' id='1' xmlns:p='urn:p'><p:x><y p:z='1'/></p:x>&#x9;</message>");
     let mut alone = Vec::new();
     envelope.write_alone(&mut alone);
@@ -214,7 +214,7 @@ fn a_stanza_that_was_written_alone_is_read_alone() {
 
 /// Otherwise an accepted stanza could be stored permanently and be unreadable.
 #[test]
-fn what_is_accepted_at_the_limits_is_read_alone_with_all_that_a_server_adds() {
+fn stanza_at_the_limits_still_parses_standalone_after_server_additions() {
     let prefixes: Vec<_> = (0..30).map(|number| format!("p{number}")).collect();
     let declared: String = prefixes.iter().map(|prefix| format!(" xmlns:{prefix}='urn:{prefix}'")).collect();
     let own: String = (0..33).map(|number| format!(" a{number}=''")).collect();

@@ -33,7 +33,7 @@ fn stanzas_are_numbered_from_one_and_forgotten_when_confirmed() {
 }
 
 #[test]
-fn after_a_broken_link_what_was_not_received_is_sent_again_with_its_old_number() {
+fn unreceived_stanzas_are_retransmitted_with_their_sequence_numbers() {
     let mut outbox = Outbox::fresh();
     for id in ["a", "b", "c"] {
         outbox.push(message(id), 0).expect("room");
@@ -44,7 +44,7 @@ fn after_a_broken_link_what_was_not_received_is_sent_again_with_its_old_number()
 }
 
 #[test]
-fn what_the_manager_has_and_its_client_has_not_is_kept_and_not_sent_again() {
+fn stanzas_acked_only_by_the_manager_are_kept_but_not_retransmitted() {
     let mut outbox = Outbox::fresh();
     for id in ["a", "b", "c"] {
         outbox.push(message(id), 0).expect("room");
@@ -56,7 +56,7 @@ fn what_the_manager_has_and_its_client_has_not_is_kept_and_not_sent_again() {
 }
 
 #[test]
-fn a_new_leader_numbers_on_from_what_the_manager_has_received() {
+fn new_leader_continues_from_the_managers_last_sequence_number() {
     let mut outbox = Outbox::inherited();
     outbox.push(message("a"), 0).expect("room");
     assert!(!outbox.has_unsent());
@@ -65,7 +65,7 @@ fn a_new_leader_numbers_on_from_what_the_manager_has_received() {
 }
 
 #[test]
-fn what_only_the_manager_has_is_restored_in_pieces_from_the_newest_on() {
+fn managers_unacked_queue_is_restored_in_chunks_newest_first() {
     let mut outbox = Outbox::inherited();
     outbox.push(message("e"), 0).expect("room");
     outbox.resynchronise(Sequence(14), Sequence(10));
@@ -85,7 +85,7 @@ fn what_only_the_manager_has_is_restored_in_pieces_from_the_newest_on() {
 
 /// P1 takes priority over P2: it is unknown which other sessions received a restored stanza.
 #[test]
-fn what_is_restored_is_answered_for_by_its_session_alone() {
+fn restored_stanza_is_assumed_to_have_no_other_recipients() {
     let mut outbox = Outbox::inherited();
     outbox.resynchronise(Sequence(1), Sequence(0));
     outbox.restore(Sequence(1), vec![message("a")]);
@@ -93,7 +93,7 @@ fn what_is_restored_is_answered_for_by_its_session_alone() {
 }
 
 #[test]
-fn a_stanza_that_the_link_had_no_room_for_keeps_its_place() {
+fn stanza_refused_by_a_full_link_keeps_its_sequence_number() {
     let mut outbox = Outbox::fresh();
     outbox.push(message("a"), 0).expect("room");
     assert!(outbox.next_unsent().is_some());
@@ -102,7 +102,7 @@ fn a_stanza_that_the_link_had_no_room_for_keeps_its_place() {
 }
 
 #[test]
-fn a_confirmation_of_what_was_never_sent_is_ignored() {
+fn ack_for_an_unsent_stanza_is_ignored() {
     let mut outbox = Outbox::fresh();
     outbox.push(message("a"), 0).expect("room");
     outbox.confirm(Sequence(9));
@@ -111,7 +111,7 @@ fn a_confirmation_of_what_was_never_sent_is_ignored() {
 
 /// The position that a client reports on resumption is newer than its last ack.
 #[test]
-fn entries_count_as_got_up_to_where_the_client_is() {
+fn stored_messages_count_as_received_up_to_the_clients_position() {
     let mut outbox = Outbox::fresh();
     for logged in [10, 20, 30] {
         outbox.push(Arc::new(Envelope { logged, ..Envelope::clone(&message("a")) }), 0).expect("room");
@@ -123,7 +123,7 @@ fn entries_count_as_got_up_to_where_the_client_is() {
 }
 
 #[test]
-fn a_full_outbox_says_so_and_keeps_what_it_has() {
+fn full_outbox_returns_an_error_and_keeps_its_stanzas() {
     let mut outbox = Outbox::fresh();
     for _ in 0..STANZAS_MAX {
         outbox.push(message("a"), 0).expect("room");
@@ -138,7 +138,7 @@ fn a_full_outbox_says_so_and_keeps_what_it_has() {
 
 /// A session is not closed again for an offline backlog that exceeds the outbox, or for rejoining many rooms with hundreds of occupants.
 #[test]
-fn what_comes_in_bulk_leaves_room_for_the_rest() {
+fn offline_backlog_and_occupant_presence_leave_capacity_for_other_stanzas() {
     let mut waited = Envelope::clone(&message("a"));
     waited.flags.set(Flags::DELAY);
     let mut occupant = Envelope::new(StanzaType::Presence(PresenceType::Available));
@@ -162,7 +162,7 @@ fn what_comes_in_bulk_leaves_room_for_the_rest() {
 }
 
 #[test]
-fn what_was_never_sent_is_told_from_what_was() {
+fn into_untaken_returns_only_unsent_stanzas() {
     let mut outbox = Outbox::fresh();
     outbox.push(message("a"), 0).expect("room");
     outbox.push(message("b"), 0).expect("room");

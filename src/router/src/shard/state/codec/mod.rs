@@ -367,14 +367,14 @@ mod tests {
     }
 
     #[test]
-    fn every_command_reads_as_it_was_written() {
+    fn every_command_round_trips_through_the_codec() {
         for command in commands() {
             assert_eq!(Command::decode(&command.encode()).expect("readable"), command);
         }
     }
 
     #[test]
-    fn every_outcome_and_the_whole_state_read_as_they_were_written() {
+    fn every_outcome_and_the_shard_state_round_trip_through_the_codec() {
         let mut state = ShardState::default();
         let mut outcomes: Vec<_> = commands().into_iter().map(|command| state.apply(command)).collect();
         let Command::Bind { jid, manager, at, .. } = commands().remove(0) else { panic!("the first one binds") };
@@ -404,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_command_is_refused() {
+    fn invalid_command_bytes_fail_to_decode() {
         assert!(Command::decode(b"\xFF\xFF").is_err());
         assert!(Command::decode(b"").is_err());
     }
