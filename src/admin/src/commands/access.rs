@@ -231,7 +231,7 @@ async fn list_tokens(call: Call, List { domain, paging }: List) -> Result<Page<T
 struct NewToken {
     /// What the token is for.
     name: String,
-    /// Its role.
+    /// The role that the token grants.
     role: Role,
     /// Limit it to this domain.
     domain: Option<Domain>,

@@ -32,7 +32,7 @@ pub(super) fn register(registry: &mut Registry) {
 
 #[derive(Deserialize, JsonSchema)]
 struct Range {
-    /// The domain.
+    /// The domain to report on.
     domain: Domain,
     /// How many days to include, at most 3660. Default: 30.
     days: Option<u16>,

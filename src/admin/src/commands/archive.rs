@@ -52,7 +52,7 @@ pub(super) fn register(registry: &mut Registry) {
 
 #[derive(Deserialize, JsonSchema)]
 struct Query {
-    /// The domain.
+    /// The domain whose archive is searched.
     domain: Domain,
     /// Why you search. It is recorded in the audit log.
     reason: String,

@@ -77,7 +77,7 @@ async fn get(call: Call, OneHost { name }: OneHost) -> Result<Host> {
 /// Its field is not called `domain`, because a domain's own administrator may not run these commands.
 #[derive(Deserialize, JsonSchema)]
 struct OneHost {
-    /// The domain.
+    /// The name of the hosted domain.
     name: Domain,
 }
 

@@ -196,7 +196,7 @@ async fn configure(
 
 #[derive(Deserialize, JsonSchema)]
 struct LdapChange {
-    /// The domain.
+    /// The domain that uses this directory.
     domain: Domain,
     #[serde(flatten)]
     form: LdapForm,
@@ -210,7 +210,7 @@ async fn configure_ldap(call: Call, LdapChange { domain, form, bind_password }: 
 
 #[derive(Deserialize, JsonSchema)]
 struct OidcChange {
-    /// The domain.
+    /// The domain that uses this identity provider.
     domain: Domain,
     #[serde(flatten)]
     form: OidcForm,
@@ -228,7 +228,7 @@ fn numbered(steps: Steps) -> Page<Step> {
 
 #[derive(Deserialize, JsonSchema)]
 struct LdapTest {
-    /// The domain.
+    /// The domain whose directory is tested.
     domain: Domain,
     /// A user name to look up.
     user: Option<String>,
@@ -249,7 +249,7 @@ async fn test_ldap(call: Call, LdapTest { domain, user, password }: LdapTest) ->
 
 #[derive(Deserialize, JsonSchema)]
 struct OidcTest {
-    /// The domain.
+    /// The domain whose identity provider is tested.
     domain: Domain,
     /// An access token to check.
     token: Option<Password>,

@@ -215,7 +215,7 @@ async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
 struct Message {
     /// The account, or one of its sessions.
     to: Address,
-    /// The text.
+    /// The text of the message.
     body: Prose,
 }
 
@@ -227,7 +227,7 @@ async fn send(call: Call, Message { to, body }: Message) -> Result<Done> {
 
 #[derive(Deserialize, JsonSchema)]
 struct Broadcast {
-    /// The text.
+    /// The text of the message.
     body: Prose,
     /// Only to this domain's users.
     domain: Option<Domain>,
@@ -257,7 +257,7 @@ async fn broadcast(call: Call, Broadcast { body, domain }: Broadcast) -> Result<
 
 #[derive(Deserialize, JsonSchema)]
 struct Announcement {
-    /// The domain.
+    /// The domain that the announcement is for.
     domain: Domain,
     /// The text. Without one, the message is removed.
     body: Option<Prose>,

@@ -72,7 +72,7 @@ pub(super) fn register(registry: &mut Registry) {
 
 #[derive(Deserialize, JsonSchema)]
 struct List {
-    /// The domain.
+    /// The domain whose accounts are listed.
     domain: Domain,
     /// Only locked accounts.
     #[serde(default)]

@@ -150,7 +150,7 @@ impl Listed {
 
 #[derive(Deserialize, JsonSchema)]
 struct List {
-    /// The domain.
+    /// The domain whose groups are listed.
     domain: Domain,
     #[serde(flatten)]
     listing: Listing,

@@ -29,13 +29,13 @@ pub(crate) fn declare(it: &mut Declarations) {
 pub struct Profile {
     /// The full name.
     pub name: Option<String>,
-    /// The nickname.
+    /// The nickname that contacts see.
     pub nickname: Option<String>,
     /// The email address.
     pub email: Option<String>,
     /// The telephone number.
     pub phone: Option<String>,
-    /// The organisation.
+    /// The name of the user's organisation.
     pub organisation: Option<String>,
     /// The job title.
     pub title: Option<String>,

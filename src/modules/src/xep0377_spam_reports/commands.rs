@@ -36,7 +36,7 @@ fn erase_request(reports: &Element, account: &BareJid) -> Option<Element> {
 
 #[derive(Deserialize, JsonSchema)]
 struct Reports {
-    /// The domain.
+    /// The domain whose users made the reports.
     domain: Domain,
     /// The `next` value of the previous page.
     cursor: Option<String>,

@@ -109,7 +109,7 @@ async fn invite(call: Call, Invited { invited }: Invited) -> Result<Link> {
 
 #[derive(Deserialize, JsonSchema)]
 struct OneInvitation {
-    /// The domain.
+    /// The domain that the invitation is for.
     domain: Domain,
     /// The invitation's id.
     id: String,

@@ -112,7 +112,7 @@ enum UserAction {
     },
     /// List the accounts of a domain.
     List {
-        /// The domain.
+        /// The domain whose accounts are listed.
         domain: String,
     },
 }

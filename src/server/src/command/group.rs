@@ -20,7 +20,7 @@ const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 pub enum Action {
     /// List the groups of a domain.
     List {
-        /// The domain.
+        /// The domain whose groups are listed.
         domain: String,
     },
     /// Create an empty group.

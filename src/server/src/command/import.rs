@@ -43,7 +43,7 @@ pub enum ImportAction {
     },
     /// Create users from a CSV file with the columns username and password, and optionally name and email.
     Csv {
-        /// The file.
+        /// The CSV file to import.
         file: PathBuf,
         /// The domain of user names that have none. Default: the first host.
         #[arg(long)]

@@ -17,12 +17,12 @@ pub enum Action {
     },
     /// List the open invitations: id, expiry, creator and user name.
     List {
-        /// The domain.
+        /// The domain whose invitations are listed.
         domain: String,
     },
     /// Revoke an invitation.
     Revoke {
-        /// The domain.
+        /// The domain that the invitation is for.
         domain: String,
         /// Its id, as `list` shows it.
         id: String,

@@ -82,7 +82,7 @@ enum Action {
     Backup(backup::BackupArguments),
     /// Print a script that completes vesta's commands in a shell.
     Completions {
-        /// The shell.
+        /// The shell to print the script for.
         shell: clap_complete::Shell,
     },
 }

@@ -11,7 +11,7 @@ use super::request::{list, print_rows};
 pub enum Action {
     /// List the reports of a domain's users: time, reported address, reason, reporter, message ids and text.
     List {
-        /// The domain.
+        /// The domain whose users made the reports.
         domain: String,
     },
 }

@@ -29,7 +29,7 @@ trait List {
 
 #[derive(Deserialize, JsonSchema)]
 struct Named {
-    /// Its name.
+    /// The name that it was added under.
     name: String,
 }
 
