@@ -60,7 +60,7 @@ pub struct Parts {
 /// A node's cluster and its Raft id in that cluster. `None` while its disk is empty.
 type Membership = Option<(ClusterId, NodeId)>;
 
-/// The part of a [`Router`](crate::Router) that the shards use. It knows their leaders only as [`LocalLeader`](super::LocalLeader).
+/// The part of a [`Router`](crate::Router) that the shards use. It knows their leaders only as `LocalLeader`.
 pub struct RouterCore {
     /// Its configuration.
     pub config: RouterConfig,
