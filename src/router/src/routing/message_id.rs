@@ -36,7 +36,7 @@ impl MessageId {
 
 /// Marks a stanza as a possible duplicate.
 pub fn again(mut stanza: Arc<Envelope>) -> Arc<Envelope> {
-    // A postmark is always checked.
+    // Only stored messages need the flag: the deduplication key of an unstored one is always checked.
     if stanza.logged > 0 && !stanza.flags.has(Flags::AGAIN) {
         Arc::make_mut(&mut stanza).flags.set(Flags::AGAIN);
     }

@@ -352,8 +352,8 @@ impl Session {
 /// Methods that choose the session's link.
 impl Session {
     /// Switches to the link and leader term that `route` returns. `route` runs under the session's lock, so the newest result wins.
-    /// Announces the session on that link, unless it is already attached there and `anew` is false.
-    pub(super) fn attach(self: &Arc<Self>, anew: bool, route: impl FnOnce() -> Option<(Arc<RouterLink>, Term)>) {
+    /// Announces the session on that link, unless it is already attached there and `force` is false.
+    pub(super) fn attach(self: &Arc<Self>, force: bool, route: impl FnOnce() -> Option<(Arc<RouterLink>, Term)>) {
         let mut state = self.state.lock();
         if state.phase == Phase::Gone {
             return;
@@ -362,7 +362,7 @@ impl Session {
             state.attachment = Attachment::Detached;
             return;
         };
-        if anew || !state.attachment.link().is_some_and(|on| Arc::ptr_eq(on, &link)) {
+        if force || !state.attachment.link().is_some_and(|on| Arc::ptr_eq(on, &link)) {
             state.attachment = Attachment::ToAnnounce(Box::new((link, term)));
             state.pump(self);
         }
