@@ -37,7 +37,7 @@ async fn main() -> common::Result<()> {
     }
 }
 
-/// Returns why the call has ended.
+/// Answers the call and echoes its media. Returns the reason why the call ended.
 async fn echo(mut call: Call, offer: &str, ip: IpAddr) -> common::Result<String> {
     let (socket, mut rtc, mut packet) =
         (UdpSocket::bind((ip, 0)).await?, Rtc::new(Instant::now().into_std()), vec![0; 2000]);
@@ -47,7 +47,7 @@ async fn echo(mut call: Call, offer: &str, ip: IpAddr) -> common::Result<String>
     loop {
         match rtc.poll_output()? {
             Output::Transmit(transmit) => {
-                // Some of the caller's addresses are out of reach.
+                // Some of the caller's addresses may be unreachable, so a failed send is not fatal.
                 if let Err(error) = socket.send_to(&transmit.contents, transmit.destination).await {
                     eprintln!("{}: {error}", transmit.destination);
                 }

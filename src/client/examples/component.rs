@@ -1,4 +1,4 @@
-//! Serves a domain whose addresses all shout back: `component DOMAIN SECRET HOST PORT`.
+//! Serves a domain whose addresses all echo messages in upper case: `component DOMAIN SECRET HOST PORT`.
 
 use vesta_client::component::Component;
 

@@ -18,7 +18,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let answer = async {
         while let Some(message) = messages.next().await {
-            // Sending fails between two sessions, and the bot must outlive that.
+            // Sending fails while the client has no session, so the error must not end the bot.
             if let Some(body) = &message.body
                 && let Err(error) = client.send(message.answer(body)).await
             {

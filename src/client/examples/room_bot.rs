@@ -21,7 +21,7 @@ async fn main() -> common::Result<()> {
     };
     let answer = async {
         while let Some(message) = messages.next().await {
-            // Sending fails between two sessions, and the bot must outlive that.
+            // Sending fails while the client has no session, so the error must not end the bot.
             if message.body.as_deref() == Some("!ping")
                 && let Err(error) = client.send(message.answer("pong")).await
             {

@@ -6,7 +6,7 @@ use vesta_xmpp::{Element, Envelope, IqType, StanzaType, StreamError, framing, ns
 
 use crate::{Client, Config, Error, Stream, random, stanza};
 
-/// The next element or stanza.
+/// Reads the next element or stanza. Fails if the stream ends.
 async fn next(stream: &mut Stream) -> Result<Item, Error> {
     loop {
         match stream.next().await? {
@@ -39,10 +39,10 @@ async fn open(config: &Config) -> Result<Stream, Error> {
     }
 }
 
-/// Creates the configuration's account with its password. Connect afterwards.
+/// Registers the account named in `config`, with the configured password. It does not log in.
 ///
 /// # Errors
-/// The server cannot be reached or refuses: `conflict` if the name is taken, `not-acceptable` if it wants more than name and password.
+/// The server is unreachable or refuses: `conflict` if the name is taken, `not-acceptable` if it needs more than name and password.
 pub async fn register(config: &Config) -> Result<(), Error> {
     let request = Register {
         username: config.account.local().map(Into::into),
@@ -64,7 +64,7 @@ pub async fn register(config: &Config) -> Result<(), Error> {
 }
 
 impl Client {
-    /// Changes the account's password. This client still reconnects with the old one, so replace it.
+    /// Changes the account's password. This client keeps reconnecting with the old password, so create a new client afterwards.
     ///
     /// # Errors
     /// As [`Client::set`].

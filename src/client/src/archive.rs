@@ -10,7 +10,7 @@ use vesta_xmpp::{Envelope, IqType, Jid};
 
 use crate::{Client, Error, random};
 
-/// The default page size, in messages. [`Archive::pages_of`] overrides it.
+/// The default page size, in messages. [`Archive::page_size`] overrides it.
 const PAGE: u32 = 100;
 /// The maximum page size. It bounds memory use, because a whole page is held at once.
 const PAGE_MAX: u32 = 1000;
@@ -122,7 +122,7 @@ pub struct History {
     direction: Direction,
     /// The id of the message that the next page starts after or ends before.
     at: Option<String>,
-    /// The rest of the last page.
+    /// The unread messages of the current page.
     page: VecDeque<Archived>,
     is_complete: bool,
 }

@@ -7,12 +7,12 @@ use crate::{Client, Error};
 
 const NAMESPACE: &str = "urn:xmpp:blocking";
 
-/// A change of the list, by any of the account's clients.
+/// A change to the block list, made by any of the account's clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// These are blocked now.
+    /// These JIDs are now blocked.
     Blocked(Vec<Jid>),
-    /// These are unblocked. An empty list means all.
+    /// These JIDs are now unblocked. An empty list means all of them.
     Unblocked(Vec<Jid>),
 }
 
@@ -29,7 +29,7 @@ impl Client {
         Ok(addresses(&self.fetch(None, &Element::new(NAMESPACE, "blocklist")).await?))
     }
 
-    /// The list's changes. The server sends them once the session has read the list.
+    /// Subscribes to changes of the block list. The server sends them only after the session has fetched the list.
     pub fn block_list_changes(&self) -> Subscription<Change> {
         let own = self.jid();
         Subscription::taking(self, move |request, feed| {

@@ -8,7 +8,7 @@ use crate::extension::found;
 use crate::pubsub::Item;
 use crate::{Client, Error, Room};
 
-/// The node, for [`Client::notifications`].
+/// The PEP node that holds the bookmarks, for use with [`Client::notifications`].
 pub const NODE: &str = "urn:xmpp:bookmarks:1";
 const OPTIONS: [(&str, &str); 4] = [
     ("persist_items", "true"),
@@ -17,30 +17,30 @@ const OPTIONS: [(&str, &str); 4] = [
     ("access_model", "whitelist"),
 ];
 
-/// A room that the user keeps.
+/// A bookmarked room.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Bookmark {
     /// The room.
     pub room: BareJid,
     /// A display name.
     pub name: Option<String>,
-    /// Whether clients join it when they log in.
+    /// Whether clients join the room when they log in.
     pub autojoin: bool,
     /// The nickname. Default: the account's localpart.
     pub nick: Option<String>,
     /// The room's password.
     pub password: Option<String>,
-    /// Other clients' data, which must be kept.
+    /// Extension data from other clients, which must be preserved.
     pub extensions: Option<Element>,
 }
 
 impl Bookmark {
-    /// A bookmark with autojoin.
+    /// Creates a bookmark with autojoin enabled.
     pub fn new(room: BareJid) -> Self {
         Self { room, name: None, autojoin: true, nick: None, password: None, extensions: None }
     }
 
-    /// Reads an item of the node.
+    /// Parses an item of the bookmarks node.
     pub fn parse(item: &Item) -> Option<Self> {
         let conference = item.payload.as_ref().filter(|it| it.is(NODE, "conference"))?;
         let [nick, password] = ["nick", "password"]
@@ -82,7 +82,7 @@ impl Client {
         let conference = conference.with_children(texts.into_iter().flatten().chain(bookmark.extensions.clone()));
         let (node, id) = (self.personal_node(NODE), Some(bookmark.room.as_str()));
         match node.publish_with(id, conference.clone(), &OPTIONS).await {
-            // The node has other options, or the server takes only some of them with an item.
+            // The node is configured differently, or the server supports only some of these publish options.
             Err(Error::Refused(_)) => {
                 if found(node.configure(&OPTIONS).await)?.is_none() {
                     node.create(&OPTIONS).await?;

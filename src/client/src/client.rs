@@ -31,7 +31,7 @@ pub struct Client {
     session: watch::Receiver<Option<Arc<SessionInfo>>>,
     pub(crate) forged: Arc<AtomicU64>,
     pub(crate) registry: Arc<Registry>,
-    /// For HTTP and bytestreams.
+    /// Network settings for HTTP and bytestreams.
     #[cfg(feature = "files")]
     pub(crate) network: Arc<crate::transport::Network>,
     timeouts: Timeouts,
@@ -68,7 +68,7 @@ impl Client {
 
     /// Creates a client from an established stream.
     pub fn over(stream: Stream, established: Established, config: Config) -> (Self, Events) {
-        // The items are boxed, because an empty channel holds room for 32.
+        // The items are boxed, because even an empty channel allocates space for 32 of them.
         let (commands, obeyed) = mpsc::channel(COMMANDS_MAX);
         let (answers, answered) = mpsc::channel(UNANSWERED_MAX);
         let (events, told) = mpsc::channel(EVENTS_MAX);
@@ -213,7 +213,7 @@ impl Client {
         self.tasks.wait().await;
     }
 
-    /// Queues a stanza without waiting, for a destructor. It is lost if the queue is full.
+    /// Queues a stanza without waiting, for use in destructors. The stanza is dropped if the queue is full.
     pub(crate) fn try_send(&self, stanza: Envelope) {
         if self.commands.try_send(Box::new(Command::Send(stanza))).is_err() {
             tracing::debug!("cannot tell the peer that a session has ended");

@@ -7,7 +7,7 @@ use vesta_xmpp::{Element, Jid, ns};
 use crate::disco::Item;
 use crate::{Client, Error};
 
-/// The submission of a form, with these answers and otherwise its defaults. A name that is given several times gets several values.
+/// Builds a form's submission from `answers`, with defaults for the other fields. Repeat a name to give its field several values.
 ///
 /// # Errors
 /// The form has no field with one of the names, or a required field has no value.
@@ -74,7 +74,7 @@ impl Client {
 }
 
 impl Stage {
-    /// Fills in the form, and goes on with the stage's default action.
+    /// Fills in the form and continues with the stage's default action.
     ///
     /// # Errors
     /// As [`fill`] and [`Client::set`].

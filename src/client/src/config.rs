@@ -17,7 +17,7 @@ use crate::known::Known;
 pub struct Config {
     /// The account.
     pub account: BareJid,
-    /// Its password, as typed.
+    /// The account's password, as typed.
     pub password: Secret,
     /// The resource to ask for. Default: `None`, the server chooses.
     pub resource: Option<String>,

@@ -52,7 +52,7 @@ pub(crate) struct Request {
 
 /// Capacity of the command queue. Senders wait while it is full.
 pub(crate) const COMMANDS_MAX: usize = 64;
-/// Capacity of the event channel. When the task has buffered as many events again, it stops reading from the connection.
+/// Capacity of the event channel. The task buffers this many more events itself, then stops reading from the connection.
 pub(crate) const EVENTS_MAX: usize = 256;
 /// The maximum number of unanswered incoming requests. Further ones are refused with `resource-constraint`.
 pub(crate) const UNANSWERED_MAX: usize = 256;
@@ -117,7 +117,7 @@ impl Connection {
         self.pending = Pending::default();
     }
 
-    /// Retries until a connection succeeds. The `silent` endpoint, which stopped responding, is used only if all others fail.
+    /// Retries until a connection succeeds. The `unresponsive` endpoint, which just timed out, is used only if all others fail.
     async fn reconnect(&mut self, mut error: Error, silent: Option<Endpoint>) -> Result<(Stream, Beginning), End> {
         if self.config.reconnect.is_some() && error.is_transient() {
             self.undelivered.push_back(Event::Disconnected(error.clone()));

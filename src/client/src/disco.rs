@@ -17,9 +17,9 @@ const SERVICES_MAX: usize = 64;
 
 #[derive(Default)]
 pub(crate) struct State {
-    /// What the client says of itself, and its hash. Without it, the application answers.
+    /// The client's own disco info and its capabilities hash. If `None`, the application answers disco requests itself.
     own: Option<(Info, String)>,
-    /// Other clients' verified answers, by hash.
+    /// The verified disco info of other clients, by capabilities hash.
     cached: HashMap<String, Info>,
 }
 
@@ -89,13 +89,13 @@ pub fn verification_hash(info: &Info) -> String {
 }
 
 impl Client {
-    /// Adds features to what this client says of itself. From the first call on, the library answers discovery requests and adds
-    /// capabilities to presence. Call it before [`Client::set_presence`], or send presence again. `NODE+notify` asks for a PEP node's items.
+    /// Adds features to the client's disco info. From the first call on, the library answers discovery requests and adds capabilities to
+    /// presence. Call it before [`Client::set_presence`], or send presence again. The feature `NODE+notify` subscribes to a PEP node.
     pub fn advertise<T: Into<String>>(&self, features: impl IntoIterator<Item = T>) {
         lock(&self.registry.discovery).change(|info| info.features.extend(features.into_iter().map(Into::into)));
     }
 
-    /// Sets the identity that goes with the features. Default: `client/bot`.
+    /// Sets the identity in the client's disco info. Default: `client/bot`.
     pub fn set_identity(&self, identity: Identity) {
         lock(&self.registry.discovery).change(|info| info.identities = vec![identity]);
     }
@@ -121,10 +121,10 @@ impl Client {
         .items)
     }
 
-    /// The own server and those of its services that have a feature.
+    /// Finds the entities that support `feature`, among the account's server and its services.
     ///
     /// # Errors
-    /// The server does not list its services. One that does not answer is left out.
+    /// The server does not list its services. A service that does not answer is skipped.
     pub async fn find_services(&self, feature: &str) -> Result<Vec<(Jid, Info)>, Error> {
         let server = Jid::from(self.own_jid()?.to_bare().to_domain());
         let services = self
@@ -140,7 +140,7 @@ impl Client {
         Ok(join_all(asked).await.into_iter().flatten().collect())
     }
 
-    /// The features of a presence's sender. An answer that matches the presence's hash is cached for all who have that hash.
+    /// Returns the disco info of a presence's sender. A response that matches the presence's capabilities hash is cached under that hash.
     ///
     /// # Errors
     /// As [`Client::get`].

@@ -6,7 +6,7 @@ use hickory_resolver::proto::rr::RData;
 use crate::config::{Config, Endpoint, Security, Server};
 use crate::{Error, random};
 
-/// The port of RFC 6120 §14.7.
+/// The default client port (RFC 6120 §14.7).
 const CLIENT_PORT: u16 = 5222;
 /// The maximum number of endpoints tried for a domain.
 const ENDPOINTS_MAX: usize = 16;
@@ -30,7 +30,7 @@ pub(crate) async fn endpoints(config: &Config) -> Result<Vec<Endpoint>, Error> {
     }
     let domain = ascii_domain(config.account.domain())?;
     let fallback = || vec![Endpoint { host: domain.clone(), port: CLIENT_PORT, security: Security::StartTls }];
-    // A query beside the proxy would reveal the domain.
+    // With a proxy, skip the SRV lookup: a DNS query would bypass the proxy and reveal the domain.
     if domain.parse::<std::net::IpAddr>().is_ok() || config.known.transport.has_proxy() {
         return Ok(fallback());
     }
@@ -57,7 +57,7 @@ pub(crate) async fn endpoints(config: &Config) -> Result<Vec<Endpoint>, Error> {
 /// Parses a server's resumption location (XEP-0198 §5): `host:port`, `[address]:port` or `host`.
 pub(crate) fn named(location: &str, security: Security) -> Option<Endpoint> {
     let (host, port) = match location.rsplit_once(':') {
-        // Colons of an IPv6 address without port.
+        // An IPv6 address without a port.
         Some((before, _)) if before.contains(':') && !before.ends_with(']') => (location, None),
         Some((host, port)) => (host, Some(port.parse().ok()?)),
         None => (location, None),

@@ -57,8 +57,8 @@ pub enum Event {
     Disconnected(Error),
     /// The client has reconnected and resumed its session. Nothing is lost: unacknowledged stanzas are retransmitted.
     Resumed,
-    /// There is a connection again, and the session is a new one. The client has restored its presence and its rooms. The
-    /// roster and carbons have to be asked for again, and what was missed is in the archive.
+    /// The client has reconnected with a new session, and has restored its presence and its rooms. The application must request the
+    /// roster and enable carbons again, and can fetch missed messages from the archive.
     NewSession {
         /// The address that the server has bound.
         jid: FullJid,
@@ -95,12 +95,12 @@ impl IqRequest {
         &self.stanza
     }
 
-    /// Whether its payload has this namespace and name.
+    /// Whether the request's payload has this namespace and name.
     pub fn is(&self, namespace: &str, name: &str) -> bool {
         self.stanza.payload.as_ref().is_some_and(|it| *it.namespace == *namespace && *it.name == *name)
     }
 
-    /// The payload as a tree.
+    /// The request's payload, parsed into an element.
     pub fn payload(&self) -> Option<Element> {
         self.stanza.payload_element().ok().flatten()
     }

@@ -1,4 +1,4 @@
-//! Payload types and request handlers of your own, and filtered streams of stanzas.
+//! Application-defined payload types and request handlers, and filtered streams of stanzas.
 //!
 //! ```no_run
 //! use vesta_client::extension::Payload;
@@ -40,11 +40,12 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType};
 
 use crate::{Client, Error, IqRequest};
 
-/// The unread items of one subscription at which the connection is no longer read.
+/// The client stops reading from the connection when one subscription has this many unread items.
 pub(crate) const QUEUED_MAX: usize = 1_024;
-/// The same while a response is awaited. It may lie behind them, and whoever awaits it may be the one who should read them.
+/// Replaces [`QUEUED_MAX`] while a response is pending. The response may arrive after further items, and the task that awaits it may be
+/// the one that reads the subscription, so the lower limit could deadlock.
 pub(crate) const QUEUED_AWAITING_MAX: usize = 16 * 1024;
-/// The most requests that one handler works on at a time.
+/// The maximum number of requests that one handler processes concurrently.
 const HANDLED_MAX: usize = 64;
 
 /// A child element of a stanza.
@@ -57,7 +58,7 @@ pub trait Payload: Sized + Send + 'static {
     /// Reads an element that has this name and namespace.
     ///
     /// # Errors
-    /// It is invalid.
+    /// The element's content is invalid for this payload.
     fn parse(element: &Element) -> Result<Self, PayloadError>;
 
     /// Serializes the payload as an element.
@@ -68,15 +69,15 @@ type Observer = dyn Fn(&Envelope, bool) + Send + Sync;
 
 #[derive(Clone)]
 enum Callback {
-    /// Sees each message and presence, and whether it is the echo of an own one.
+    /// Receives each message and presence, and whether it is the echo of a stanza that this client sent.
     Observe(Arc<Observer>),
-    /// Tells how many items a subscription has not read.
+    /// Returns the number of unread items in a subscription.
     Unread(Arc<dyn Fn() -> usize + Send + Sync>),
-    /// Takes a request, or gives it back.
+    /// Consumes an IQ request, or returns it for the next callback.
     Take(Arc<dyn Fn(IqRequest) -> Option<IqRequest> + Send + Sync>),
 }
 
-/// What the handles of a client and its task share. Callbacks run on the task, in the order of the stanzas.
+/// State shared between a client's handles and its connection task. Callbacks run on that task, in stanza order.
 #[derive(Default)]
 pub(crate) struct Registry {
     state: Mutex<State>,
@@ -87,7 +88,7 @@ pub(crate) struct Registry {
 
 #[derive(Default)]
 struct State {
-    /// The newest last. Copied on write, so that a callback can register another.
+    /// The callbacks, oldest first. Copied on write, so that a callback can register another.
     callbacks: Option<Arc<Vec<(u64, Callback)>>>,
     last_id: u64,
     has_ended: bool,
@@ -120,14 +121,14 @@ impl Registry {
         }
     }
 
-    /// The unread items of the subscription that has most.
+    /// The highest number of unread items in any subscription.
     pub(crate) fn unread(&self) -> usize {
         let unread =
             |(_, callback): &(u64, Callback)| if let Callback::Unread(unread) = callback { unread() } else { 0 };
         self.callbacks().iter().flat_map(|all| all.iter()).map(unread).max().unwrap_or(0)
     }
 
-    /// Returns the request unless a callback takes it.
+    /// Offers the request to the callbacks, newest first. Returns it if none of them consumes it.
     pub(crate) fn offer(&self, request: IqRequest) -> Option<IqRequest> {
         self.callbacks().iter().flat_map(|all| all.iter().rev()).try_fold(request, |request, (_, callback)| {
             match callback {
@@ -152,7 +153,7 @@ impl Drop for Registration {
         let mut state = lock(&self.0.state);
         let kept = state.callbacks.iter().flat_map(|all| all.iter()).filter(|(id, _)| *id != self.1).cloned().collect();
         let before = state.callbacks.replace(Arc::new(kept));
-        // A callback may own registrations, so it is dropped after the lock.
+        // A callback may own registrations, so drop it only after releasing the lock.
         drop(state);
         drop(before);
         self.0.drained.notify_one();
@@ -182,7 +183,7 @@ impl<T> Feed<T> {
 }
 
 impl<T: Send + 'static> Subscription<T> {
-    /// `observe` sees messages and presence, and `take` requests.
+    /// Creates a subscription. `observe` receives messages and presence, and `take` may consume IQ requests.
     pub(crate) fn new(
         client: &Client,
         observe: Option<impl Fn(&Envelope, &Feed<T>) + Send + Sync + 'static>,
@@ -195,13 +196,13 @@ impl<T: Send + 'static> Subscription<T> {
         )
     }
 
-    /// As [`Subscription::new`]. `observe` is also told whether a stanza is the echo of an own one.
+    /// As [`Subscription::new`], but `observe` also learns whether a stanza is the echo of one that this client sent.
     pub(crate) fn with_origin(
         client: &Client,
         observe: Option<impl Fn(&Envelope, bool, &Feed<T>) + Send + Sync + 'static>,
         take: Option<impl Fn(IqRequest, &Feed<T>) -> Option<IqRequest> + Send + Sync + 'static>,
     ) -> Self {
-        // One stanza can bring several items.
+        // The channel has spare capacity, because one stanza can yield several items.
         let ((sender, items), missed) = (mpsc::channel(2 * QUEUED_AWAITING_MAX), Arc::<AtomicU64>::default());
         let [first, second] = [(); 2].map(|()| Feed(sender.clone(), missed.clone()));
         let observe =
@@ -230,7 +231,7 @@ impl<T: Send + 'static> Subscription<T> {
 }
 
 impl<T> Subscription<T> {
-    /// The next item. `None`: the client has ended. It is cancel safe.
+    /// Returns the next item, or `None` once the client has ended. Cancel safe.
     pub async fn next(&mut self) -> Option<T> {
         std::future::poll_fn(|context| self.poll(context)).await
     }
@@ -258,7 +259,7 @@ impl<T> futures_util::Stream for Subscription<T> {
 }
 
 impl Client {
-    /// A copy of each incoming message and presence that `filter` selects. The filter must not block.
+    /// Subscribes to a copy of each incoming message and presence that `filter` selects. The filter must not block.
     pub fn stanzas(&self, filter: impl Fn(&Envelope) -> bool + Send + Sync + 'static) -> Subscription<Envelope> {
         Subscription::observing(self, move |stanza, feed| {
             if filter(stanza) {
@@ -267,7 +268,7 @@ impl Client {
         })
     }
 
-    /// The sender and the payload of each message that has a valid one of this type.
+    /// Subscribes to the messages that carry a valid payload of type `P`. Each item is the sender and the payload.
     pub fn messages_with<P: Payload>(&self) -> Subscription<(Jid, P)> {
         Subscription::observing(self, |stanza, feed| {
             let element = message_element(stanza, P::NAMESPACE);
@@ -276,7 +277,8 @@ impl Client {
         })
     }
 
-    /// The IQ requests that `filter` selects, which then are no [`Event::Request`](crate::Event::Request). The newest subscription wins.
+    /// Subscribes to the IQ requests that `filter` selects. They are no longer reported as [`Event::Request`](crate::Event::Request). If
+    /// several subscriptions match, the newest gets the request.
     pub fn requests(&self, filter: impl Fn(&IqRequest) -> bool + Send + Sync + 'static) -> Subscription<IqRequest> {
         Subscription::taking(self, move |request, feed| {
             if !filter(&request) {
@@ -306,7 +308,7 @@ impl Client {
         })
     }
 
-    /// Sends an IQ with a payload of your own, and reads the result's.
+    /// Sends an IQ with an application-defined payload, and parses the result's payload as `R`.
     ///
     /// # Errors
     /// As [`Client::request`], or the result is not an `R`.
@@ -328,7 +330,7 @@ impl Client {
     }
 }
 
-/// A message as a tree, unless it is an error or cannot contain this namespace.
+/// Parses a message into an element. Returns `None` for other stanzas, errors, and messages without a child in `namespace`.
 pub(crate) fn message_element(stanza: &Envelope, namespace: &str) -> Option<Element> {
     let is_candidate =
         matches!(stanza.kind, StanzaType::Message(_)) && !stanza.kind.is_error() && stanza.payload.is_some();

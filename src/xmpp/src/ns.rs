@@ -72,7 +72,7 @@ pub const VCARD: &str = "vcard-temp";
 pub const RSM: &str = "http://jabber.org/protocol/rsm";
 /// XEP-0077: in-band registration.
 pub const REGISTER: &str = "jabber:iq:register";
-/// XEP-0077: its stream feature.
+/// XEP-0077: the stream feature of in-band registration.
 pub const REGISTER_FEATURE: &str = "http://jabber.org/features/iq-register";
 /// XEP-0085: chat state notifications.
 pub const CHAT_STATES: &str = "http://jabber.org/protocol/chatstates";
@@ -102,7 +102,7 @@ pub const DELAY: &str = "urn:xmpp:delay";
 pub const DIRECT_INVITATION: &str = "jabber:x:conference";
 /// XEP-0280: message carbons.
 pub const CARBONS: &str = "urn:xmpp:carbons:2";
-/// XEP-0280 §6.1: the feature of its recommended rules.
+/// XEP-0280 §6.1: the feature of servers that follow the recommended rules for carbons.
 pub const CARBONS_RULES: &str = "urn:xmpp:carbons:rules:0";
 /// XEP-0297: forwarded stanzas.
 pub const FORWARD: &str = "urn:xmpp:forward:0";
@@ -110,11 +110,11 @@ pub const FORWARD: &str = "urn:xmpp:forward:0";
 pub const CORRECTION: &str = "urn:xmpp:message-correct:0";
 /// XEP-0313: message archive.
 pub const ARCHIVE: &str = "urn:xmpp:mam:2";
-/// XEP-0313 §4.1.4: the feature of its additional fields, flipped pages and metadata.
+/// XEP-0313 §4.1.4: the feature of extended archive queries: additional fields, flipped pages and metadata.
 pub const ARCHIVE_EXTENDED: &str = "urn:xmpp:mam:2#extended";
 /// XEP-0317: hats, which display an occupant's titles in a room.
 pub const HATS: &str = "urn:xmpp:hats:0";
-/// XEP-0317: its commands and their forms.
+/// XEP-0317: the commands and forms that manage hats.
 pub const HATS_COMMANDS: &str = "urn:xmpp:hats:commands";
 /// XEP-0333: chat markers.
 pub const MARKERS: &str = "urn:xmpp:chat-markers:0";
@@ -162,7 +162,7 @@ pub const REGISTER_TOKEN_FEATURE: &str = "urn:xmpp:ibr-token:0";
 pub const FRAMING: &str = "urn:ietf:params:xml:ns:xmpp-framing";
 /// XEP-0124: the `<body/>` of BOSH.
 pub const HTTP_BIND: &str = "http://jabber.org/protocol/httpbind";
-/// XEP-0206: XMPP's attributes on that `<body/>`.
+/// XEP-0206: the XMPP-specific attributes on the `<body/>` of BOSH.
 pub const XBOSH: &str = "urn:xmpp:xbosh";
 /// XEP-0363: HTTP file upload.
 pub const HTTP_UPLOAD: &str = "urn:xmpp:http:upload:0";

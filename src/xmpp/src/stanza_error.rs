@@ -3,7 +3,7 @@
 use crate::stream_error::conditions;
 use crate::{Element, ns};
 
-/// What the sender of the failed stanza can do (RFC 6120 §8.3.2).
+/// The error type, which tells the sender of the failed stanza how to recover (RFC 6120 §8.3.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ErrorType {
     /// Try again after authenticating or with other rights.
@@ -119,7 +119,7 @@ impl Condition {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("stanza error {}: {}", .condition.name(), .text.as_deref().unwrap_or("no text"))]
 pub struct StanzaError {
-    /// What the sender can do.
+    /// The error type, which tells the sender how to recover.
     pub kind: ErrorType,
     /// The defined condition.
     pub condition: Condition,

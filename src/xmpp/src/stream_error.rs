@@ -2,7 +2,7 @@
 
 use crate::{Element, ns};
 
-/// A stream error: its condition and a text for the person who reads the peer's log.
+/// A stream error: its condition and an optional diagnostic text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("stream error {}: {}", .condition.name(), .text.as_deref().unwrap_or("no text"))]
 pub struct StreamError {

@@ -1,6 +1,6 @@
 //! Escapes text for XML output.
 
-/// Appends `text` to `out` so that it may stand in an attribute value (either quote) or in character data.
+/// Appends `text` to `out`, escaped for use in an attribute value (with either quote) or in character data.
 ///
 /// Carriage return, line feed and tab become character references: an attribute value would otherwise come back
 /// normalised to spaces (XML 1.0 §3.3.3). Characters that XML 1.0 cannot carry at all are written as U+FFFD.

@@ -72,7 +72,7 @@ const PIECES: &[&str] = &[
     "</delay>",
 ];
 
-/// Text put together from [`PIECES`] and stray bytes.
+/// Generates input from [`FRAGMENTS`] and random bytes.
 fn hostile() -> impl Strategy<Value = Vec<u8>> {
     let piece = prop_oneof![
         12 => proptest::sample::select(PIECES).prop_map(|piece| piece.as_bytes().to_vec()),
@@ -111,7 +111,7 @@ fn element() -> impl Strategy<Value = String> {
     })
 }
 
-/// Stanzas that are well-formed.
+/// Generates well-formed stanzas.
 fn well_formed() -> impl Strategy<Value = Vec<u8>> {
     let start = proptest::sample::select(
         &["message to='a@b/c'", "presence", "iq id='1' type='set'", "iq type='result' id='&#65;'", "x xmlns='urn:x'"][..],

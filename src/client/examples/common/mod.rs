@@ -1,10 +1,10 @@
-//! What the examples share: the login, from the environment.
+//! Helpers shared by the examples: login settings from the environment, and command-line arguments.
 
 use vesta_client::{Config, Security, Trust};
 
 pub type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
-/// Reads `XMPP_ACCOUNT` and `XMPP_PASSWORD`, and perhaps `XMPP_SERVER` (`host:port`) and `XMPP_CA` (a PEM file).
+/// Reads `XMPP_ACCOUNT` and `XMPP_PASSWORD`, and optionally `XMPP_SERVER` (`host:port`) and `XMPP_CA` (a PEM file).
 pub fn config() -> Result<Config> {
     let required = |name| std::env::var(name).map_err(|_| format!("set {name}"));
     let mut config = Config::new(&required("XMPP_ACCOUNT")?, &required("XMPP_PASSWORD")?)?;

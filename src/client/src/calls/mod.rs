@@ -1,7 +1,7 @@
 //! Audio and video calls: Jingle RTP sessions (XEP-0167) with ICE (0176) and DTLS-SRTP (0320), and ringing all devices (0353).
 //!
-//! The library does the signalling, and speaks SDP to you. Any WebRTC stack carries the media: give it the offer, the answer and the
-//! candidates. The example `call` does that with `str0m`. A call's media cannot be renegotiated.
+//! The library handles the signalling and exchanges SDP with the application. Any WebRTC stack can carry the media: give it the offer, the
+//! answer and the candidates. The example `call` does that with `str0m`. A call's media cannot be renegotiated.
 
 mod sdp;
 
@@ -22,10 +22,10 @@ const FEATURES: [&str; 8] = [
     ns::JINGLE_MESSAGE,
 ];
 
-/// What begins or withdraws an incoming call.
+/// An event that starts or withdraws an incoming call.
 #[non_exhaustive]
 pub enum Incoming {
-    /// Someone rings. After [`Proposal::proceed`], their offer follows.
+    /// A caller proposes a call. The caller's offer follows after [`Proposal::proceed`].
     Proposed(Proposal),
     /// The caller has hung up before the proposal with this id was answered.
     Retracted(String),
@@ -44,19 +44,19 @@ pub struct Proposal {
     client: Client,
 }
 
-/// What the peer does in a call.
+/// An event that the peer causes during a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CallEvent {
-    /// Their device rings.
+    /// The peer's device is ringing.
     Ringing,
-    /// They have accepted, with this SDP answer.
+    /// The peer has accepted the call with this SDP answer.
     Answered(String),
-    /// A further ICE candidate.
+    /// An additional ICE candidate from the peer.
     Candidate {
-        /// Its media section's `mid`.
+        /// The `mid` of the candidate's media section.
         mid: String,
-        /// The attribute, from `candidate:` on.
+        /// The SDP attribute, starting with `candidate:`.
         candidate: String,
     },
     /// The call is over, with a reason such as `success`, `decline` or `busy`. It is the last event.
@@ -67,7 +67,7 @@ pub enum CallEvent {
 pub struct Call {
     session: Session,
     is_initiator: bool,
-    /// The own offer or answer, whose ICE credentials go with each candidate.
+    /// The local offer or answer, whose ICE credentials are sent with each candidate.
     local: Vec<Element>,
     events: std::collections::VecDeque<CallEvent>,
 }
@@ -79,7 +79,7 @@ fn signal(to: Jid, verb: &str, id: &str, children: impl IntoIterator<Item = Elem
     message
 }
 
-/// The sender and the element of a message of XEP-0353.
+/// Returns the sender and the payload of a Jingle Message Initiation message (XEP-0353).
 fn signal_of(stanza: &Envelope) -> Option<(Jid, Element)> {
     let element = message_element(stanza, ns::JINGLE_MESSAGE)
         .filter(|_| stanza.kind != StanzaType::Message(MessageType::Groupchat))?;
@@ -87,7 +87,7 @@ fn signal_of(stanza: &Envelope) -> Option<(Jid, Element)> {
 }
 
 impl Proposal {
-    /// Takes the call on this device.
+    /// Accepts the call on this device.
     ///
     /// # Errors
     /// As [`Client::send`].
@@ -114,12 +114,12 @@ impl Drop for Ringing<'_> {
 }
 
 impl Client {
-    /// Incoming calls. This also advertises them, so call it before [`Client::set_presence`].
+    /// Subscribes to incoming calls. This also advertises call support, so call it before [`Client::set_presence`].
     pub fn incoming_calls(&self) -> Subscription<Incoming> {
         self.advertise(FEATURES);
         let (ringing, offered) = (self.clone(), self.clone());
         let observe = move |stanza: &Envelope, feed: &Feed<Incoming>| {
-            // A proposal from offline storage is long over.
+            // Ignore delayed proposals: they come from offline storage and are stale.
             let Some((from, signal)) = signal_of(stanza).filter(|_| !stanza.flags.has(vesta_xmpp::Flags::DELAY)) else {
                 return;
             };
@@ -153,8 +153,8 @@ impl Client {
         Subscription::new(self, Some(observe), Some(take))
     }
 
-    /// Rings all of an account's devices, and sends the SDP offer to the one that takes the call. `None`: it was rejected. This waits
-    /// as long as it rings, and dropping the future hangs up.
+    /// Rings all of an account's devices, and sends the SDP offer to the one that accepts. Returns `None` if the call is rejected. There
+    /// is no timeout. Dropping the future hangs up.
     ///
     /// # Errors
     /// The offer is invalid, or as [`Client::set`].
@@ -199,7 +199,7 @@ impl Client {
 }
 
 impl Call {
-    /// The other device.
+    /// The JID of the peer's device.
     pub fn peer(&self) -> &Jid {
         &self.session.peer
     }
@@ -218,10 +218,10 @@ impl Call {
         self.session.send("session-accept", self.local.clone()).await
     }
 
-    /// Sends an ICE candidate that was not in the offer or answer. A TCP candidate is left out, because XEP-0176 has none.
+    /// Sends an ICE candidate that was not in the offer or answer. TCP candidates are skipped, because XEP-0176 supports only UDP.
     ///
     /// # Errors
-    /// No own media section has this `mid`, or as [`Client::set`].
+    /// No local media section has this `mid`, or as [`Client::set`].
     pub async fn add_candidate(&mut self, mid: &str, candidate: &str) -> Result<(), Error> {
         let transport = self
             .local
@@ -244,7 +244,7 @@ impl Call {
         self.session.send("transport-info", [content]).await
     }
 
-    /// What the peer does next. It is cancel safe. A peer that loses its connection sends nothing, so also watch the media.
+    /// Returns the peer's next event. Cancel safe. A peer that loses its connection sends nothing, so also monitor the media.
     ///
     /// # Errors
     /// The client has ended, or the peer's answer is invalid.

@@ -13,7 +13,7 @@ const FEEDBACK: &str = "urn:xmpp:jingle:apps:rtp:rtcp-fb:0";
 const HEADER_EXTENSION: &str = "urn:xmpp:jingle:apps:rtp:rtp-hdrext:0";
 const SOURCES: &str = "urn:xmpp:jingle:apps:rtp:ssma:0";
 
-/// Each direction, with its `senders` if the author is the initiator and if it is the responder.
+/// Maps each SDP direction to Jingle's `senders` value: first for an SDP written by the initiator, then for one by the responder.
 const DIRECTIONS: [(&str, [&str; 2]); 4] = [
     ("sendrecv", ["both"; 2]),
     ("sendonly", ["initiator", "responder"]),
@@ -21,11 +21,11 @@ const DIRECTIONS: [(&str, [&str; 2]); 4] = [
     ("inactive", ["none"; 2]),
 ];
 
-/// The lines of the session, or of one media section.
+/// The SDP lines of the session section or of one media section.
 struct Section<'a>(Vec<&'a str>);
 
 impl<'a> Section<'a> {
-    /// The values of an attribute. A flag has an empty one.
+    /// All values of the attribute `name`. A flag attribute has an empty value.
     fn all(&self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.0.iter().filter_map(move |line| {
             let rest = line.strip_prefix("a=")?.strip_prefix(name)?;
@@ -33,7 +33,7 @@ impl<'a> Section<'a> {
         })
     }
 
-    /// The rest of those values that begin with this word.
+    /// The values of the attribute `name` whose first word is `first`, without that word.
     fn of(&self, name: &'a str, first: &'a str) -> impl Iterator<Item = &'a str> {
         self.all(name).map(halves).filter(move |it| it.0 == first).map(|it| it.1)
     }
@@ -100,7 +100,7 @@ fn description(media: &Section<'_>) -> Result<Element, Error> {
         .with_children(media.all("rtcp-mux").map(|_| Element::new(RTP, "rtcp-mux"))))
 }
 
-/// `value` is what follows `candidate:`.
+/// Converts an SDP candidate to a `<candidate/>`. `value` is the text after `candidate:`. Returns `None` if it is malformed or not UDP.
 pub(super) fn candidate_to_jingle(value: &str) -> Option<Element> {
     let words: Vec<_> = value.split_whitespace().collect();
     let [foundation, component, protocol, priority, ip, port, "typ", kind, ref rest @ ..] = words[..] else {
@@ -127,7 +127,7 @@ pub(super) fn candidate_to_jingle(value: &str) -> Option<Element> {
         .then(|| candidate.with_optional("rel-addr", optional("raddr")).with_optional("rel-port", optional("rport")))
 }
 
-/// The children of `<jingle/>` for an offer or answer.
+/// Converts an SDP offer or answer to the children of `<jingle/>`.
 pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, Error> {
     let lines: Vec<_> = sdp.lines().map(str::trim).collect();
     let mut sections = lines.chunk_by(|_, next| !next.starts_with("m=")).map(|it| Section(it.to_vec()));
@@ -234,7 +234,7 @@ fn media_attributes(description: &Element) -> Vec<String> {
     lines
 }
 
-/// The SDP of a `session-initiate` or `session-accept`. A peer's value cannot add a line.
+/// Converts a `session-initiate` or `session-accept` to SDP. Control characters are rejected, so that a peer cannot inject lines.
 pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String, Error> {
     let mut lines =
         vec!["v=0".into(), format!("o=- {} 2 IN IP4 0.0.0.0", random::number() >> 2), "s=-".into(), "t=0 0".into()];

@@ -64,7 +64,7 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
             && let Some(stanza) = waiting.pop_front()
         {
             running = handle(component, stanza);
-            // A handler that does not wait has finished before a later response is seen.
+            // Poll the handler at once, so that one that never waits finishes before any later response is processed.
             if let Some(outcome) = running.as_mut().and_then(FutureExt::now_or_never) {
                 running = None;
                 log_failure(component, outcome);

@@ -38,16 +38,16 @@ pub struct Message {
     pub from: Jid,
     /// The recipient.
     pub to: Jid,
-    /// The type.
+    /// The message type.
     pub kind: MessageType,
-    /// The text. `None` for an error, so that replying to every body cannot loop.
+    /// The message body. `None` for an error message, so that replying to every body cannot cause a loop.
     pub body: Option<String>,
     /// The whole stanza.
     pub stanza: Envelope,
 }
 
 impl Message {
-    /// A message of the same type, from the recipient to the sender.
+    /// Builds a reply of the same type, from this message's recipient to its sender.
     pub fn reply(&self, body: &str) -> Envelope {
         stanza::message(self.kind, self.from.clone(), body).with_from(self.to.clone())
     }
@@ -60,7 +60,7 @@ pub struct Presence {
     pub from: Jid,
     /// The recipient.
     pub to: Jid,
-    /// The type.
+    /// The presence type.
     pub kind: PresenceType,
     /// The whole stanza.
     pub stanza: Envelope,
@@ -73,13 +73,13 @@ pub struct Request {
     pub from: Jid,
     /// The recipient.
     pub to: Jid,
-    /// Whether its type is `set`.
+    /// Whether the IQ's type is `set` rather than `get`.
     pub is_set: bool,
-    /// Its child.
+    /// The IQ's child element.
     pub payload: Element,
 }
 
-/// The payload of the result, or the error.
+/// A handler's response to an IQ request: the result's payload, or a stanza error.
 pub type Response = Result<Option<Element>, StanzaError>;
 
 type Handler<I, O = Result<(), Error>> = Arc<dyn Fn(Link, I) -> BoxFuture<'static, O> + Send + Sync>;
@@ -101,7 +101,7 @@ pub struct Link {
 }
 
 impl Link {
-    /// Queues a stanza. Without `from`, it is from the component's domain.
+    /// Queues a stanza. A missing `from` is set to the component's domain.
     ///
     /// # Errors
     /// The component has ended.
@@ -117,7 +117,7 @@ impl Link {
     /// Sends an IQ from the component's domain, and returns the payload of its result.
     ///
     /// # Errors
-    /// The response is an error, it does not come in time, or the connection is lost before it.
+    /// The response is an error or times out, or the connection is lost before it arrives.
     pub async fn request(&self, kind: IqType, to: Jid, payload: &Element) -> Result<Option<Element>, Error> {
         let iq = Envelope::iq(kind, &random::id(), Some(payload)).with_to(to);
         let exchange = async { self.send_request(iq).await?.await };
@@ -155,7 +155,7 @@ struct Handlers {
     requests: Vec<(String, Handler<Request, Response>)>,
 }
 
-/// A component's configuration and handlers. A handler's error is logged, and the component goes on.
+/// A component's configuration and handlers. A handler's error is logged and does not stop the component.
 pub struct Component {
     config: Config,
     info: Info,
@@ -193,7 +193,7 @@ impl Component {
         self
     }
 
-    /// Sets the reconnection policy. `None`: the component ends with its first connection.
+    /// Sets the reconnection policy. With `None`, the component ends when its first connection does.
     #[must_use]
     pub fn with_reconnect(mut self, backoff: Option<Backoff>) -> Self {
         self.config.reconnect = backoff;
@@ -223,7 +223,7 @@ impl Component {
         self
     }
 
-    /// Is called after each successful handshake, before any stanza is handled.
+    /// Sets the handler that runs after each successful handshake, before any stanza is handled.
     #[must_use]
     pub fn on_connect<F>(mut self, handler: impl Fn(Link) -> F + Send + Sync + 'static) -> Self
     where
@@ -233,14 +233,14 @@ impl Component {
         self
     }
 
-    /// Is called when the connection is lost, or an attempt to connect fails.
+    /// Sets the handler that runs when the connection is lost or an attempt to connect fails.
     #[must_use]
     pub fn on_disconnect(mut self, handler: impl Fn(&Error) + Send + Sync + 'static) -> Self {
         self.handlers.disconnect = Some(Box::new(handler));
         self
     }
 
-    /// Handles messages.
+    /// Sets the handler for incoming messages.
     #[must_use]
     pub fn on_message<F>(mut self, handler: impl Fn(Link, Message) -> F + Send + Sync + 'static) -> Self
     where
@@ -250,7 +250,7 @@ impl Component {
         self
     }
 
-    /// Handles presence.
+    /// Sets the handler for incoming presence.
     #[must_use]
     pub fn on_presence<F>(mut self, handler: impl Fn(Link, Presence) -> F + Send + Sync + 'static) -> Self
     where
@@ -260,7 +260,7 @@ impl Component {
         self
     }
 
-    /// Answers the requests in a namespace, which becomes a feature in service discovery.
+    /// Adds a handler for IQ requests in `namespace`, and advertises that namespace in service discovery.
     #[must_use]
     pub fn on_request<F>(
         mut self,
@@ -274,7 +274,7 @@ impl Component {
         self.with_feature(namespace)
     }
 
-    /// A link for sending from outside the handlers.
+    /// Returns a [`Link`] for sending stanzas from outside the handlers.
     pub fn link(&self) -> Link {
         self.link.clone()
     }

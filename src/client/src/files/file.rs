@@ -1,4 +1,4 @@
-//! A file's description, and the two ends of its bytes.
+//! File metadata, and the source and sink of a file transfer's bytes.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -12,17 +12,17 @@ use super::{Options, Result, TransferError, unless_stalled};
 pub(super) const CHUNK_BYTES: usize = 64 * 1024;
 const NAME_BYTES_MAX: usize = 200;
 
-/// What the sender says of a file.
+/// A file's metadata, as announced by its sender.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FileInfo {
-    /// Its name. A peer's can be anything, so never use it as a path.
+    /// The file name. A peer can send any name, so never use it as a path. See [`FileInfo::safe_name`].
     pub name: String,
-    /// Its size in bytes.
+    /// The file size in bytes.
     pub size: u64,
-    /// Its media type.
+    /// The file's media type.
     pub media_type: Option<String>,
-    /// Its digests, each with its algorithm: `sha-256`, `sha-512`, `sha-1` or `md5`.
+    /// The file's digests, each with its algorithm: `sha-256`, `sha-512`, `sha-1` or `md5`.
     pub hashes: Vec<(String, Vec<u8>)>,
 }
 
@@ -35,7 +35,7 @@ impl FileInfo {
                 || matches!(it, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
         };
         let name = self.name.rsplit(['/', '\\']).next().unwrap_or_default().replace(is_unsafe, "_");
-        // The end has the extension.
+        // Truncate at the front, to keep the extension.
         let name =
             name[name.ceil_char_boundary(name.len().saturating_sub(NAME_BYTES_MAX))..].trim_matches(['.', ' ', '-']);
         let stem = name
@@ -91,22 +91,22 @@ impl Hasher {
 
 /// A file to send.
 pub struct OutgoingFile {
-    /// What the recipient is told.
+    /// The metadata announced to the recipient.
     pub info: FileInfo,
     reader: Box<dyn AsyncRead + Send + Unpin>,
     sent: u64,
 }
 
 impl OutgoingFile {
-    /// `size` bytes from a reader. The recipient gets no hash, unless you add one to `info`.
+    /// Creates a file of `size` bytes from a reader. The recipient gets no hash, unless you add one to `info`.
     pub fn new(name: &str, size: u64, reader: impl AsyncRead + Send + Unpin + 'static) -> Self {
         Self { info: FileInfo { name: name.into(), size, ..FileInfo::default() }, reader: Box::new(reader), sent: 0 }
     }
 
-    /// A file on disk. It is read once now, for its hashes.
+    /// Opens a file on disk, and reads it once to compute its hashes.
     ///
     /// # Errors
-    /// It cannot be read.
+    /// The file cannot be read.
     pub async fn open(path: impl AsRef<Path>) -> std::io::Result<Self> {
         let (mut file, mut chunk, mut size) = (tokio::fs::File::open(&path).await?, vec![0; CHUNK_BYTES], 0);
         let mut hashers: Vec<_> =
@@ -125,7 +125,7 @@ impl OutgoingFile {
         Ok(outgoing)
     }
 
-    /// The next chunk. `None` after the announced size.
+    /// Reads the next chunk. Returns `None` once the announced size has been read.
     pub(super) async fn next(&mut self, bytes_max: usize, options: &Options) -> std::io::Result<Option<Vec<u8>>> {
         options.report(self.sent);
         let mut chunk = vec![0; (self.info.size - self.sent).min(bytes_max as u64) as usize];
@@ -142,13 +142,13 @@ impl OutgoingFile {
     }
 }
 
-/// Where a received file goes. It counts, hashes and reports.
+/// The destination of a received file. It checks the size and hash, and reports progress.
 pub(super) struct Sink<'a> {
     writer: &'a mut (dyn AsyncWrite + Send + Unpin),
     options: &'a Options,
     size: u64,
     received: u64,
-    /// The algorithm in use, and the announced digest. That is empty if it comes after the data.
+    /// The hash algorithm in use, and the announced digest. The digest is empty if the sender announces it after the data.
     pub(super) expected: Option<(String, Vec<u8>)>,
     hasher: Option<Hasher>,
 }
@@ -203,7 +203,7 @@ impl<'a> Sink<'a> {
     }
 }
 
-/// Removes a file when it is dropped.
+/// Removes a partially received file when dropped.
 pub(super) struct Unfinished(Option<PathBuf>);
 
 impl Unfinished {
@@ -220,7 +220,7 @@ impl Drop for Unfinished {
     }
 }
 
-/// Creates a file that does not exist yet, so it follows no link and overwrites nothing.
+/// Creates a file under a name that is not in use, so that it follows no symlink and overwrites nothing.
 pub(super) async fn create_in(directory: &Path, name: &str) -> std::io::Result<(tokio::fs::File, Unfinished)> {
     for number in 1..10_000 {
         let path = directory.join(if number == 1 { name.to_owned() } else { format!("{number}-{name}") });

@@ -22,7 +22,7 @@ pub struct Query {
     pub end: Option<DateTime>,
     /// Only messages after the one with this id (§4.1.4, extended).
     pub after_id: Option<String>,
-    /// Only messages before the one of this id (extended).
+    /// Only messages before the one with this id (extended).
     pub before_id: Option<String>,
     /// Only the messages with these ids (extended). An empty list does not filter.
     pub ids: Vec<String>,
@@ -65,12 +65,12 @@ pub struct Metadata {
     pub end: Option<Bound>,
 }
 
-/// One end of an archive.
+/// The first or last message of an archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bound {
     /// The message's id.
     pub id: String,
-    /// When it was archived.
+    /// When the message was archived.
     pub timestamp: DateTime,
 }
 
@@ -90,7 +90,7 @@ pub struct Preferences {
 pub enum Policy {
     /// Archive all messages.
     Always,
-    /// Nothing.
+    /// Archive no messages.
     Never,
     /// Archive messages to and from contacts in the roster.
     Roster,
@@ -177,7 +177,7 @@ impl Query {
             .with(field("end", FieldKind::TextSingle))
             .with(field("before-id", FieldKind::TextSingle))
             .with(field("after-id", FieldKind::TextSingle));
-        // XEP-0122: a list that takes any value.
+        // XEP-0122: an open list, which accepts any value.
         let any = Element::new(ns::DATA_VALIDATION, "validate")
             .with("datatype", "xs:string")
             .with_child(Element::new(ns::DATA_VALIDATION, "open"));

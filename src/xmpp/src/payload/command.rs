@@ -24,7 +24,7 @@ pub struct Command {
 pub enum Action {
     /// Start the command, or continue with the default action.
     Execute,
-    /// Give up.
+    /// Cancel the command.
     Cancel,
     /// Return to the previous stage.
     Previous,
@@ -39,7 +39,7 @@ pub enum Action {
 pub enum Status {
     /// The responder waits for the form, whose submission completes the command.
     Executing,
-    /// Done.
+    /// The command has completed.
     Completed,
     /// The command was canceled.
     Canceled,

@@ -33,7 +33,7 @@ pub enum FormKind {
     Result,
 }
 
-/// The attribute `type` of a field (§3.3). A field of an unknown type counts as one of text.
+/// The attribute `type` of a field (§3.3). A field of an unknown type is treated as a text field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FieldKind {
     /// A boolean.
@@ -69,7 +69,7 @@ pub struct Field {
     pub label: Option<String>,
     /// A human-readable description.
     pub description: Option<String>,
-    /// Whether it must be filled in.
+    /// Whether the field must be filled in.
     pub required: bool,
     /// The values, more than one for the types that end in `Multi`.
     pub values: Vec<String>,
@@ -113,12 +113,12 @@ impl Form {
         self
     }
 
-    /// The field of this name.
+    /// The field with this name.
     pub fn field(&self, name: &str) -> Option<&Field> {
         self.fields.iter().find(|field| field.name.as_deref() == Some(name))
     }
 
-    /// The first value of the field of this name.
+    /// The first value of the field with this name.
     pub fn value(&self, name: &str) -> Option<&str> {
         self.field(name)?.values.first().map(String::as_str)
     }

@@ -11,7 +11,7 @@ impl Ping {
     /// Reads a `<ping/>`.
     ///
     /// # Errors
-    /// Not a ping.
+    /// The element is not a `<ping/>`.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::PING, "ping").map(|()| Self)
     }

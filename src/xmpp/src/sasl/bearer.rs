@@ -14,7 +14,7 @@ pub const ERROR_RESPONSE: &[u8] = b"\x01";
 pub struct Request {
     /// The authorization identity, if the client names one.
     pub authzid: Option<String>,
-    /// The token. A client sends an empty one to learn where it can get one.
+    /// The bearer token. A client sends an empty token to discover where to obtain one.
     pub token: Secret,
 }
 
@@ -22,7 +22,7 @@ impl Request {
     /// Parses the message.
     ///
     /// # Errors
-    /// `malformed-request`.
+    /// Returns `malformed-request` if the message is not a valid OAUTHBEARER request.
     pub fn parse(message: &[u8]) -> Result<Self, SaslCondition> {
         let parse = || {
             let (header, pairs) = std::str::from_utf8(message).ok()?.split_once('\x01')?;

@@ -100,7 +100,7 @@ pub struct Exchange {
 enum State {
     /// PLAIN: the only message has been sent.
     Plain,
-    /// SCRAM: waits for salt and iteration count.
+    /// SCRAM: waits for the server's salt and iteration count.
     First { hash: Hash, binding: Vec<u8>, bare: String, nonce: String, offered: String, password: Secret },
     /// SCRAM: waits for the server's signature.
     Final { hash: Hash, salted_password: Secret, auth_message: Vec<u8> },

@@ -13,7 +13,7 @@ use crate::{Element, Secret, ns};
 pub struct HashedToken(pub Option<ChannelBindingType>);
 
 impl HashedToken {
-    /// All of them, the strongest first.
+    /// All hashed-token mechanisms, strongest first.
     pub const ALL: [Self; 3] =
         [Self(Some(ChannelBindingType::TlsExporter)), Self(Some(ChannelBindingType::TlsServerEndPoint)), Self(None)];
 
@@ -47,17 +47,17 @@ pub fn server_proof(token: &Secret, binding: &[u8]) -> Secret {
     Secret::new(scram::server_signature(Hash::Sha256, token, &[b"Responder", binding].concat()))
 }
 
-/// A token as the server hands it out.
+/// A FAST token as the server issues it.
 #[derive(Clone, Debug)]
 pub struct Token {
-    /// Printable text.
+    /// The token's secret, as printable text.
     pub secret: Secret,
-    /// When it expires.
+    /// When the token expires.
     pub expiry: DateTime,
 }
 
 impl Token {
-    /// `<token/>`.
+    /// Writes the `<token/>`.
     pub fn to_element(&self) -> Element {
         let token = Element::new(ns::FAST, "token").with("expiry", self.expiry.to_string());
         token.with("token", String::from_utf8_lossy(self.secret.expose()))

@@ -1,4 +1,4 @@
-//! A login attempt and its verdict: what the side that runs SASL asks the side that holds the credentials.
+//! Login attempts and their verdicts, exchanged between the node that runs SASL and the node that holds the credentials.
 
 use super::fast::{HashedToken, Token};
 use super::{Answer, Hash, Question, SaslCondition};
@@ -10,7 +10,7 @@ const NAME_MAX: usize = 100;
 /// An installation of a client (XEP-0388 §2.3).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UserAgent {
-    /// Stays the same for the life of the installation, and should be a UUID. It is shown to nobody.
+    /// The installation's stable id, which should be a UUID. It is never disclosed.
     pub id: String,
     /// The client's name.
     pub software: String,
@@ -27,7 +27,7 @@ impl UserAgent {
         Some(Self { id: id.to_owned(), software: text("software"), device: text("device") })
     }
 
-    /// `<user-agent/>`.
+    /// Writes the `<user-agent/>`.
     pub fn to_element(&self) -> Element {
         let names =
             [("software", &self.software), ("device", &self.device)].into_iter().filter(|(_, text)| !text.is_empty());
@@ -35,7 +35,7 @@ impl UserAgent {
         Element::new(ns::SASL2, "user-agent").with("id", &self.id).with_children(names)
     }
 
-    /// An identifier that others may see. It differs between accounts.
+    /// A hash of the installation's id that is safe to disclose. It differs between accounts.
     pub fn public_id(&self, account: &BareJid) -> String {
         hex(&Hash::Sha256.of(format!("{account}\0{}", self.id).as_bytes())[..8])
     }
@@ -45,22 +45,22 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// What a client presents.
+/// The credential that a client presents.
 #[derive(Clone, Debug)]
 pub enum Credential {
     /// A step of PLAIN or SCRAM.
     Question(Question),
     /// An OAuth access token.
     Bearer(Secret),
-    /// A client certificate for the account, which the asking side has verified.
+    /// A client certificate for the account, already verified by the node that runs SASL.
     Certificate,
-    /// Nothing: the account is a new guest's.
+    /// No credential: the account belongs to a new anonymous guest.
     Anonymous,
     /// The proof of a FAST token.
     Token(TokenProof),
-    /// A stronger verifier (XEP-0480), from a stream that has authenticated.
+    /// A stronger SCRAM verifier (XEP-0480), supplied by an authenticated stream.
     Upgrade {
-        /// What the server has asked for.
+        /// The upgrade that the server requested.
         task: Upgrade,
         /// The SaltedPassword that the client derived for the upgrade.
         salted_password: Secret,
@@ -70,7 +70,7 @@ pub enum Credential {
 /// A login with a FAST token.
 #[derive(Clone, Debug)]
 pub struct TokenProof {
-    /// The mechanism.
+    /// The hashed-token mechanism in use.
     pub mechanism: HashedToken,
     /// The connection's channel binding data.
     pub binding: Vec<u8>,
@@ -78,27 +78,27 @@ pub struct TokenProof {
     pub proof: Secret,
     /// The client's count of its uses of the token.
     pub count: Option<u64>,
-    /// Whether the client is done with the token.
+    /// Whether the client asks to invalidate the token.
     pub invalidate: bool,
 }
 
-/// A verifier that an account lacks.
+/// The parameters of a SCRAM verifier that an account lacks and the client should supply (XEP-0480).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Upgrade {
-    /// Its hash function.
+    /// The verifier's hash function.
     pub hash: Hash,
-    /// The salt to derive it with.
+    /// The salt for deriving the verifier.
     pub salt: Vec<u8>,
     /// The iteration count.
     pub iterations: u32,
 }
 
-/// One attempt.
+/// A login attempt.
 #[derive(Clone, Debug)]
 pub struct Attempt {
-    /// The account, or the virtual host if only the credential says who the user is.
+    /// The account, or the virtual host if only the credential identifies the user.
     pub account: BareJid,
-    /// The credential.
+    /// The credential that the client presented.
     pub credential: Credential,
     /// The client, if it has identified itself.
     pub agent: Option<UserAgent>,
@@ -109,7 +109,7 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    /// An attempt that asks for nothing but the login.
+    /// Creates an attempt without a user agent, token request or upgrades.
     pub fn new(account: BareJid, credential: Credential) -> Self {
         Self { account, credential, agent: None, token_request: None, upgrades: Vec::new() }
     }
@@ -149,12 +149,12 @@ pub enum Verdict {
     Granted(Grant),
     /// The credential is rejected.
     Denied(SaslCondition),
-    /// The credential is this account's. The attempt must be repeated with that account.
+    /// The credential belongs to the given account. The attempt must be repeated with that account.
     Redirect(BareJid),
 }
 
 impl Verdict {
-    /// The verdict that an answer about `account` amounts to.
+    /// Converts the [`Answer`] to a question about `account` into a verdict.
     pub fn from_answer(account: &BareJid, answer: Answer) -> Self {
         match answer {
             Answer::Salt { salt, iterations } => Verdict::Salt { salt, iterations },

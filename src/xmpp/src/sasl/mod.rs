@@ -142,7 +142,7 @@ impl ChannelBindings {
 /// A request from the server side to the holder of the verifiers. The account's JID is already prepared.
 #[derive(Clone, Debug)]
 pub enum Question {
-    /// Requests the salt and iteration count for a SCRAM exchange. An unknown account is answered like a known one (T14).
+    /// Requests the salt and iteration count for a SCRAM exchange. An unknown account is answered like a known one (threat T14).
     Salt {
         /// The account that wants to authenticate.
         account: BareJid,

@@ -33,18 +33,18 @@ pub struct Context {
 /// The caller's next step in an exchange.
 #[derive(Debug)]
 pub enum Step {
-    /// Send this challenge, then [`Exchange::respond`].
+    /// Send this challenge, then pass the client's response to [`Exchange::respond`].
     Challenge(Vec<u8>),
     /// Get this question answered, then call [`Exchange::answer`].
     Ask(Question),
-    /// The client is `account`.
+    /// The client has authenticated as `account`.
     Success {
         /// The authenticated account.
         account: BareJid,
         /// Additional data with success (RFC 6120 §6.4.6): the server's signature; empty for PLAIN.
         data: Vec<u8>,
     },
-    /// The exchange is over; the client may start another.
+    /// The exchange has failed. The client may start another.
     Failure(SaslFailure),
 }
 
@@ -62,13 +62,13 @@ pub struct Exchange {
 enum State {
     /// Waits for the client's first message.
     First,
-    /// PLAIN: waits for the answer about the password.
+    /// PLAIN: waits for the result of the password check.
     Password { account: BareJid },
     /// SCRAM: waits for the salt.
     Salt(ClientFirst),
     /// SCRAM: waits for the client's final message.
     Final(Box<Challenged>),
-    /// SCRAM: waits for the answer about the proof.
+    /// SCRAM: waits for the result of the proof check.
     Proof { account: BareJid },
     /// Success or failure has been reported.
     Over,

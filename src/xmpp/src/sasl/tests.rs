@@ -10,7 +10,7 @@ use super::*;
 const SALT: &[u8] = b"sixteen bytes ok";
 const ITERATIONS: u32 = 4096;
 
-/// A stub holder of the verifiers, with the one account `juliet`, password "r0m30myr0m30".
+/// Answers a question like a credential store with the single account `juliet`, password "r0m30myr0m30".
 pub(crate) fn directory(question: &Question) -> Answer {
     let password = Secret::from("r0m30myr0m30");
     let denied = Answer::Denied(SaslCondition::NotAuthorized);
@@ -53,7 +53,7 @@ fn offering(mechanism: Mechanism, bindings: ChannelBindings) -> Context {
     Context { offered: vec![mechanism], ..context(bindings) }
 }
 
-/// The choice that a client with the channel bindings `ours` makes from this server's offer.
+/// The mechanism that a client with `client_bindings` chooses from this server's offer.
 fn choice(ours: &ChannelBindings, server: &Context) -> Choice {
     let mechanisms: Vec<String> = server.offered.iter().map(|it| it.name().to_owned()).collect();
     let types: Vec<String> = server.bindings.types().map(|it| it.name().to_owned()).collect();
@@ -82,7 +82,7 @@ fn run_knowing(
         step = match step {
             Step::Ask(question) => server.answer(directory(&question)),
             Step::Challenge(challenge) => {
-                server.respond(Some(&client.challenge(&challenge).expect("a fair challenge")))
+                server.respond(Some(&client.challenge(&challenge).expect("a valid challenge")))
             }
             Step::Success { account, data } => return Ok((account, client.success(&data))),
             Step::Failure(failure) => return Err(failure),
@@ -154,7 +154,7 @@ fn scram_exchange_matches_rfc_6120_section_9_1() {
     let challenge = "r=oMsTAAwAAAAMAAAANP0TAAAAAABPU0AAe124695b-69a9-4de6-9c30-b51b3808c59e,\
                      s=NjhkYTM0MDgtNGY0Zi00NjdmLTkxMmUtNDlmNTNmNDNkMDMz,i=4096";
     assert_eq!(
-        String::from_utf8(client.challenge(challenge.as_bytes()).expect("a fair challenge")).as_deref(),
+        String::from_utf8(client.challenge(challenge.as_bytes()).expect("a valid challenge")).as_deref(),
         Ok("c=biws,r=oMsTAAwAAAAMAAAANP0TAAAAAABPU0AAe124695b-69a9-4de6-9c30-b51b3808c59e,\
             p=UA57tM/SvpATBkH2FXs0WDXvJYw=")
     );
@@ -163,7 +163,7 @@ fn scram_exchange_matches_rfc_6120_section_9_1() {
 
 #[test]
 fn a_wrong_password_and_an_unknown_account_fail_alike() {
-    // T14
+    // Threat T14: a failure must not reveal whether the account exists.
     for &mechanism in Mechanism::ALL {
         let wrong = juliet("wrong");
         let unknown = Credentials { username: "nobody".into(), ..juliet("r0m30myr0m30") };
@@ -207,15 +207,15 @@ fn client_detects_mechanism_or_channel_binding_downgrade() {
         let choice = choice(&both(), &seen);
         let mut server = server::Exchange::new(choice.mechanism, context(both()));
         let (mut client, response) = client::Exchange::start(&choice, &juliet("x"), &both(), "abc".into());
-        let Step::Ask(question) = server.respond(Some(&response)) else { panic!("a question is due") };
-        let Step::Challenge(challenge) = server.answer(directory(&question)) else { panic!("a challenge is due") };
+        let Step::Ask(question) = server.respond(Some(&response)) else { panic!("expected a question") };
+        let Step::Challenge(challenge) = server.answer(directory(&question)) else { panic!("expected a challenge") };
         assert_eq!(client.challenge(&challenge), Err(ClientError::Downgrade));
     }
 }
 
 #[test]
 fn the_authorization_identity_must_be_the_account_itself() {
-    // T12, for PLAIN and for SCRAM's a=.
+    // Threat T12: covers PLAIN's authzid and SCRAM's `a=`.
     for (authzid, allowed) in [
         ("", true),
         ("juliet", true),
@@ -362,7 +362,7 @@ fn client_chooses_the_strongest_usable_mechanism() {
     assert_eq!(choose(&strange, None, &bound, Mechanism::ALL), None);
 }
 
-/// RFC 5802 §5.1.
+/// RFC 5802 §5.1 lets a client cache the salted password.
 #[test]
 fn cached_salted_password_is_reused_only_with_the_same_salt() {
     let unbound = ChannelBindings::default();
@@ -404,7 +404,7 @@ fn client_rejects_success_without_a_valid_server_signature() {
     assert_eq!(start().success(b"v=AAAA"), Err(ClientError::NotAuthentic));
     for data in ["", "v=", "v=AAAA", "e=other-error"] {
         let mut client = start();
-        client.challenge(b"r=abcdef,s=c2FsdA==,i=4096").expect("a fair challenge");
+        client.challenge(b"r=abcdef,s=c2FsdA==,i=4096").expect("a valid challenge");
         assert_eq!(client.success(data.as_bytes()), Err(ClientError::NotAuthentic), "{data:?}");
     }
 }

@@ -38,11 +38,11 @@ impl Envelope {
         self.take_out(is_ours, &[])
     }
 
-    /// As [`Envelope::take_out_asserted`], for a stanza from another server or a component. Occupant ids and archive results stay,
-    /// because its own rooms and archives assert them.
+    /// As [`Envelope::strip_server_asserted`], for a stanza from another server or a component. Occupant ids and archive results stay,
+    /// because the sender's own rooms and archives add them.
     ///
     /// # Errors
-    /// As [`Envelope::take_out_asserted`].
+    /// As [`Envelope::strip_server_asserted`].
     pub fn take_out_impersonations(&mut self, is_ours: impl Fn(&Jid) -> bool) -> Result<usize, ScanError> {
         self.take_out(is_ours, &[ns::OCCUPANT_ID, ns::ARCHIVE])
     }

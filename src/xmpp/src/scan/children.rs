@@ -7,22 +7,22 @@ use super::walk::{Step, Walk};
 use super::{Limits, ScanError};
 use crate::Envelope;
 
-/// Many children can share one namespace, so a longer one is not read for each.
+/// Children in a longer namespace are not inspected. Many children can share one namespace, so rereading it for each would be quadratic.
 const NAMESPACE_BYTES_MAX: usize = 256;
 
 impl Envelope {
-    /// Removes the children for whose namespace and name `is_removed` is true, and returns how many there were. If there were any,
-    /// the flags and the payload are those of a new scan. Children whose namespace is longer than 256 bytes always stay.
+    /// Removes the children for whose namespace and name `is_removed` is true, and returns their number. If any were removed, the flags
+    /// and the payload are recomputed. Children whose namespace is longer than 256 bytes always stay.
     ///
     /// # Errors
-    /// Only for content that no scan has accepted. The envelope is unchanged.
+    /// Fails only for content that no scan has accepted. The envelope is then unchanged.
     pub fn remove_children(&mut self, mut is_removed: impl FnMut(&str, &str) -> bool) -> Result<usize, ScanError> {
         self.remove_tags(|namespace, tag, bytes| {
             as_text(tag.name.local(bytes)).is_ok_and(|name| is_removed(namespace, name))
         })
     }
 
-    /// `is_removed` gets a child's namespace, its start tag, and the bytes that the tag refers to.
+    /// Removes the children that `is_removed` selects. It gets a child's namespace, its start tag, and the bytes that the tag refers to.
     pub(super) fn remove_tags(
         &mut self,
         is_removed: impl FnMut(&str, &Tag, &[u8]) -> bool,
@@ -42,7 +42,7 @@ impl Envelope {
     }
 }
 
-/// The remaining content of the stanza `alone`, and the number of removed children.
+/// Returns the stanza's content without the children that `is_removed` selects, and the number of removed children.
 fn content_without(
     alone: &[u8],
     mut is_removed: impl FnMut(&str, &Tag, &[u8]) -> bool,

@@ -55,7 +55,7 @@ pub struct Limits {
     pub depth: usize,
     /// The maximum number of attributes on one element, including namespace declarations.
     pub attributes: usize,
-    /// Namespace declarations in scope at one place, those of the stream's header included.
+    /// The maximum number of namespace declarations in scope at once, including those of the stream header.
     pub declarations: usize,
     /// The longest element or attribute name, in bytes.
     pub name_bytes: usize,
@@ -91,7 +91,7 @@ pub struct StreamHeader {
     pub version: Option<String>,
     /// The attribute `xml:lang`.
     pub lang: Option<String>,
-    /// The content namespace of the stream: its default namespace. `jabber:client` where the default is the stream's own
+    /// The stream's content namespace, which is its default namespace. It is `jabber:client` if the default is the stream namespace
     /// (the prefix-free style of RFC 6120 §4.8.5).
     pub content_namespace: String,
 }

@@ -20,7 +20,7 @@ pub(super) fn check(text: &[u8]) -> Result<(), ScanError> {
 }
 
 /// Returns an attribute's value with line endings normalized (§2.11), then white space normalized (XML 1.0 §3.3.3) and references
-/// resolved. `written` is the raw text between the quotes.
+/// resolved. `raw` is the text between the quotes.
 pub(super) fn unescape(written: &[u8]) -> Result<Cow<'_, str>, ScanError> {
     let text = as_text(written)?;
     if !written.iter().any(|byte| matches!(byte, b'&' | b'\t' | b'\r' | b'\n')) {

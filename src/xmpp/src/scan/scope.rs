@@ -62,7 +62,7 @@ impl Scope {
         self.bindings.len()
     }
 
-    /// Leaves an element: `len` declarations remain.
+    /// Leaves an element, keeping only the first `len` declarations.
     pub(super) fn leave(&mut self, len: usize) {
         self.bindings.truncate(len);
     }
@@ -132,7 +132,7 @@ impl Scope {
         self.namespace(self.locate(b"", bytes, stream).unwrap_or_default(), bytes, stream)
     }
 
-    /// The namespace found at `place`, empty for none.
+    /// The namespace that `namespace_ref` refers to, or an empty slice for no namespace.
     pub(super) fn namespace<'a>(&'a self, place: Place, bytes: &'a [u8], stream: &'a Stream) -> &'a [u8] {
         match place {
             Place::None => b"",

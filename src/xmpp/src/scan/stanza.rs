@@ -77,7 +77,7 @@ impl Summary {
             self.flags.set(own_flags(name));
             return Ok(());
         }
-        // Many children can share a long namespace, so it is not read again. No known one is this long.
+        // Many children can share one long namespace, so avoid validating it for each. No known namespace is this long.
         if namespace.len() > KNOWN_NAMESPACE_BYTES_MAX && self.payload.is_some() {
             self.flags.set(Flags::OTHER);
             return Ok(());

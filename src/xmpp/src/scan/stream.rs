@@ -65,7 +65,7 @@ impl Stream {
         })
     }
 
-    /// Whether `tag`, complete, is the end tag of the stream's element.
+    /// Whether the complete tag `tag` is the end tag of the stream element.
     pub(super) fn is_ended_by(&self, tag: &[u8]) -> bool {
         let name = self.unusual_name.as_deref().unwrap_or("stream:stream");
         let behind = tag.strip_prefix(b"</").and_then(|tag| tag.strip_prefix(name.as_bytes()));
@@ -117,7 +117,7 @@ impl Stream {
         stream.other_prefixes = others.into();
         let declared: usize =
             stream.other_prefixes.iter().map(|(prefix, namespace)| prefix.len() + namespace.len()).sum();
-        // A stanza notes the prefixes that it uses in 64 bits.
+        // The scanner tracks the header prefixes that a stanza uses in a 64-bit mask.
         if stream.prefixes().len() > 64 || declared + header.lang.as_ref().map_or(0, String::len) > INHERITED_BYTES_MAX
         {
             return Err(ScanError::Limit("bytes of the header's prefixes and language"));
@@ -182,7 +182,7 @@ fn pseudo_attribute<'a>(bytes: &'a [u8], name: &[u8]) -> Option<(&'a [u8], &'a [
     Some((&behind[..end], &behind[end + 1..]))
 }
 
-/// Each stanza gets a copy of the header's language, and of the prefixes that it uses.
+/// The size limit for the header's language and prefix declarations, because they are copied into stanzas.
 const INHERITED_BYTES_MAX: usize = 512;
 const DECLARATION_START: &[u8] = b"<?xml";
 const DECLARATION_BYTES_MAX: usize = 256;

@@ -12,7 +12,7 @@ use super::tag::{Span, Tag};
 use super::token::{CDATA_START, Search, begins_cdata};
 use super::{Limits, ScanError};
 
-/// The position at which the walk has paused.
+/// The point at which [`Walk::step`] has paused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     /// The input ended before the element did.

@@ -123,7 +123,7 @@ pub fn scan<'a>(limits: Limits, pieces: impl IntoIterator<Item = &'a [u8]>) -> S
             }
             scan.accepted = length - piece.len();
         }
-        assert!(piece.is_empty(), "a starved scanner has read everything");
+        assert!(piece.is_empty(), "a scanner that needs more input has consumed it all");
     }
     scan
 }

@@ -44,7 +44,7 @@ pub enum Role {
     None,
     /// Receives messages, but has no voice in a moderated room.
     Visitor,
-    /// Talks.
+    /// May send messages to the room.
     Participant,
     /// Grants and revokes voice, and kicks occupants.
     Moderator,
@@ -66,7 +66,7 @@ impl Affiliation {
         }
     }
 
-    /// The affiliation of this name.
+    /// The affiliation with this attribute value.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|it| it.name() == name)
     }
@@ -86,7 +86,7 @@ impl Role {
         }
     }
 
-    /// The role of this name.
+    /// The role with this attribute value.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|it| it.name() == name)
     }

@@ -48,7 +48,7 @@ fn join_with_history_request_round_trips() {
     assert_eq!(Join::parse(&Join::default().to_element()), Ok(Join::default()));
     let odd = Element::new(ns::MUC, "history").with("maxstanzas", "-1").with("since", "yesterday");
     let join = Join::parse(&Element::new(ns::MUC, "x").with_child(odd));
-    assert_eq!(join, Ok(Join::default()), "nobody is kept out by it");
+    assert_eq!(join, Ok(Join::default()), "a malformed history limit must not prevent the join");
 }
 
 #[test]

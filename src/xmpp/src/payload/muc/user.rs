@@ -28,7 +28,7 @@ pub struct User {
 /// `<invite/>` or `<decline/>` (§7.8.2). It names the recipient when sent to the room, and the sender when the room forwards it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Invitation {
-    /// To whom.
+    /// The recipient, set when the element is sent to the room.
     pub to: Option<Jid>,
     /// The sender, set when the room forwards the element.
     pub from: Option<Jid>,

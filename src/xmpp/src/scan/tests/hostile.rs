@@ -10,7 +10,7 @@ fn condition(text: impl AsRef<[u8]>) -> StreamCondition {
     StreamError::from(error_in_stream(text)).condition
 }
 
-/// Each of `texts` ends the stream with `expected`.
+/// Asserts that each of `texts` ends the stream with `expected`.
 fn refused<T: AsRef<[u8]> + std::fmt::Debug>(expected: StreamCondition, texts: impl IntoIterator<Item = T>) {
     for text in texts {
         assert_eq!(condition(&text), expected, "{text:?}");

@@ -22,7 +22,7 @@ fn scan<'a>(limits: Limits, pieces: impl IntoIterator<Item = &'a [u8]>) -> (Vec<
                 Err(error) => return (items, Err(error)),
             }
         }
-        assert!(piece.is_empty(), "a starved scanner has read everything");
+        assert!(piece.is_empty(), "a scanner that needs more input has consumed it all");
     }
     (items, Ok(scanner))
 }

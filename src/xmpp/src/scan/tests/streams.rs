@@ -212,7 +212,7 @@ fn standalone_stanza_serialization_round_trips() {
     }
 }
 
-/// Otherwise an accepted stanza could be stored permanently and be unreadable.
+/// If this failed, an accepted stanza could be stored permanently and be unreadable.
 #[test]
 fn stanza_at_the_limits_still_parses_standalone_after_server_additions() {
     let prefixes: Vec<_> = (0..30).map(|number| format!("p{number}")).collect();
