@@ -9,7 +9,7 @@ pub fn now() -> Timestamp {
     Timestamp(rim::since_1970().as_millis() as u64)
 }
 
-/// The monotonic clock, for deadlines. It is the timers' clock, which tests can advance.
+/// The monotonic clock, for deadlines. It is Tokio's clock, which tests can advance.
 pub fn instant() -> Instant {
     tokio::time::Instant::now().into_std()
 }

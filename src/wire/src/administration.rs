@@ -9,7 +9,7 @@ use vesta_xmpp::{BareJid, Element, FullJid, Secret};
 pub use crate::grpc::AdministrationClient;
 use crate::{NodeId, ShardId, Term};
 
-/// A command to one account, carried out by the leader of its shard.
+/// A command to one account, executed by the leader of its shard.
 #[derive(Clone, Debug)]
 pub struct AccountCommand {
     /// The account.
@@ -21,7 +21,7 @@ pub struct AccountCommand {
 /// An administrative action on an account.
 #[derive(Clone, Debug)]
 pub enum AccountAction {
-    /// Make it.
+    /// Create the account.
     Create {
         /// The account's password, as typed.
         password: Secret,
@@ -47,7 +47,7 @@ pub enum AccountAction {
     },
     /// Exports the traces of all logins and messages of the account or room.
     Trace {
-        /// For how long. 0 stops the tracing.
+        /// How long to trace, in seconds. 0 stops the tracing.
         seconds: u32,
     },
 }
@@ -66,7 +66,7 @@ impl AccountAction {
     }
 }
 
-/// A command to the cluster, carried out by the leader of `meta`.
+/// A command to the cluster, executed by the leader of `meta`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClusterCommand {
     /// Move a router's shards to other routers and remove it from the cluster.
@@ -84,13 +84,13 @@ pub enum ClusterCommand {
 /// The result of a successful command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Done.
+    /// The command succeeded and has no result.
     Done,
     /// The result payload of [`AccountAction::Ask`], if it has one.
     Answered(Element),
 }
 
-/// Why a command was not carried out.
+/// Why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AdministrationError {
     /// The account already exists.
@@ -160,7 +160,7 @@ pub struct ClusterStatus {
 }
 
 impl ClusterStatus {
-    /// Whether every router is ready and stays, and every shard has its final replicas and leader.
+    /// Whether every router is ready and not leaving, and every shard has its final replicas and leader.
     pub fn is_settled(&self) -> bool {
         self.unsettled == 0 && self.routers.iter().all(|router| router.problem.is_none() && !router.leaves)
     }
@@ -205,7 +205,7 @@ pub struct GroupStatus {
     pub term: Term,
     /// The group's voters.
     pub voters: Vec<NodeId>,
-    /// How many sessions it holds; `None` where the answering node has no replica.
+    /// How many sessions the group holds; `None` where the answering node has no replica.
     pub sessions: Option<u64>,
     /// The voters after the pending membership change. Empty if none is pending.
     pub next: Vec<NodeId>,
@@ -239,7 +239,7 @@ pub trait Administration: Send + Sync + 'static {
     /// Runs a cluster command on the leader of `meta`.
     async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError>;
 
-    /// Runs a command of the registry. Request and response are JSON.
+    /// Runs a command from the admin command registry. Request and response are JSON.
     async fn call(&self, _request: Bytes) -> Result<Bytes, AdministrationError> {
         Err(AdministrationError::Unavailable("this node has no command registry".into()))
     }

@@ -14,7 +14,7 @@
 //!                                    ←      Bound (session, epoch, full JID)
 //!   Inbound 1, 2, 3 …                →
 //!                                    ←      Accepted 3
-//!                                    ←      Deliver 1 (and to whom else on this manager)
+//!                                    ←      Deliver 1 (one frame for all recipients on this manager)
 //!   Delivered 1                      →
 //!   Inbound 4 (Ended)                →
 //!
@@ -55,12 +55,12 @@ pub const RELAY_VERSION: u32 = 6;
 /// The first version with [`ToRouter::Login`] and [`StreamDetails`].
 pub const LOGIN_VERSION: u32 = 6;
 
-/// What a stream adds to the session that it binds.
+/// Details of a stream's login, which are stored in the session that the stream binds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamDetails {
     /// The SASL mechanism, TLS version, key exchange and device id, separated by spaces.
     pub login: bytes::Bytes,
-    /// The slots to set, for the features that the client has enabled inline.
+    /// The session state slots to set, one for each feature that the client has enabled inline (Bind 2).
     pub flags: Vec<u16>,
     /// The credential generation in which the stream has authenticated. Nodes before release 0.1.2 send none.
     pub generation: Option<u64>,
@@ -109,7 +109,7 @@ pub enum ToRouter {
         resource: Option<String>,
         /// The stream, for the session's record.
         stream: StreamId,
-        /// What the stream adds to that record.
+        /// The login's details, for the session's record.
         details: StreamDetails,
         /// The login's trace.
         trace: Trace,
@@ -128,9 +128,9 @@ pub enum ToRouter {
         handled: u32,
         /// The stream, for the session's record.
         stream: StreamId,
-        /// As [`StreamDetails::login`].
+        /// The login's description, as in [`StreamDetails::login`].
         login: bytes::Bytes,
-        /// As [`StreamDetails::generation`].
+        /// The credential generation, as in [`StreamDetails::generation`].
         generation: Option<u64>,
     },
     /// In-band registration before authentication (XEP-0077), or the manager's own request to a service's entity. Answered by
@@ -159,13 +159,13 @@ pub enum ToRouter {
         stream: StreamId,
         /// The last [`ToManager::Deliver`] that the manager received.
         received: Sequence,
-        /// The last of those that reached the client, as in [`ToRouter::Delivered`].
+        /// The last delivery that reached the client, as in [`ToRouter::Delivered`].
         delivered: Sequence,
         /// The last [`ToRouter::Inbound`] that was accepted.
         accepted: Sequence,
-        /// The last one that a leader may have been sent: it may have done a part of each up to here.
+        /// The last inbound frame that may have been sent to a leader. Frames after `accepted` may be partly processed.
         sent: Sequence,
-        /// The account's message store entries among the received stanzas.
+        /// The messages that the manager has received for the session, for deduplication.
         entries: Entries,
         /// The high-water mark of the received stanzas for each room that the session is in.
         heard: Heard,
@@ -220,23 +220,22 @@ pub enum ToRouter {
         /// The event.
         event: Inbound,
     },
-    /// Everything up to `sequence` has been handed to the client (with XEP-0198: acknowledged by it; without:
-    /// written to its socket).
+    /// All stanzas up to `sequence` have reached the client: acked with XEP-0198, otherwise written to its socket.
     Delivered {
         /// The session.
         session: SessionId,
         /// The session's epoch.
         epoch: Epoch,
-        /// The last one delivered.
+        /// The sequence number of the last stanza that reached the client.
         sequence: Sequence,
     },
-    /// To be passed on to another connection manager. Only routers of version [`RELAY_VERSION`] or later can read this frame.
+    /// A message to forward to another connection manager. Only routers of version [`RELAY_VERSION`] or later can read this frame.
     Relay(Relay),
-    /// Concerns a stream to another server or a component. Answered by [`ToManager::PeerReply`] or [`ToManager::NotLeader`].
+    /// A request about a stream to another server or a component. Answered by [`ToManager::PeerReply`] or [`ToManager::NotLeader`].
     PeerCall {
         /// The request id, echoed in the answer.
         request: RequestId,
-        /// The [queue](crate::peers).
+        /// The address of the peer's outbound [queue](crate::peers).
         queue: BareJid,
         /// The requested operation.
         call: Box<crate::peers::PeerCall>,
@@ -259,7 +258,7 @@ pub struct Relay {
 }
 
 impl Relay {
-    /// As [`Relay::peer`]: the request is for the router itself.
+    /// The value of [`Relay::peer`] that addresses the router itself.
     pub const ROUTER: u64 = 0;
 }
 
@@ -270,7 +269,7 @@ pub enum RelayKind {
     Request,
     /// The response to a request.
     Response,
-    /// Checks that the recipient of a pending request is still linked. The router does not pass it on.
+    /// Checks that the recipient of a pending request is still linked. The router does not forward it.
     Probe,
     /// From the router: the recipient of a request or probe is not linked to it.
     Unreachable,
@@ -279,7 +278,7 @@ pub enum RelayKind {
 /// An event from a session's client. Events are ordered.
 #[derive(Clone, Debug)]
 pub enum Inbound {
-    /// A stanza, `from` stamped, and its trace if it is a message.
+    /// A stanza whose `from` the manager has set, and its trace if it is a message.
     Stanza(Arc<Envelope>, Trace),
     /// A stanza with an invalid address or attribute, and its error reply if there is one. It goes through the router because XEP-0198
     /// counts both the rejected stanza and the reply.
@@ -365,7 +364,7 @@ pub enum ToManager {
     Welcome {
         /// [`VERSION`] of the sender.
         version: u32,
-        /// The router itself.
+        /// The sender's Raft node id.
         node: NodeId,
         /// The number of shards, fixed for the cluster's life.
         shards: u32,
@@ -382,16 +381,16 @@ pub enum ToManager {
         request: RequestId,
         /// The answer.
         answer: Answer,
-        /// For [`StreamDetails::generation`], if the answer accepts.
+        /// The account's credential generation ([`StreamDetails::generation`]), if the login is accepted.
         generation: Option<u64>,
     },
-    /// To [`ToRouter::Login`].
+    /// The answer to [`ToRouter::Login`].
     Verdict {
         /// The request's number.
         request: RequestId,
         /// The verdict.
         verdict: Box<Verdict>,
-        /// For [`StreamDetails::generation`], if the verdict grants.
+        /// The account's credential generation ([`StreamDetails::generation`]), if the login is granted.
         generation: Option<u64>,
     },
     /// The answer to [`ToRouter::Bind`].
@@ -464,9 +463,9 @@ pub enum ToManager {
         /// The stream error to send to the client.
         error: StreamError,
     },
-    /// From another connection manager, or the router's report that it cannot pass a [`ToRouter::Relay`] on.
+    /// A message from another connection manager, or the router's report that it cannot forward a [`ToRouter::Relay`].
     Relay(Relay),
-    /// To [`ToRouter::PeerCall`].
+    /// The answer to [`ToRouter::PeerCall`].
     PeerReply {
         /// The request's number.
         request: RequestId,
@@ -481,7 +480,7 @@ pub enum ToManager {
     TraceAccount {
         /// The account or room.
         account: BareJid,
-        /// For how long. 0 stops the tracing.
+        /// How long to trace, in seconds. 0 stops the tracing.
         seconds: u32,
     },
 }
@@ -514,9 +513,9 @@ pub struct ResumedSession {
     pub delivered: Sequence,
     /// The last delivery before stanza counting starts.
     pub sent_before: Sequence,
-    /// The account's message store entries among the stanzas that reached the client.
+    /// The messages that have reached the client, for deduplication.
     pub entries: Entries,
-    /// The high-water mark of those stanzas for each room that the session is in.
+    /// The high-water mark of the delivered messages for each room that the session is in.
     pub heard: Heard,
 }
 

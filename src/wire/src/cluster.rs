@@ -52,7 +52,7 @@ pub enum Admission {
     Admitted {
         /// The cluster.
         cluster: ClusterId,
-        /// The id.
+        /// The router's new Raft node id.
         node: NodeId,
     },
     /// The receiver does not lead `meta`, so ask the leader at this address. `None` if the leader is unknown: retry later.
@@ -76,7 +76,7 @@ pub struct ShardChange {
     pub leader: Option<NodeId>,
 }
 
-/// Some of the resumable sessions of a leadership that has ended with a transfer.
+/// A batch of resumable sessions that a shard's previous leader sends to its successor after a leadership transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionHandOver {
     /// The shard.
@@ -87,12 +87,12 @@ pub struct SessionHandOver {
     pub sessions: Vec<HandedOverSession>,
 }
 
-/// What a leader held of one session in memory.
+/// The previous leader's in-memory state of one session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HandedOverSession {
     /// The session's number.
     pub number: u64,
-    /// Its announcement, its unacked stanzas and its client's unfinished frames, as [`ToRouter::to_bytes`] writes them.
+    /// The session's announcement, its unacked stanzas and its client's unfinished frames, as [`ToRouter::to_bytes`] writes them.
     ///
     /// [`ToRouter::to_bytes`]: crate::attach::ToRouter::to_bytes
     pub frames: Vec<bytes::Bytes>,
@@ -107,7 +107,7 @@ pub trait ClusterDialer: Send + Sync + 'static {
     async fn resolve(&self, name: &str) -> Result<Vec<String>, LinkError>;
     /// Asks the router at `address` for its identity.
     async fn identify(&self, address: &str) -> Result<Identity, LinkError>;
-    /// Asks for admission.
+    /// Asks the router at `address` to admit the caller to the cluster.
     async fn admit(&self, address: &str, request: AdmitRequest) -> Result<Admission, LinkError>;
     /// Sends the shards that the caller leads, and returns those that the other router leads.
     async fn tell(&self, address: &str, leaders: Vec<Leader>) -> Result<Vec<Leader>, LinkError>;

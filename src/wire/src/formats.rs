@@ -24,7 +24,7 @@ pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<
     }
     assert!(current.exists(), "{} is missing: {REMEDY}", current.display());
     for file in recorded(folder, name) {
-        let (bytes, meanings) = parse(&fs::read_to_string(&file).expect("it is there"));
+        let (bytes, meanings) = parse(&fs::read_to_string(&file).expect("the file is readable"));
         let now = read(&bytes);
         if updates {
             record(&file, &bytes, &now);
@@ -41,7 +41,7 @@ pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<
 /// Returns the file called `name` of each version that has one.
 fn recorded(folder: &str, name: &str) -> Vec<PathBuf> {
     let versions = fs::read_dir(folder).expect("the folder of formats");
-    let files = versions.map(|version| version.expect("it can be listed").path().join(name));
+    let files = versions.map(|version| version.expect("the folder can be listed").path().join(name));
     files.filter(|file| file.exists()).collect()
 }
 
@@ -57,9 +57,9 @@ fn parse(text: &str) -> (Vec<Vec<u8>>, Vec<String>) {
 fn record(file: &Path, records: &[Vec<u8>], meanings: &[String]) {
     let mut text = String::new();
     for (bytes, meaning) in records.iter().zip(meanings) {
-        bytes.iter().for_each(|byte| write!(text, "{byte:02x}").expect("a string takes everything"));
-        writeln!(text, "\n  {meaning}").expect("a string takes everything");
+        bytes.iter().for_each(|byte| write!(text, "{byte:02x}").expect("writing to a String cannot fail"));
+        writeln!(text, "\n  {meaning}").expect("writing to a String cannot fail");
     }
-    fs::create_dir_all(file.parent().expect("it is in a folder")).expect("a folder can be made");
+    fs::create_dir_all(file.parent().expect("the file has a parent folder")).expect("a folder can be made");
     fs::write(file, text).expect("the file can be written");
 }

@@ -2,7 +2,7 @@
 //!
 //! There is one link per ordered pair of routers. The receiver answers each frame once, in any order, and one answer may cover several
 //! frames. Order is preserved within a shard: a receiver that has refused a frame refuses all later frames of that shard until one has
-//! [`ToOwner::Stanza::restarts`] set, even if it leads the shard again in the meantime. The sender waits for all answers before it
+//! [`ToOwner::Stanza::is_restart`] set, even if it leads the shard again in the meantime. The sender waits for all answers before it
 //! retransmits the shard's stanzas, to the same router or another.
 
 use std::ops::RangeInclusive;
@@ -27,7 +27,7 @@ pub struct IngressId {
     pub part: u32,
 }
 
-/// A request to the owner of a shard.
+/// A request to the owner of a shard, which is the router that leads it.
 #[derive(Clone, Debug)]
 pub enum ToOwner {
     /// The first frame of a link.

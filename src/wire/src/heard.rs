@@ -3,10 +3,10 @@
 //! After a leader change, a shard retransmits the messages that the old leader may not have delivered, because it cannot know who received
 //! them. Sessions that already have a message are skipped (`Flags::AGAIN`). Ids only grow and a room's messages arrive in order, so one
 //! high-water mark per room is enough. An account's messages are retransmitted by their senders, so an older one may arrive after newer
-//! ones: see [`Entries`].
+//! ones: see [`ReceivedMessages`].
 //!
 //! Frames from a room's old leader may still arrive after those of the new one, because they were delayed or the old leader was
-//! partitioned. They are not flagged as retransmissions ([`Heard::is_late`]).
+//! partitioned. They are not flagged as retransmissions ([`HighWaterMarks::is_late`]).
 
 use std::collections::VecDeque;
 
@@ -30,7 +30,7 @@ pub struct Entries(Option<Box<Got>>);
 struct Got {
     /// All ids up to and including this one count as received.
     up_to: u64,
-    /// In ascending order.
+    /// The received ids above `up_to`, in ascending order.
     newest: VecDeque<u64>,
     /// The ids of offline messages, in order of arrival. They are tracked separately because all other ids may be newer.
     waited: VecDeque<u64>,
@@ -38,7 +38,7 @@ struct Got {
 }
 
 impl Entries {
-    /// Creates a set of all ids up to and including `up_to`, plus the newer ids in `younger`.
+    /// Creates a set of all ids up to and including `up_to`, plus the ids in `newer`.
     pub fn new(up_to: u64, younger: impl IntoIterator<Item = u64>) -> Self {
         let mut entries = Self((up_to > 0).then(|| Box::new(Got { up_to, ..Got::default() })));
         younger.into_iter().for_each(|id| entries.note(id));
@@ -145,7 +145,7 @@ impl Entries {
         *self = joined.with_unlogged(others.unlogged().clone()).with_unlogged(self.unlogged().clone());
     }
 
-    /// Returns only the message store entries, excluding the ids in `open`.
+    /// Returns only the message store entries, excluding the ids in `excluded`.
     pub fn without(&self, open: &[u64]) -> Self {
         let least = open.iter().min().map_or(u64::MAX, |least| least - 1);
         let is_got = |id: &u64| !open.contains(id);
@@ -156,7 +156,7 @@ impl Entries {
 /// How many rooms are remembered per session (P7), at 16 bytes each. The most recently active ones are kept.
 const ROOMS_MAX: usize = 256;
 
-/// A broadcast message, by its entry in its source's message store.
+/// Identifies a broadcast message by its source, such as a room, and its id in that source's message store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BroadcastEntry {
     /// A hash of the sending entity's address.
@@ -235,7 +235,7 @@ mod tests {
         assert_eq!(got.without(&[30]), Entries::new(0, [10, 40]));
         let many = 100..100 + ENTRIES_MAX as u64;
         many.clone().for_each(|id| got.note(id));
-        assert_eq!(got, Entries::new(40, many), "too much for each to be known");
+        assert_eq!(got, Entries::new(40, many), "the oldest ids are folded into `up_to`");
         assert!(got.has(20) && !got.names(20) && got.names(100));
         assert_eq!(got.without(&[35, 101]).up_to(), 34);
         let mut joined = Entries::new(7, [9, 120]);
@@ -265,7 +265,7 @@ mod tests {
     fn high_water_mark_is_tracked_per_room() {
         let entry = |room, logged| BroadcastEntry { source: room, logged };
         let mut heard = Heard::default();
-        assert!(heard.has(entry(1, 7)), "nothing is known of it");
+        assert!(heard.has(entry(1, 7)), "a room without a mark counts as received");
         for (room, logged) in [(1, 5), (2, 9), (1, 7), (1, 6)] {
             heard.note(entry(room, logged));
         }
@@ -275,6 +275,6 @@ mod tests {
             heard.note(entry(room, 1));
         }
         assert_eq!(heard.0.len(), ROOMS_MAX);
-        assert!(heard.has(entry(2, 10)), "forgotten");
+        assert!(heard.has(entry(2, 10)), "the room's mark was evicted");
     }
 }

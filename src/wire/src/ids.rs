@@ -42,7 +42,7 @@ pub struct StreamId(pub u64);
 pub struct ManagerName {
     /// The configured name.
     pub name: Arc<str>,
-    /// Drawn at random at start.
+    /// A random number, chosen each time the process starts.
     pub incarnation: u64,
 }
 

@@ -10,8 +10,8 @@
 //! | [`raft`] | the messages of a Raft group |
 //! | [`cluster`] | cluster membership and admission |
 //! | [`administration`] | an operator's requests |
-//! | [`heard`] | which stored messages of its account and its rooms a session has received |
-//! | [`postmarks`] | which messages that are not stored a session has received |
+//! | [`high_water`] | which stored messages of its account and its rooms a session has received |
+//! | [`dedup_keys`] | deduplication keys of the unstored messages that a session has received |
 //! | [`link`] | bounded, ordered, two-way links of frames |
 //! | [`grpc`] | all of these over HTTP/2 |
 //! | [`tls`] | node identity and authentication |

@@ -13,10 +13,10 @@ use crate::{Epoch, Sequence, SessionId, ShardId};
 /// The first protocol version with these frames.
 pub const PEERS_VERSION: u32 = 6;
 
-/// Stands for the shard in the ingress id of a stanza from a peer.
+/// The placeholder shard in the ingress id of a stanza from another server or a component.
 pub const PEER_SHARD: ShardId = ShardId(u32::MAX);
 
-/// The ingress id of the stanza `sequence` from `source`, which is a stream or a message's own id.
+/// Builds the ingress id of a peer's stanza. `source` identifies the stream, or is derived from the message's own id.
 pub fn ingress(source: u64, sequence: u64) -> IngressId {
     IngressId {
         session: SessionId { shard: PEER_SHARD, number: source },
@@ -33,14 +33,14 @@ pub enum PeerCall {
     Poll(Poll),
     /// An attempt to connect has failed.
     Failed {
-        /// Its steps, one per line.
+        /// The steps of the attempt, one per line.
         steps: Arc<str>,
         /// Whether another attempt would fail in the same way.
         is_permanent: bool,
     },
     /// Stanzas from the peer, in order. The reply says that they are stored or delivered.
     Submit {
-        /// Each with its deduplication key.
+        /// The stanzas, each with its deduplication key.
         stanzas: Vec<(IngressId, Arc<Envelope>)>,
         /// How the peer was authenticated.
         authentication: Arc<str>,
@@ -54,7 +54,7 @@ pub enum PeerCall {
 pub struct Poll {
     /// Identifies the stream.
     pub stream: u64,
-    /// From the last reply, or 0. Batches are numbered anew under each lease.
+    /// The lease from the last reply, or 0 in the first poll. Batch numbers restart with each lease.
     pub lease: u64,
     /// The last batch that the manager has received.
     pub received: u64,
@@ -66,16 +66,16 @@ pub struct Poll {
     pub steps: Arc<str>,
     /// Whether the stream has ended.
     pub is_closed: bool,
-    /// Whether the peer has ended it because of a policy violation.
+    /// Whether the peer has ended the stream because of a policy violation.
     pub is_rejected: bool,
 }
 
 /// The reply to a [`PeerCall`].
 #[derive(Clone, Debug, Default)]
 pub struct PeerReply {
-    /// 0 if another stream serves the queue.
+    /// The stream's lease on the queue, or 0 if another stream serves the queue.
     pub lease: u64,
-    /// The number of the last batch, which is this one unless it is empty.
+    /// The number of this batch, or of the previous batch if this reply has no stanzas.
     pub batch: u64,
     /// Stanzas for the peer, in order.
     pub stanzas: Vec<Queued>,
@@ -88,7 +88,7 @@ pub struct PeerReply {
 pub struct Queued {
     /// Identifies a message across retransmissions.
     pub id: Option<u128>,
-    /// Its place in the durable queue, or 0.
+    /// The position in the durable queue, or 0 if the stanza is not stored.
     pub position: u64,
     /// The stanza.
     pub stanza: Arc<Envelope>,

@@ -2,8 +2,8 @@
 //!
 //! Such a message is acked to its sender once the recipient's connection manager has it (P1). If a leader dies before it learns that, the
 //! sender retransmits the message, and only the manager can tell the next leader whether it has arrived (P2). A sender has at most
-//! [`SPAN`] unacked stanzas, so one bit for each of its latest stanzas is enough. A message that is not known to have arrived is sent,
-//! because a duplicate is better than a loss.
+//! [`WINDOW_SIZE`] unacked stanzas, so one bit for each of its latest stanzas is enough. A message that is not known to have arrived is
+//! sent, because a duplicate is better than a loss.
 //!
 //! A client that has lost its session resends the message from a new session. The message is then recognized by its origin id, if it has
 //! one.
@@ -33,7 +33,7 @@ pub struct Postmarks {
 pub(crate) struct OfSender {
     pub(crate) sender: u64,
     pub(crate) newest: u64,
-    /// A ring buffer with one bit per received sequence number. See [`bit`].
+    /// A ring buffer with one bit per received sequence number. See [`bit_position`].
     pub(crate) come: [u64; SPAN as usize / 64],
 }
 
@@ -53,7 +53,7 @@ impl Postmarks {
         self.note_origin(origin);
     }
 
-    /// Records a message of which only the [origin](Postmark::origin) is known.
+    /// Records a message of which only the [origin](DedupKey::origin) is known.
     pub fn note_origin(&mut self, origin: u64) {
         if origin == 0 || self.origins.contains(&origin) {
             return;

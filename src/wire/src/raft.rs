@@ -79,7 +79,7 @@ pub struct Entry {
     pub payload: Payload,
 }
 
-/// AppendEntries.
+/// Raft's AppendEntries request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppendRequest {
     /// The destination replica.
@@ -123,7 +123,7 @@ pub(crate) struct AppendOutcome {
     pub(crate) result: Result<AppendReply, RaftRefusal>,
 }
 
-/// RequestVote.
+/// Raft's RequestVote request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoteRequest {
     /// The destination replica.
@@ -143,7 +143,7 @@ pub struct VoteRequest {
 pub struct VoteReply {
     /// The receiver's vote.
     pub vote: Vote,
-    /// Whether it was granted.
+    /// Whether the vote was granted.
     pub granted: bool,
     /// The receiver's last entry.
     pub last: Option<LogId>,

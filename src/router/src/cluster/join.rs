@@ -1,10 +1,10 @@
 //! Joins a router with an empty disk to a cluster, and rejoins a router that has Raft data.
 //!
 //! Routers find each other through the configured names: the name of any router, or one name that resolves to all of them. When several
-//! start together, their shared database decides which one bootstraps the cluster: the first to write its bootstrap record there. A
+//! start together, their shared database decides which one bootstraps the cluster: the first to write its bootstrap marker there. A
 //! cluster is therefore bootstrapped only once, regardless of start order and lost disks. Only a router that the names resolve to may
 //! bootstrap, because the others could not find any other. The other routers request admission. They present the token from the bootstrap
-//! record, which proves that they use the same database, and receive a Raft id that has never been used. The id is stored with the Raft
+//! marker, which proves that they use the same database, and receive a Raft id that has never been used. The id is stored with the Raft
 //! log, so a lost disk also loses its id.
 
 use std::sync::Arc;
@@ -157,10 +157,10 @@ async fn disk_number(host: &RaftHost) -> Result<u64, JoinError> {
     Ok(u64::from_be_bytes(number))
 }
 
-/// Name of the bootstrap record among the deployment's secrets. Without the record, the next router that finds no cluster bootstraps one.
+/// Name of the bootstrap marker among the deployment's secrets. Without the marker, the next router that finds no cluster bootstraps one.
 pub const MARK: &str = "cluster";
 
-/// The bootstrap record, which the router that bootstrapped the cluster wrote to the database.
+/// The bootstrap marker, which the router that bootstrapped the cluster wrote to the database.
 pub(crate) struct Mark {
     /// The cluster's id.
     cluster: ClusterId,
@@ -171,7 +171,7 @@ pub(crate) struct Mark {
 }
 
 impl Mark {
-    /// Reads the bootstrap record. If there is none, writes this router's, which makes this router bootstrap the cluster.
+    /// Reads the bootstrap marker. If there is none, writes this router's, which makes this router bootstrap the cluster.
     pub(crate) async fn leave_or_read(store: &dyn Store, disk: u64) -> Result<Self, StoreError> {
         let mut own: [u8; 32] = clock::random();
         own[8..16].copy_from_slice(&disk.to_be_bytes());
@@ -324,7 +324,7 @@ async fn ask_all(
         version: VERSION,
     };
     let mut answer = Asked::Later("none of the routers that cluster.join names is in the cluster".into());
-    // Takes the answers as they come: a stale address answers only with a timeout.
+    // Handle responses in order of arrival, because a request to a stale address ends only with a timeout.
     let mut answers: FuturesUnordered<_> = addresses.iter().map(|address| ask(router, &request, address)).collect();
     while let Some(asked) = answers.next().await {
         match asked? {

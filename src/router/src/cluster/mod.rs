@@ -6,7 +6,7 @@
 //! | [`placer`] | the leader of `meta`: executes the plan, removes routers |
 //! | [`shards`] | applying the placement on each router: replicas, leaderships |
 //! | [`leaders`] | exchanging shard leaders between routers |
-//! | `located` | current addresses of the members of Raft groups |
+//! | `current_address` | current addresses of the members of Raft groups |
 //! | [`readiness`] | whether this router is reachable and has caught up |
 //!
 //! The router that executes a step keeps no state of its own. A step in progress is in the replicated state, and the current leader of

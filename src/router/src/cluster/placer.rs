@@ -147,7 +147,7 @@ impl Placer {
                 changed = applied.changed() => if changed.is_err() { return },
                 Some(done) = self.tasks.join_next() => match done {
                     Ok(duty) => drop(self.busy.remove(&duty)),
-                    // A task that panicked does not return its duty.
+                    // A task that panicked does not return its key.
                     Err(_) => self.busy.clear(),
                 },
                 () = tokio::time::sleep(LOOK_EVERY) => {}
@@ -155,7 +155,7 @@ impl Placer {
         }
     }
 
-    /// Whether a router answers.
+    /// Whether a router has responded within `LOST_AFTER`.
     fn answers(&self, node: NodeId) -> bool {
         node == self.meta.node() || self.meta.silence(node).is_some_and(|silence| silence <= LOST_AFTER)
     }

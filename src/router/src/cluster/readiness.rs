@@ -14,11 +14,11 @@ use crate::router::{Router, UNREACHABLE_AFTER};
 /// How often a follower of `meta` calls its leader.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Calls the leader of `meta` regularly. Heartbeats show a follower that it is reachable, and these calls show the leader.
+/// Calls the leader of `meta` regularly, so that the leader knows that it is reachable. A follower learns the same from heartbeats.
 pub async fn probe_leader(router: Arc<Router>) {
     loop {
         if let Some(leader) = router.leader_of_meta() {
-            // The call itself is the message. If it fails, the leader reports that.
+            // Only the call's arrival matters. A leader that receives no calls reports itself as not ready.
             let _ = router.dialers.cluster.identify(&leader).await;
         }
         tokio::time::sleep(PROBE_INTERVAL).await;

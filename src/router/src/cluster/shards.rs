@@ -104,8 +104,8 @@ fn left_before(host: &RaftHost, own: NodeId, placement: &Placement) -> Option<Sh
     newest_first.find_map(|before| quorum_recovery::left_on_disk(host, *before))
 }
 
-/// Opens one replica. Returns `false` if that fails, in which case the router exits. `left` is this node's state from the shard's previous
-/// generation, if the node is to start a new one.
+/// Opens one replica. Returns `false` if that fails, in which case the router exits. `surviving` is this node's state from the shard's
+/// previous generation, if the node is to start a new one.
 async fn open_shard(
     router: &Arc<Router>,
     host: &RaftHost,
@@ -229,7 +229,7 @@ pub(crate) fn set_acting(router: &RouterCore, led: &Arc<ShardLeader>, acts: bool
 pub async fn change(router: &Arc<Router>, change: ShardChange) -> Result<Outcome, AdministrationError> {
     let (answer, answered) = oneshot::channel();
     let node = router.clone();
-    // The caller may be gone.
+    // Sending fails if the caller has stopped waiting, which is harmless.
     router.spawn(async move { drop(answer.send(try_change(&node, change).await)) });
     answered.await.unwrap_or(Err(AdministrationError::NoLeader))
 }
@@ -294,8 +294,8 @@ pub(crate) async fn hand_over_one(own: NodeId, leading: &Arc<ShardLeader>) {
     }
 }
 
-/// Stops starting new work, and waits until connection managers have acked all deliveries of this leadership. They refuse those once they
-/// know the next leader, and a delivery that no sender waits for would be lost.
+/// Suspends the leader, and waits until connection managers have acked all of its deliveries. Managers refuse these deliveries once they
+/// know the next leader, and a refused delivery is lost if no sender is waiting to retransmit it.
 async fn all_taken(leading: &Arc<ShardLeader>) {
     leading.set_hands_over();
     set_acting(&leading.router, leading, false);

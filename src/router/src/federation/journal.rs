@@ -1,5 +1,5 @@
-//! A queue's messages in the database. They are offline messages of a placeholder account, so they share the message store's
-//! batching and fencing. An entry's content is the message's id as 32 hexadecimal digits, and then the stanza.
+//! Stores the messages of a peer's outbound queue in the database. They are offline messages of a placeholder account, so they share the
+//! message store's batching and fencing. An entry's content is the message's id as 32 hexadecimal digits, and then the stanza.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ const ADDRESS: &str = "address";
 const RECENT_IDS: u32 = 8_192;
 const PAGE: u32 = 256;
 
-/// A completed write. Without a position, it has only waited for the first copy of a duplicate.
+/// A completed write. `position` is `None` for a duplicate, which stored nothing and only waited for the write of its first copy.
 pub(super) struct Written {
     pub(super) arrived: Arrived,
     pub(super) id: u128,
@@ -40,7 +40,7 @@ pub(super) struct Journal {
     is_loaded: bool,
     is_created: bool,
     last: LogId,
-    /// The entries after this one are not in the window. `None`: all are.
+    /// The entries after this id have not been read into the in-memory window. `None` if all entries have been read.
     unread_after: Option<LogId>,
     /// The store's own queue bounds this channel.
     completions: mpsc::UnboundedSender<Box<Written>>,
@@ -122,7 +122,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Reads what an earlier leader has left, up to the queue's limit.
+    /// Computes the usage of the messages that an earlier leader stored. Stops reading at the queue's byte limit.
     async fn read_usage(&self) -> Result<Usage, StoreError> {
         let (limit, mut usage, mut after) =
             (self.leader.peers().router.engine().limits().queue_bytes, Usage::default(), LogId(0));
@@ -141,7 +141,7 @@ impl Journal {
         self.leader.peers().router.store.log_page(&self.owner, &query).await
     }
 
-    /// Must have succeeded before [`Journal::append`].
+    /// Loads the queue's state and creates its placeholder account. Must succeed before [`Journal::append`] is called.
     pub(super) async fn prepare(&mut self) -> Result<(), StoreError> {
         self.load().await?;
         if !self.is_created {
@@ -159,7 +159,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Stores a message unless it is a duplicate. Either way, it comes back as a completion.
+    /// Stores a message unless it is a duplicate. In both cases, the result is sent to `completions`.
     pub(super) fn append(&mut self, arrived: Arrived, id: u128, window: &mut Window) {
         let (mut changes, mut position) = (Vec::new(), None);
         if !self.contains(id) {
@@ -189,7 +189,7 @@ impl Journal {
         }
         self.writing += 1;
         let completions = self.completions.clone();
-        // If the task has ended, the dropped guard makes the sender retransmit.
+        // If the task has ended, dropping the ack guard makes the sender retransmit.
         let done = move |outcome| drop(completions.send(Box::new(Written { arrived, id, position, outcome })));
         self.leader.peers().router.store.submit(self.leader.peers().fence, &self.owner, changes, Box::new(done));
     }

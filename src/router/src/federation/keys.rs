@@ -1,4 +1,4 @@
-//! The values that prove knowledge of a secret on a peer's stream.
+//! Computes dialback keys (XEP-0185) and component handshakes (XEP-0114), which prove knowledge of a secret on a peer's stream.
 
 use aws_lc_rs::hmac;
 use vesta_engine::StoreError;
@@ -11,7 +11,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The handshake of a component (XEP-0114), or else a dialback key. Empty for an unknown component.
+/// Returns the handshake (XEP-0114) for a component's queue, or the dialback key for a server's queue. Empty for an unknown component.
 pub(super) async fn key(router: &RouterCore, queue: &BareJid, stream_id: &str) -> Result<String, StoreError> {
     let Some(local) = queue.local() else {
         let secret = router.engine().settings().peers.components.get(queue.domain()).cloned();
@@ -25,7 +25,7 @@ pub(super) async fn key(router: &RouterCore, queue: &BareJid, stream_id: &str) -
     Ok(dialback_key(secret.expose(), queue.domain(), local, stream_id))
 }
 
-/// XEP-0185 §2. A domain has no spaces, so the fields cannot be confused (T54).
+/// Computes a dialback key (XEP-0185 §2). A domain has no spaces, so the fields cannot be confused (T54).
 fn dialback_key(secret: &[u8], receiving: &str, originating: &str, stream_id: &str) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, hex(&Hash::Sha256.of(secret)).as_bytes());
     hex(hmac::sign(&key, format!("{receiving} {originating} {stream_id}").as_bytes()).as_ref())

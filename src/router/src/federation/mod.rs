@@ -1,9 +1,9 @@
-//! Other servers and components, as a shard's leader sees them. Each [queue](vesta_wire::peers) has a task of its own, so that no
-//! peer delays another.
+//! A shard leader's outbound queues to other servers and components. Each [queue](vesta_wire::peers) has its own task, so that no peer
+//! delays another.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `window` | the stanzas in memory, and which stream has which |
+//! | `window` | the stanzas in memory, and the stream that each was sent on |
 //! | `journal` | the messages in the database (P1) |
 //! | `usage` | each sender's share of a queue |
 //! | `task` | a queue's task: connecting, batches, timeouts and bounces |
@@ -43,25 +43,25 @@ use crate::routing::{Arrived, RouterCore, overloaded};
 /// Stanzas from a peer.
 pub type Batch = Vec<(IngressId, Arc<Envelope>)>;
 
-/// Queues per shard (P7). One sender can open this share of them, and so can the subdomains of one domain.
+/// The limit on queues per shard (P7). `share` is the limit for one sender, and for all subdomains of one domain together.
 const QUEUES: Budget = Budget { capacity: 4_096, share: 512 };
-/// Events that wait for one queue's task.
+/// Capacity of the event channel of one queue's task.
 const EVENTS_MAX: usize = 16_384;
 
-/// A queue, as administrators see it.
+/// The status of a peer's queue, for administrators.
 #[derive(Clone, Debug, Default)]
 pub struct PeerStatus {
     /// `connected`, `connecting`, `failing` or `idle`.
     pub state: &'static str,
-    /// The connection managers that hold its streams.
+    /// The connection managers that hold the peer's streams.
     pub managers: Vec<Arc<str>>,
     /// How the peer was authenticated on the stream that carries the queue.
     pub outgoing: Option<Arc<str>>,
-    /// How it was authenticated when it last sent stanzas.
+    /// How the peer was authenticated when it last sent stanzas.
     pub incoming: Option<Arc<str>>,
-    /// The stored messages.
+    /// The number of stored messages in the queue.
     pub messages: u64,
-    /// When the first waiting stanza was queued.
+    /// When the oldest undelivered stanza was queued.
     pub oldest: Option<Timestamp>,
     /// The steps of the last attempt to connect, one per line.
     pub steps: Arc<str>,
@@ -78,7 +78,7 @@ impl Caller {
         self.manager.send(ToManager::PeerReply { request: self.request, reply: Box::new(reply) });
     }
 
-    /// Makes the manager ask again, at whichever router leads by then.
+    /// Tells the manager to repeat its request at the shard's current leader.
     pub fn redirect(self, peers: &Peers) {
         peers.router.redirect(ShardId(peers.fence.shard), &self.manager, self.request);
     }
@@ -90,7 +90,7 @@ struct Handle {
     _permits: [Permit<String>; 2],
 }
 
-/// What the queues need from their shard's leader.
+/// The interface through which the queues use their shard's leader.
 pub trait Leadership: Send + Sync {
     fn peers(&self) -> &Peers;
     /// Runs a task, which is cancelled when the router stops.
@@ -101,9 +101,9 @@ pub trait Leadership: Send + Sync {
     fn mark_of(&self, ingress: IngressId) -> Mark;
     /// Waits until no write of an earlier leader can still arrive.
     fn await_earlier_writes<'a>(&'a self, owner: &'a BareJid) -> BoxFuture<'a, Result<(), StoreError>>;
-    /// Takes a stanza again after a pause.
+    /// Retries a stanza after a delay.
     fn take_later(self: Arc<Self>, queue: &BareJid, arrived: Arrived);
-    /// The leadership has ended, and the next one must get the stanza.
+    /// Forwards a stanza to the next leader, because this leadership has ended.
     fn pass_on(&self, arrived: Arrived);
 }
 
@@ -139,7 +139,8 @@ impl Peers {
         statuses.into_iter().filter(|(_, status)| !status.state.is_empty()).collect()
     }
 
-    /// The places of a new queue. Those of components, of administrators and of earlier leaders count against no party.
+    /// Takes the per-sender and per-domain permits for a new queue. Queues that belong to components, that an administrator opens, or that
+    /// are recovered from an earlier leader count against no sender or domain.
     fn permits(&self, queue: &BareJid, event: &Event) -> Option<[Permit<String>; 2]> {
         let is_shared = queue.local().is_some() && !matches!(event, Event::Dial | Event::Wake);
         let sender = if let Event::Stanza(arrived) = event { arrived.stanza.from.as_ref() } else { None };
@@ -172,7 +173,7 @@ impl dyn Leadership {
         }
     }
 
-    /// Disposes of an event that no task takes.
+    /// Handles an event that no task accepted: forwards or bounces a stanza, redirects a poll, and drops any other event.
     fn turn_away(&self, event: Event) {
         match event {
             Event::Stanza(arrived) if self.peers().over.is_cancelled() => self.pass_on(arrived),
@@ -216,7 +217,7 @@ impl dyn Leadership {
                 self.spawn_task(async move {
                     match keys::key(&leader.peers().router, &queue, &stream_id).await {
                         Ok(key) => caller.reply(PeerReply { key, ..PeerReply::default() }),
-                        // The store reports an outage itself.
+                        // The store logs its own outages.
                         Err(_) => caller.redirect(leader.peers()),
                     }
                 });
@@ -239,7 +240,7 @@ impl dyn Leadership {
                     let queues = loop {
                         match journal::queues(&*leader).await {
                             Ok(queues) => break queues,
-                            // The store reports an outage itself.
+                            // The store logs its own outages.
                             Err(_) => tokio::time::sleep(Duration::from_secs(2)).await,
                         }
                     };
@@ -253,7 +254,7 @@ impl dyn Leadership {
     }
 
     pub fn dial(self: &Arc<Self>, queue: &BareJid) {
-        // At once, so that the outcome of an earlier attempt is not taken for that of this one.
+        // Update the status immediately, so that an earlier attempt's result is not mistaken for this attempt's.
         if let Some(mut status) =
             self.peers().queues.lock().get(queue).map(|it| it.status.lock()).filter(|it| it.state != "connected")
         {

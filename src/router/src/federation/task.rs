@@ -1,5 +1,5 @@
-//! A queue's task. It gives batches to the streams that poll, has a connection manager connect when there is none, and bounces what
-//! cannot be delivered.
+//! The task of one peer's outbound queue. It sends batches to polling streams, asks a connection manager to connect when there is no
+//! stream, and bounces undeliverable stanzas.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -26,17 +26,17 @@ use crate::routing::managers::ManagerHandle;
 /// How long a poll waits for stanzas. It is shorter while acknowledgements are outstanding, because the next poll brings them.
 const POLL_TIMEOUT: Duration = Duration::from_secs(20);
 const TICK: Duration = Duration::from_millis(250);
-/// A stream that has not polled for this long, or an attempt to connect that takes this long, is given up.
+/// A stream that has not polled for this long, or an attempt to connect that takes this long, is abandoned.
 const STREAM_TIMEOUT: Duration = Duration::from_secs(100);
-/// The longest pause between attempts to connect, and the same when there is new traffic.
+/// The longest delay between attempts to connect. New traffic shortens the delay to `RETRY_MAX_WITH_TRAFFIC`.
 const RETRY_MAX: Duration = Duration::from_secs(120);
 const RETRY_SOON: Duration = Duration::from_secs(2);
-/// How long a component's instances have to return, after the last one was lost or the leader has changed.
+/// How long a component's instances have to reconnect, after the last one was lost or the leader has changed.
 const COMPONENT_GRACE: Duration = Duration::from_secs(3);
 const INSTANCES_MAX: usize = 256;
-/// How long a stanza that is not stored may wait.
+/// How long an unstored stanza may wait for a stream before it is bounced.
 const UNSTORED_TIMEOUT_MS: u64 = 120_000;
-/// Expired messages per tick, so that their errors do not overflow the senders' queues.
+/// How many expired messages are bounced per tick, so that their errors do not overflow the senders' queues.
 const BOUNCES_MAX: usize = 256;
 /// How long an empty queue without a stream is kept.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
@@ -50,7 +50,7 @@ pub(super) enum Event {
     },
     /// The peer has sent stanzas, with this authentication.
     Heard(Arc<str>),
-    /// An administrator wants a connection.
+    /// An administrator has requested a connection attempt.
     Dial,
     Wake,
 }
@@ -58,7 +58,7 @@ pub(super) enum Event {
 struct Stream {
     id: u64,
     lease: u64,
-    /// The last batch that was given to it, and the last that it has acknowledged.
+    /// The number of the last batch sent to this stream.
     batch: u64,
     acknowledged: u64,
     manager: Arc<ManagerHandle>,
@@ -75,7 +75,7 @@ struct Task {
     streams: Vec<Stream>,
     dialing: Option<(Arc<ManagerHandle>, Instant, Permit<String>)>,
     wants_dial: bool,
-    /// Attempts in a row after which nothing was acknowledged.
+    /// Consecutive connection attempts after which the peer acknowledged nothing.
     failures: u32,
     /// When the last attempt failed or the last stream ended.
     lost_at: Instant,
@@ -162,7 +162,7 @@ impl Task {
         self.is_component() && self.streams.is_empty() && clock::instant() > self.lost_at + COMPONENT_GRACE
     }
 
-    /// Rooms keep their own history, and a late copy would arrive out of context.
+    /// Whether a stanza is queued durably. Room messages are not: rooms keep their own history, and a late copy would lack context.
     fn is_stored(&self, stanza: &Envelope) -> bool {
         let is_from_service = || {
             stanza.from.as_ref().is_some_and(|it| {
@@ -212,7 +212,7 @@ impl Task {
             );
         }
         let Arrived { stanza, .. } = &arrived;
-        // The parts of one frame may differ between its transmissions, so the recipient is part of the id.
+        // A retransmitted frame may produce different stanzas than the original, so the id includes the recipient.
         let id =
             |mark: u128| digest128(&[&mark.to_be_bytes(), stanza.to.as_ref().map_or("", |to| to.as_str()).as_bytes()]);
         if !is_stored {
@@ -241,7 +241,7 @@ impl Task {
 
     fn not_stored(&self, arrived: Arrived, error: StoreError) {
         match error {
-            // Dropping the guard makes the lane retransmit it to the next leader.
+            // Dropping the ack guard makes the lane retransmit the stanza to the next leader.
             StoreError::Fenced if arrived.guard.comes_again() => {}
             StoreError::Fenced => self.leader.clone().take_later(&self.queue, arrived),
             error => self.refuse(arrived, &error.into()),
@@ -291,9 +291,9 @@ impl Task {
                     (clock::instant(), caller.manager.clone(), Some(caller));
                 return;
             }
-            // The stream has ended, or a reply was lost and its stanzas go again under a new lease.
+            // The stream has ended, or a reply was lost and its stanzas are retransmitted under a new lease.
             let heaviest = self.drop_stream(at);
-            // RFC 6120 §13.12: every server takes 10,000 bytes. A larger stanza would end each new stream too.
+            // RFC 6120 §13.12: every server accepts stanzas of 10,000 bytes. A larger stanza would end each new stream too.
             if let Some(culprit) = heaviest.filter(|it| poll.is_rejected && it.stanza.weight() > 10_000) {
                 let error = StanzaError::new(Condition::PolicyViolation)
                     .with_text("That server refuses a stanza of this size.");
@@ -434,7 +434,7 @@ impl Task {
         }
         let mut managers = self.leader.peers().router.managers.links();
         managers.retain(|manager| manager.version >= PEERS_VERSION && !manager.is_gone());
-        // Any waiting sender's share will do. Otherwise the next tick tries again.
+        // Charge the dial permit to any sender with queued stanzas. If none has quota left, the next tick retries.
         let senders = self.journal.usage.senders().chain(self.window.unstored.senders()).cloned().map(Some);
         let mut parties = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
         let permit = match parties.peek() {

@@ -1,4 +1,4 @@
-//! `login.proto`.
+//! Conversions for `login.proto`: login attempts and their verdicts.
 
 use bytes::Bytes;
 use vesta_xmpp::Secret;

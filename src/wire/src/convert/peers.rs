@@ -1,4 +1,4 @@
-//! `peers.proto`.
+//! Conversions for `peers.proto`: requests and replies about streams to other servers and components.
 
 use bytes::Bytes;
 use vesta_xmpp::BareJid;

@@ -1,4 +1,4 @@
-//! `attach.proto`: messages between connection managers.
+//! Conversions for `Relay` in `attach.proto`: messages between connection managers.
 
 use super::Malformed;
 use crate::attach::{Relay, RelayKind};

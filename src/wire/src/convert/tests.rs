@@ -38,8 +38,8 @@ where
     P: Message + Default + PartialEq,
 {
     let sent: P = value.clone().into();
-    let received = P::decode(sent.encode_to_vec().as_slice()).expect("what was encoded");
-    let back = T::try_from(received).expect("what was sent is well-formed");
+    let received = P::decode(sent.encode_to_vec().as_slice()).expect("the encoded message decodes");
+    let back = T::try_from(received).expect("the decoded message is well-formed");
     assert_eq!(format!("{back:?}"), format!("{value:?}"));
     assert!(back.into() == sent, "a secret was lost");
 }
@@ -522,7 +522,7 @@ proptest! {
         prop_assert_eq!(&generated.content, &envelope.content);
         let again = generated.encode_to_vec();
         prop_assert_eq!(&again, &sent);
-        let received = WireEnvelope::decode(again.as_slice()).expect("and this one reads what that one writes");
+        let received = WireEnvelope::decode(again.as_slice()).expect("the custom codec reads the generated encoding");
         prop_assert_eq!(received.encode_to_vec(), sent);
         prop_assert_eq!(format!("{:?}", Envelope::try_from(received)), format!("{:?}", Ok::<_, Malformed>(envelope)));
     }

@@ -1,4 +1,4 @@
-//! Trace contexts. A frame without one has no `trace` field.
+//! Conversions for trace contexts. A frame without a trace context has no `trace` field.
 
 use vesta_telemetry::{Sampling, Trace};
 

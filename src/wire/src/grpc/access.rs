@@ -1,4 +1,4 @@
-//! Which role may call which service.
+//! Restricts each gRPC service to the node roles that may call it.
 
 use tonic::{Request, Status};
 

@@ -64,7 +64,7 @@ async fn run(dialer: GrpcDialer, to: RouterInfo, mut waiting: mpsc::Receiver<Wai
         Err(error) => {
             waiting.close();
             while let Some(Waiting { reply, .. }) = waiting.recv().await {
-                // The caller may have given up. The same applies below.
+                // Sending fails if the caller has stopped waiting, which is harmless.
                 let _ = reply.send(Err(error.clone().into()));
             }
         }

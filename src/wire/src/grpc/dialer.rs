@@ -122,7 +122,7 @@ impl GrpcDialer {
     }
 }
 
-/// Waits for an answer no longer than `limit`.
+/// Awaits a call's response, and fails with `DEADLINE_EXCEEDED` after `limit`.
 pub(super) async fn within<T>(
     limit: Duration,
     call: impl Future<Output = Result<Response<T>, Status>>,

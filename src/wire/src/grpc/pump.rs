@@ -1,16 +1,16 @@
 //! Moves frames between a [`Link`] and a gRPC stream of batches, in both directions, in one task.
 //!
 //! Flow control uses credits: the peer may send only as many frames as this side has reserved slots for in the channel to the link's
-//! owner. Slots are reserved in steps of [`STEP`], and each step is granted to the peer once its slots are free. An owner that does not
-//! read therefore stops the peer after [`FRAMES_MAX`] frames, and no buffer in between grows.
+//! owner. Slots are reserved in steps of [`CREDIT_STEP`], and each step is granted to the peer once its slots are free. An owner that does
+//! not read therefore stops the peer after [`FRAMES_MAX`] frames, and no buffer in between grows.
 //!
 //! ```text
 //! owner → Link channel (FRAMES_MAX) → outbox (BATCH_FRAMES_MAX) → one batch → HTTP/2 → …   as long as there are credits
 //! owner ← Link channel (FRAMES_MAX) ← … one batch ← HTTP/2                                  as many as were granted
 //! ```
 //!
-//! More than half of all frames are only acks ([`Batch::acknowledges`]), and a batch of acks costs both nodes as much as a batch with a
-//! stanza. Acks therefore wait up to [`ACKNOWLEDGE_WITHIN`] for another frame to share a batch with. Frames are never reordered.
+//! More than half of all frames are only acks ([`Batch::is_ack`]), and a batch of acks costs both nodes as much as a batch with a
+//! stanza. Acks therefore wait up to [`ACK_DELAY`] for another frame to share a batch with. Frames are never reordered.
 //!
 //! The link ends when an owner drops its half, the stream ends or breaks, or the peer violates the protocol. Both halves then close, and
 //! each owner notices. Frames that an owner sent before dropping its half are still delivered if the peer takes them within
@@ -33,10 +33,10 @@ use super::batch::{BATCH_FRAMES_MAX, Batch, next_batch, open};
 use crate::convert::Malformed;
 use crate::link::{FRAMES_MAX, Link};
 
-/// How many frames are granted at once.
+/// How many credits are granted to the peer at once.
 const STEP: usize = FRAMES_MAX / 4;
 /// How long an ack waits for another frame to share a batch with. Timers are coarse, so the wait may be twice as long. A client's `<a/>`
-/// depends on three consecutive acks (taken, done, accepted), and on a fourth for a message to a room.
+/// depends on three consecutive acks (`Taken`, `Done`, `Accepted`), and on a fourth for a message to a room.
 const ACKNOWLEDGE_WITHIN: Duration = Duration::from_millis(1);
 
 /// Why a link ended without either owner closing it.
@@ -112,7 +112,7 @@ where
                 credits -= count;
                 taken.drain(..).for_each(|frame| outbox.add(Out::Frame::from(frame)));
                 if outbox.is_due {
-                    // Let runnable tasks add to the batch first. Larger batches are a busy cluster's main saving.
+                    // Let runnable tasks add to the batch first. Under load, larger batches are the main way to save CPU.
                     yield_now().await;
                     while credits > 0
                         && outbox.frames.len() < BATCH_FRAMES_MAX
@@ -321,7 +321,7 @@ mod tests {
         for _ in 0..10 {
             yield_now().await;
         }
-        assert!(played.sent.try_recv().is_err(), "it waits");
+        assert!(played.sent.try_recv().is_err(), "the ack is delayed");
         played.owner.sender.send(ToRouter::Ping).await.expect("the link is up");
         assert_eq!(played.sent.recv().await.expect("a batch").frames.len(), 2);
         assert!(begun.elapsed() < ACKNOWLEDGE_WITHIN);

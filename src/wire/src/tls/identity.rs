@@ -61,7 +61,7 @@ impl fmt::Display for Role {
 pub struct NodeIdentity {
     /// The role, which determines the node's permissions.
     pub role: Role,
-    /// Its configured name: 1 to 63 ASCII letters, digits, `.`, `_` and `-`. `None` in a role certificate.
+    /// The node's configured name: 1 to 63 ASCII letters, digits, `.`, `_` and `-`. `None` in a role certificate.
     pub name: Option<String>,
 }
 
@@ -71,10 +71,10 @@ pub enum IdentityError {
     /// The certificate can't be read.
     #[error("the certificate cannot be read")]
     Unreadable,
-    /// Neither a node's URI nor a role's DNS name.
+    /// The certificate has neither a node's URI nor a role's DNS name.
     #[error("the certificate states no role: it needs the DNS name ROLE.node.vesta or the URI vesta://ROLE/NAME")]
     Missing,
-    /// More than one node or role.
+    /// The certificate names more than one node or role.
     #[error("the certificate names more than one node or role")]
     Ambiguous,
     /// The role or the name is invalid.

@@ -45,7 +45,7 @@ pub fn authority(validity: Range<SystemTime>) -> Result<Pem, IssueError> {
     Ok(Pem { certificate, key: key.serialize_pem() })
 }
 
-/// Creates a node or role certificate, signed by `authority`.
+/// Creates a node or role certificate, signed by `ca`.
 ///
 /// # Errors
 /// The CA's certificate or key is malformed.

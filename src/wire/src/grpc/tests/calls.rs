@@ -83,7 +83,7 @@ impl RaftAcceptor for Answering {
     async fn link_lost(&self, _: NodeId) {}
 }
 
-/// Reports lost links on a channel, and otherwise behaves like [`Answering`].
+/// Reports lost links on a channel, and otherwise behaves like [`EchoService`].
 struct Bereaved(mpsc::UnboundedSender<NodeId>);
 
 #[async_trait]
