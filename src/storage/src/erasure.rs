@@ -1,4 +1,4 @@
-//! Finds and deletes what other accounts and rooms hold of one account. Each statement does a bounded amount of work.
+//! Finds and deletes the data about one account that other accounts and rooms have stored. Each statement does a bounded amount of work.
 
 use vesta_engine::StoreError;
 use vesta_engine::log::{LogId, LoggedMessage};
@@ -8,11 +8,11 @@ use crate::SqlStore;
 use crate::database::Value;
 use crate::log::peer;
 
-/// Accounts, or messages, that one statement looks at.
+/// The maximum number of accounts or messages that one statement scans.
 const STEP: u64 = 2_000;
 
 impl SqlStore {
-    /// The ranges of log numbers that cover all accounts.
+    /// Splits the numbers of all accounts' message stores into ranges of [`BATCH_SIZE`].
     async fn owner_ranges(&self) -> Result<impl Iterator<Item = [Value<'static>; 2]> + use<>, StoreError> {
         let row = self.reader.row("SELECT CAST(COALESCE(MAX(number), 0) AS BIGINT) AS last FROM logs", &[]).await?;
         let last = row.map_or(Ok(0), |row| row.number("last"))?;
@@ -59,7 +59,7 @@ impl SqlStore {
         Ok(count)
     }
 
-    /// One step through a log: the entries after `after` that contain `text`, and where the next step begins.
+    /// Scans one batch of a message store. Returns the entries after `after` that contain `text`, and the cursor for the next batch.
     pub async fn messages_containing(
         &self,
         owner: &BareJid,
@@ -90,7 +90,7 @@ impl SqlStore {
         Ok((found, end.map(LogId)))
     }
 
-    /// Deletes entries of a log, also from the search index.
+    /// Deletes entries from a message store and from the search index.
     pub async fn delete_messages(&self, owner: &BareJid, ids: &[LogId]) -> Result<u64, StoreError> {
         let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account = $1";
         let Some(row) = self.reader.row(sql, &[Value::Jid(owner)]).await? else { return Ok(0) };
@@ -109,7 +109,7 @@ impl SqlStore {
         }
         if !entries.is_empty() {
             let list = serde_json::json!(entries).to_string();
-            // The index first, so that an interruption leaves no words that a second attempt cannot find.
+            // Delete from the index first. Otherwise an interruption would leave index entries that a retry can no longer find.
             for sql in [delete_from!("search_entries"), delete_from!("log_entries")] {
                 self.reader.rows(sql, &[Value::Text(&list)]).await?;
             }

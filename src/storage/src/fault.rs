@@ -115,8 +115,8 @@ fn from_code(code: &str, reason: String) -> Fault {
     match (code.get(..2).unwrap_or_default(), code) {
         // Serialization failure, deadlock; lock timeout; statement timeout.
         ("40", _) | (_, "55P03" | "57014") => Fault::Contended(reason),
-        // Connection lost; out of disk, memory or connections; shut down or starting; I/O error; a transaction that we left
-        // open; a standby, as after a failover.
+        // Connection lost; out of disk, memory or connections; shutting down or starting; I/O error; idle-in-transaction timeout; read-only
+        // standby, as after a failover.
         ("08" | "53" | "57" | "58", _) | (_, "25P03" | "25006") => Fault::Away(reason),
         // Wrong user or password; no such database; no permission.
         ("28" | "3D", _) | (_, "42501") => Fault::Refused(reason),

@@ -1,4 +1,4 @@
-//! Finds the [grants](vesta_engine::grants) to an account.
+//! Finds the [grants](vesta_engine::grants) to an account: the roster items and values of other accounts that refer to it.
 
 use vesta_engine::StoreError;
 use vesta_engine::grants::is_granted_to;
@@ -10,7 +10,7 @@ use crate::database::Value;
 use crate::reader::Reader;
 use crate::store::read_owner;
 
-/// The rows in the index `account_data_by_grantee` for `$1`.
+/// SQL that selects the values granted to `$1`, using the index `account_data_by_grantee`.
 macro_rules! granted_values {
     () => {
         "FROM account_data WHERE key LIKE '%:%@%' AND substr(key, length(rtrim(key, replace(key, ':', ''))) + 1) = $1"
@@ -30,14 +30,14 @@ pub(crate) async fn to(
     after: Option<&BareJid>,
     limit: u32,
 ) -> Result<Vec<Grant>, StoreError> {
-    // Only a domain that is an IPv6 address has colons.
+    // The index holds the text after a key's last colon. A bare JID contains colons only if its domain is an IPv6 address.
     let suffix = Value::Text(account.as_str().rsplit(':').next().unwrap_or_default());
     let (mut after, limit) = (after.map_or_else(String::new, BareJid::to_string), limit as usize);
     loop {
         let (from, count) = (Value::Text(&after), Value::number(limit as u64));
         let rosters = holders(reader, ROSTER_HOLDERS, &[Value::Text(account.as_str()), from, count]).await?;
         let values = holders(reader, VALUE_HOLDERS, &[suffix, from, count]).await?;
-        // The page ends where the first of the two lists is cut off.
+        // If a list reached `limit`, the page ends at its last holder. If both did, it ends at the smaller of the two.
         let ends = [&rosters, &values].into_iter().filter(|list| list.len() == limit).filter_map(|list| list.last());
         let last = || rosters.iter().chain(&values).map(|holder| holder.as_str()).max();
         let Some(end) = ends.map(|holder| holder.as_str()).min().or_else(last) else { return Ok(Vec::new()) };

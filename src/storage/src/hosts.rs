@@ -1,4 +1,4 @@
-//! Virtual hosts that were added at run time.
+//! Deletes virtual hosts that were added at run time.
 
 use vesta_engine::StoreError;
 

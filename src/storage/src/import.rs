@@ -1,7 +1,7 @@
 //! The bulk writes of imports. They are not fenced, because they fill accounts that no shard has loaded.
 //!
-//! An imported account has the value [`UNFINISHED`] until its import ends. Apart from [`Row::Account`], every row can be written again
-//! without effect, so an interrupted import continues by writing all rows of those accounts once more.
+//! An imported account has a value under [`UNFINISHED_IMPORT_KEY`] until its import ends. All rows except [`Row::Account`] are idempotent,
+//! so an interrupted import resumes by writing all rows of those accounts again.
 
 use std::sync::LazyLock;
 
@@ -16,30 +16,30 @@ use crate::log::append::Pending;
 use crate::operation::{hash_name, subscription_name};
 use crate::verifiers::encode_keys;
 
-/// The key of the value that names an account's unfinished import.
+/// The key of the value that marks an account's import as unfinished. The value is the import's name.
 pub const UNFINISHED: &str = "import";
 
-/// One thing to write for an account or entity.
+/// One piece of imported data for an account or entity.
 #[derive(Debug)]
 pub enum Row {
-    /// Creates it. Fails if it exists.
+    /// Creates the account. Fails if it exists.
     Account {
-        /// Its time of creation.
+        /// The account's creation time.
         created: Timestamp,
         /// Whether an existing account is deleted first.
         replaces: bool,
     },
-    /// Corrects its time of creation.
+    /// Corrects the account's creation time.
     Created(Timestamp),
-    /// Replaces the verifiers of these hash functions.
+    /// Replaces the account's verifiers for the given hash functions.
     Credentials(Credentials),
-    /// Locks it.
+    /// Locks the account.
     Locked,
-    /// Grants it a role, and limits that to a domain unless the second text is empty.
+    /// Grants the account a role. The fields are the role's name and the domain that it is limited to (empty for all domains).
     Role(String, String),
-    /// Sets its properties, as JSON.
+    /// Sets the account's properties, as JSON.
     Properties(String),
-    /// Sets the time of its last session.
+    /// Sets the time of the account's last session.
     Seen(Timestamp),
     /// Adds a roster item, a message, a value or a collection's item. Other changes are refused.
     Change(Change),
@@ -131,23 +131,23 @@ static STATEMENTS: LazyLock<[Bulk; 12]> = LazyLock::new(|| {
     ]
 });
 
-/// An import's connection.
+/// Writes an import's rows over a dedicated database connection.
 pub struct Writer {
     connection: Connection,
     source: String,
-    /// Unlike any version that a client may have cached from the old server.
+    /// The roster version of imported accounts. It differs from any version that a client may have cached from the old server.
     roster_version: u64,
 }
 
 impl SqlStore {
-    /// Connects for an import. `source` names it, and is the same when it is run again.
+    /// Opens a connection for an import. `source` names the import, and must stay the same when the import is run again.
     pub async fn import_writer(&self, source: String, now: Timestamp) -> Result<Writer, StoreError> {
         Ok(Writer { connection: self.reader.ready()?.connect().await?, source, roster_version: now.0 })
     }
 
     /// Whether another Vesta process uses this PostgreSQL database. Always `false` on SQLite.
     pub async fn has_other_users(&self) -> Result<bool, StoreError> {
-        // A server's connections are older than all of this process's, which has just started.
+        // This process has just started, so any connection older than it belongs to a running server.
         let postgres = "SELECT CAST(COUNT(*) AS BIGINT) AS count FROM pg_stat_activity WHERE datname = current_database() \
                         AND application_name = 'vesta' AND backend_start < now() - $1 * interval '1 millisecond'";
         let age = self.opened.elapsed().as_millis() as u64 + 100;
@@ -168,7 +168,7 @@ impl Writer {
     }
 
     async fn insert(&mut self, rows: &[(BareJid, Row)]) -> Result<(), Fault> {
-        // The values borrow their encoded parts, so those are made first.
+        // Encode the roster groups and keys first, because the values below borrow them.
         let encode = |(_, row): &(BareJid, Row)| match row {
             Row::Change(Change::RosterPut { item, .. }) => (serde_json::json!(item.groups).to_string(), Vec::new()),
             Row::Credentials(it) => {

@@ -6,9 +6,9 @@
 //! | `verifiers` | batched credential reads for logins |
 //! | `reader` | reads that retry while the database is unavailable |
 //! | `operation` | the SQL of all writes except those to the message store |
-//! | `log` | the SQL of the message store: append, page, find accounts with offline messages, prune |
+//! | `message_store` | the SQL of the message store: append, page, find accounts with offline messages, prune |
 //! | `collections` | the SQL of ordered collections |
-//! | `access`, `grants` | credential generations, locks and links to providers; who has granted something to an account |
+//! | `access`, `grants` | credential generations, locks and links to providers; the grants to an account |
 //! | [`roles`], [`tokens`] | administrators' roles; API tokens and console sessions |
 //! | [`search`] | the optional full-text index of the archives |
 //! | [`administration`], `sql` | the statements of administration, imports and exports; how they are run |

@@ -58,7 +58,7 @@ impl Operation {
         }
     }
 
-    /// Whether it inserts rows that the database refuses if the account does not exist.
+    /// Whether the operation inserts rows that the database refuses if the account does not exist.
     pub(crate) fn needs_account(&self) -> bool {
         let inserts = |change: &Change| {
             matches!(

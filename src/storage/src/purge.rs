@@ -12,17 +12,17 @@ use crate::SqlStore;
 use crate::database::{Connection, Database, Value};
 use crate::fault::Fault;
 
-/// An index of at most this many messages is rebuilt in one statement. A larger one has more than one page.
+/// An index of at most this many messages is rebuilt in one statement. A larger index spans several pages and is merged in steps.
 const REBUILD_MAX: u64 = 5_000;
-/// Pages of the index that one statement writes.
+/// The number of index pages that one merge statement writes.
 const MERGE_PAGES: i64 = 256;
-/// The writer gets the database for this long between two statements.
+/// The pause between two statements, which lets the writer use the database.
 const PAUSE: Duration = Duration::from_millis(50);
 const TRUNCATE_ATTEMPTS: usize = 20;
 
 impl SqlStore {
-    /// Removes what is left of deleted rows from SQLite's files. `false`: a long reader, such as a backup, keeps the write-ahead log
-    /// from being emptied. Does nothing on PostgreSQL, whose autovacuum reclaims the space.
+    /// Removes the remains of deleted rows from SQLite's files. Returns `false` if a long-running reader, such as a backup, prevents
+    /// truncating the write-ahead log. Does nothing on PostgreSQL, whose autovacuum reclaims the space.
     pub async fn purge_deleted(&self) -> Result<bool, StoreError> {
         let database @ Database::Sqlite { .. } = self.reader.ready()? else { return Ok(true) };
         let mut connection = database.connect().await?;
@@ -39,10 +39,10 @@ async fn purge_index(connection: &mut Connection) -> Result<(), Fault> {
         return connection.execute("INSERT INTO search_words (search_words) VALUES ('rebuild')", &[]).await.map(drop);
     }
     merge_all(connection).await?;
-    // Segments that were all on one level have only moved up by one. The structure record then ends with an empty level.
+    // If all segments were on one level, the merge only moved them up a level. FTS5's structure record then ends with an empty level.
     let sql = "SELECT 1 FROM search_words_data WHERE id = 10 AND substr(block, -2) = x'0000'";
     if !connection.rows(sql, &[]).await?.is_empty() {
-        // A small segment on the first level makes the next merge end on the last.
+        // Add a small segment on the first level, so that the next merge ends on the last level and drops the deletion markers.
         connection.execute("INSERT OR IGNORE INTO search_entries (owner, id, words) VALUES (0, 0, 'x')", &[]).await?;
         connection.execute("DELETE FROM search_entries WHERE owner = 0 AND id = 0", &[]).await?;
         merge_all(connection).await?;
@@ -50,14 +50,14 @@ async fn purge_index(connection: &mut Connection) -> Result<(), Fault> {
     Ok(())
 }
 
-/// FTS5's `optimize` in steps. A negative number of pages begins a merge of all segments, and a positive one continues it.
+/// Runs FTS5's `optimize` in steps. A negative number of pages begins a merge of all segments, and a positive one continues it.
 async fn merge_all(connection: &mut Connection) -> Result<(), Fault> {
     let mut pages = -MERGE_PAGES;
     loop {
         let before = total_changes(connection).await?;
         let sql = "INSERT INTO search_words (search_words, rank) VALUES ('merge', $1)";
         connection.execute(sql, &[Value::Integer(pages)]).await?;
-        // Each page is a changed row, so a step that changes fewer rows has run out of work.
+        // Each written page counts as one changed row, so fewer changes than `MERGE_PAGES` mean that the merge is complete.
         if total_changes(connection).await? - before < MERGE_PAGES {
             return Ok(());
         }

@@ -81,7 +81,7 @@ impl Room {
 
     fn take(&self, bytes: usize) -> Option<Place> {
         let taken = self.0.fetch_add(bytes, Ordering::Relaxed);
-        // If the budget is exceeded, dropping `place` releases the bytes.
+        // If the budget is exceeded, dropping `reservation` releases the bytes.
         let place = Place { room: self.clone(), bytes };
         (taken + bytes <= WAITING_BYTES_MAX).then_some(place)
     }
@@ -135,7 +135,7 @@ impl Queue {
         }
     }
 
-    /// How full the queue is, by its writes or by the bytes of all queues.
+    /// The queue's fill level: the higher of its write count and the byte budget that all queues share, each relative to its limit.
     pub(crate) fn level(&self) -> Level {
         let bytes = Level::of(self.room.0.load(Ordering::Relaxed), WAITING_BYTES_MAX);
         Level::of(self.waiting(), WAITING_MAX).and(Level { items: 0, ..bytes })
@@ -181,20 +181,20 @@ mod tests {
                 FENCE,
                 &account,
                 put(bytes),
-                Box::new(move |outcome| told.send(outcome).expect("listened to")),
+                Box::new(move |outcome| told.send(outcome).expect("receiver is open")),
             );
         };
         let half = WAITING_BYTES_MAX / 2;
         submit(half);
         submit(half);
         assert!(matches!(outcomes.try_recv(), Ok(Err(StoreError::Unavailable(reason))) if reason.contains("too many")));
-        assert!(outcomes.try_recv().is_err(), "the first one waits still");
+        assert!(outcomes.try_recv().is_err(), "the first write is still queued");
 
         let Write { reply, .. } = writer.try_recv().expect("it is in the queue");
         reply.send(Ok(Answer::Done(true)));
         assert_eq!(outcomes.try_recv(), Ok(Ok(())));
         submit(half);
-        assert!(outcomes.try_recv().is_err(), "it waits");
+        assert!(outcomes.try_recv().is_err(), "the write is queued");
         drop(writer);
         assert!(matches!(outcomes.try_recv(), Ok(Err(StoreError::Unavailable(reason))) if reason.contains("closed")));
     }
@@ -206,11 +206,11 @@ mod tests {
         let (queue, _writer) = Queue::new(Room::new());
         for _ in 0..=WAITING_MAX {
             let told = told.clone();
-            let done = Box::new(move |outcome: Result<(), StoreError>| told.send(outcome).expect("listened to"));
+            let done = Box::new(move |outcome: Result<(), StoreError>| told.send(outcome).expect("channel open"));
             queue.submit(FENCE, &account, put(0), done);
         }
         assert_eq!(queue.waiting(), WAITING_MAX);
         assert!(matches!(outcomes.try_recv(), Ok(Err(StoreError::Unavailable(_)))));
-        assert!(outcomes.try_recv().is_err(), "the others wait");
+        assert!(outcomes.try_recv().is_err(), "the other writes are still queued");
     }
 }

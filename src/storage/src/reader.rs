@@ -64,7 +64,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Whether no attempt has succeeded since one found the database unavailable.
+    /// Whether the database is considered unavailable: an attempt could not reach it, and none has succeeded since.
     pub(crate) fn is_away(&self) -> bool {
         self.retry.is_away()
     }

@@ -12,9 +12,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::fault::Fault;
 
-/// The backoff after the first attempt. It doubles each time, up to [`LONGEST_PAUSE`].
+/// The backoff after the first attempt. It doubles each time, up to [`MAX_BACKOFF`].
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
-/// The maximum backoff, which bounds how much later than the database the server recovers.
+/// The maximum backoff. It bounds the delay between the database's recovery and the server's.
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// Tracks database outages and their timeout. Clones share the state.

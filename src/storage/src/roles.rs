@@ -1,4 +1,4 @@
-//! Administrators' roles.
+//! Reads and writes administrators' roles.
 
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
@@ -13,7 +13,7 @@ use crate::store::read_owner;
 pub struct StoredRole {
     /// The role's name.
     pub role: String,
-    /// The domain.
+    /// The domain that the role is limited to, or empty for all domains.
     pub domain: String,
 }
 
@@ -42,7 +42,8 @@ impl SqlStore {
         self.role_by("SELECT role, domain FROM admin_roles WHERE account = $1 AND source = ''", account).await
     }
 
-    /// The roles of one account or of all, limited to one domain or not. Each has the provider that manages it, or an empty string.
+    /// Lists the roles of `account`, or of all accounts if `None`. A non-empty `domain` selects only roles limited to that domain. Each
+    /// role comes with the provider that manages it, or an empty string.
     pub async fn roles(
         &self,
         account: Option<&BareJid>,
@@ -85,12 +86,12 @@ impl SqlStore {
         Ok(self.reader.rows(sql, &[Value::Text(host)]).await?.iter().map(read_held).collect::<Result<_, _>>()?)
     }
 
-    /// The role that the account's groups at the OpenID provider gave it at its last console login.
+    /// The role derived from the account's groups at the OpenID provider, as of its last console login.
     pub async fn sso_role(&self, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
         self.role_by("SELECT role, domain FROM sso_roles WHERE account = $1", account).await
     }
 
-    /// Replaces or deletes that role.
+    /// Replaces or deletes the role that [`SqlStore::sso_role`] returns.
     pub async fn set_sso_role(&self, account: &BareJid, role: Option<&StoredRole>) -> Result<(), StoreError> {
         let Some(StoredRole { role, domain }) = role else {
             return self

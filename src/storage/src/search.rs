@@ -25,7 +25,7 @@ const INSERT_POSTGRES: &str = "INSERT INTO search_entries (owner, id, words) \
 const INSERT_SQLITE: &str = "INSERT INTO search_entries (owner, id, words) SELECT l.number, e.value ->> 1, e.value ->> 2 \
     FROM json_each($1) e CROSS JOIN logs l WHERE l.account = e.value ->> 0 ON CONFLICT DO NOTHING";
 
-/// A search's condition in the two dialects, between the two halves of its statement.
+/// Builds a search statement: `$start`, the full-text condition in the store's SQL dialect, and `$end`.
 macro_rules! matching {
     ($store:expr, $start:literal, $end:literal) => {
         $store.dialect(
@@ -35,7 +35,7 @@ macro_rules! matching {
     };
 }
 
-/// Lower-case runs of letters and digits. In Chinese and Japanese, which have no spaces, each character is a word.
+/// Splits text into lower-case runs of letters and digits. In Chinese and Japanese, which have no spaces, each character is a word.
 fn words(text: &str) -> BTreeSet<String> {
     let mut spaced = String::with_capacity(text.len());
     for character in text.chars().flat_map(char::to_lowercase) {
@@ -84,7 +84,7 @@ pub(crate) async fn update(
 
 /// A message that a search of a whole domain has found.
 pub struct Found {
-    /// The account or room whose archive has it.
+    /// The account or room whose archive contains the message.
     pub owner: String,
     /// The entry's id in the owner's archive.
     pub id: LogId,
@@ -112,7 +112,7 @@ impl SqlStore {
             .map(drop)
     }
 
-    /// The query that matches all words of `text`. `None` if it has none.
+    /// Builds a full-text query that requires all words of `text`. Returns `None` if `text` has no words.
     fn all_words(&self, text: &str) -> Option<String> {
         let quote = self.dialect("'", "\"");
         let quoted: Vec<_> = words(text).iter().take(32).map(|word| format!("{quote}{word}{quote}")).collect();
@@ -147,8 +147,8 @@ impl SqlStore {
         Ok(Some(rows.iter().map(|row| row.number("id").map(LogId)).collect::<Result<_, _>>()?))
     }
 
-    /// Searches the archives of two domains, such as a host and its room service. The results are newest first, from `before` on,
-    /// which is an id and an owner.
+    /// Searches the archives of several domains, such as a host and its room service. The results are newest first, and start after the
+    /// cursor `before`, which is an entry's id and its owner.
     pub async fn search_domains(
         &self,
         domains: &[&str],
@@ -165,7 +165,7 @@ impl SqlStore {
             "AND replace($2, ' ' || a.domain || ' ', '') <> $2 AND s.id > $3 AND (s.id < $4 OR (s.id = $4 AND a.account < $5)) \
              ORDER BY s.id DESC, a.account DESC LIMIT $6"
         );
-        // A list that both dialects can search. No domain has a space.
+        // Pass the domains as one space-separated string, which both dialects can search. No domain contains a space.
         let domains = format!(" {} ", domains.join(" "));
         let values = [
             Value::Text(&words),

@@ -65,7 +65,7 @@ impl SqlStore {
         Ok(self.reader.ready()?.rows(sql, &values).await?.into_iter().map(Record).collect())
     }
 
-    /// Chooses between two spellings of a statement.
+    /// Returns the variant of a statement for this store's database.
     pub(crate) fn dialect(&self, postgres: &'static str, sqlite: &'static str) -> &'static str {
         if matches!(*self.database, Database::Postgres(_)) { postgres } else { sqlite }
     }

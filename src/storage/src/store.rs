@@ -189,7 +189,7 @@ impl Store for SqlStore {
 
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
         let sql = "SELECT key, value FROM account_data WHERE account = $1 AND key >= $2 AND key < $3 ORDER BY key";
-        // `;` follows `:`.
+        // `;` follows `:` in ASCII, so `end` is the exclusive upper bound of all keys with the prefix.
         let end = [prefix.trim_end_matches(':'), ";"].concat();
         let rows =
             self.reader.rows(sql, &[Value::Text(account.as_str()), Value::Text(prefix), Value::Text(&end)]).await?;

@@ -1,4 +1,4 @@
-//! API tokens, console sessions and set-up links, by the hashes of their secrets.
+//! Stores API tokens, console sessions and set-up links, keyed by the hashes of their secrets.
 
 use vesta_engine::StoreError;
 use vesta_engine::login::Generation;
@@ -10,26 +10,26 @@ use crate::fault::Fault;
 use crate::roles::StoredRole;
 use crate::store::read_owner;
 
-/// One of them. Times are milliseconds since 1970.
+/// An API token, console session or set-up link. Times are milliseconds since 1970.
 #[derive(Clone, Debug)]
 pub struct StoredToken {
-    /// The hash of its secret.
+    /// The hash of the token's secret.
     pub hash: String,
     /// `api`, `session` or `setup`.
     pub kind: String,
     /// The token's name.
     pub name: String,
-    /// The account whose login it descends from.
+    /// The account whose login created this token or one of its ancestors.
     pub account: Option<BareJid>,
-    /// That account's generation at the login. Earlier releases recorded none.
+    /// The credential generation of `account` at that login. `None` for tokens from earlier releases.
     pub generation: Option<Generation>,
-    /// The hash of the token that has created it.
+    /// The hash of the token that created this one.
     pub parent: Option<String>,
-    /// Its role.
+    /// The role that the token grants.
     pub role: StoredRole,
-    /// When it expires.
+    /// When the token expires.
     pub expires_at: u64,
-    /// When it was last used, or 0.
+    /// When the token was last used, or 0 if never.
     pub used_at: u64,
 }
 
@@ -75,7 +75,7 @@ impl SqlStore {
         Ok(self.reader.ready()?.rows(sql, &[Value::Text(hash)]).await?.first().map(read).transpose()?)
     }
 
-    /// The API tokens of one domain, or all if it is empty.
+    /// The API tokens of `domain`, or of all domains if `domain` is empty.
     pub async fn api_tokens(&self, domain: &str) -> Result<Vec<StoredToken>, StoreError> {
         let sql = "SELECT hash, kind, name, account, generation, parent, role, domain, expires_at, used_at \
                    FROM admin_tokens WHERE kind = 'api' AND $1 IN ('', domain)";
@@ -88,7 +88,7 @@ impl SqlStore {
         self.query(sql, &[hash.into(), now.into()]).await.map(drop)
     }
 
-    /// Returns whether it existed.
+    /// Deletes a token. Returns whether it existed.
     pub async fn delete_token(&self, hash: &str) -> Result<bool, StoreError> {
         let sql = "DELETE FROM admin_tokens WHERE hash = $1 RETURNING kind";
         Ok(!self.query(sql, &[hash.into()]).await?.is_empty())
@@ -105,7 +105,7 @@ impl SqlStore {
         self.query("DELETE FROM admin_tokens WHERE expires_at < $1", &[time.into()]).await.map(drop)
     }
 
-    /// Deletes the tokens whose parents are gone, and so on downwards.
+    /// Recursively deletes the tokens whose parent token no longer exists.
     pub async fn delete_orphaned_tokens(&self) -> Result<(), StoreError> {
         let sql = "DELETE FROM admin_tokens WHERE parent IS NOT NULL \
                    AND NOT EXISTS (SELECT 1 FROM admin_tokens p WHERE p.hash = admin_tokens.parent) RETURNING hash";

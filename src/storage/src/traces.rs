@@ -1,4 +1,4 @@
-//! Scans the tables that have no index by the accounts that they name. Each statement looks at a bounded number of rows, and the
+//! Scans for mentions of an erased account in tables that have no index for them. Each statement reads a bounded number of rows, and the
 //! caller decides which of them are about the erased account.
 
 use vesta_engine::StoreError;
@@ -10,18 +10,18 @@ use crate::SqlStore;
 use crate::database::{Row, Value};
 use crate::fault::Fault;
 
-/// Rows that one statement looks at.
+/// The number of rows that one statement scans.
 const STEP: u64 = 1_000;
-/// The same for stored messages, of which few are returned.
+/// The number of stored messages that one statement scans. It is larger because few of them are returned.
 const MESSAGE_STEP: u64 = 5_000;
 
-/// Where a scan of the message store continues. The default is its beginning.
+/// The position of a scan of the message store. The default is the start.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MessageCursor([u64; 2]);
 
 /// A stored message.
 pub struct Message {
-    /// The account whose archive or offline messages have it.
+    /// The account whose message store contains the message.
     pub owner: String,
     /// The entry's id in the owner's message store.
     pub id: LogId,
@@ -50,8 +50,8 @@ pub enum Documents {
 }
 
 impl SqlStore {
-    /// One step through the messages of the accounts of `hosts`: those that contain the account's address or any occupant id, and
-    /// where the next step begins.
+    /// Scans one batch of the messages stored for the accounts of `hosts`. Returns those that contain `account`'s address or any occupant
+    /// id, and the cursor for the next batch.
     pub async fn messages_with_traces(
         &self,
         hosts: &[String],
@@ -59,7 +59,7 @@ impl SqlStore {
         after: MessageCursor,
     ) -> Result<(Vec<Message>, Option<MessageCursor>), StoreError> {
         let [owner, id] = after.0.map(Value::number);
-        // The row without an account is the last one that the step has looked at.
+        // The statement also returns one row without an account. It holds the position of the last scanned message.
         macro_rules! containing {
             ($condition:literal) => {
                 concat!(
@@ -78,7 +78,7 @@ impl SqlStore {
             containing!("(position($5 IN stanza) > 0 OR position($6 IN stanza) > 0)"),
             containing!("(instr(stanza, $5) > 0 OR instr(stanza, $6) > 0)"),
         );
-        // A list that both dialects can search. No domain has a space.
+        // Pass the hosts as one space-separated string, which both dialects can search. No domain contains a space.
         let hosts = format!(" {} ", hosts.join(" "));
         let [address, occupant_id] = [account.as_str(), ns::OCCUPANT_ID].map(|text| Value::Bytes(text.as_bytes()));
         let values = [owner, id, Value::number(MESSAGE_STEP), Value::Text(&hosts), address, occupant_id];
@@ -93,7 +93,7 @@ impl SqlStore {
         Ok((messages, next))
     }
 
-    /// The next items of all collections, each with the first `head_bytes` of its value. None: `after` was the last.
+    /// The next batch of items of all collections, each with the first `head_bytes` of its value. Empty if `after` was the last item.
     pub async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError> {
         let sql = "SELECT account, collection, key, substr(value, 1, CAST($4 AS INTEGER)) AS head FROM collection_items \
                    WHERE (account, collection, key) > ($1, $2, $3) ORDER BY account, collection, key LIMIT $5";
@@ -112,7 +112,7 @@ impl SqlStore {
         self.reader.rows(sql, &[Value::Jid(owner), Value::Text(key)]).await.map(drop)
     }
 
-    /// The next deliveries of all webhooks. None: `after` was the last.
+    /// The next batch of deliveries of all webhooks. Empty if `after` was the last delivery.
     pub async fn deliveries_after(&self, after: &Delivery) -> Result<Vec<Delivery>, StoreError> {
         let sql = "SELECT webhook, id, body FROM webhook_deliveries WHERE (webhook, id) > ($1, $2) ORDER BY webhook, id LIMIT $3";
         let values = [Value::Text(&after.webhook), Value::Text(&after.id), Value::number(STEP)];
@@ -127,7 +127,7 @@ impl SqlStore {
         self.reader.rows(sql, &[Value::Text(&delivery.webhook), Value::Text(&delivery.id)]).await.map(drop)
     }
 
-    /// The next documents of a table, each with its key. None: `after` was the last key.
+    /// The next batch of a table's documents, each with its key. Empty if `after` was the last key.
     pub async fn documents_after(&self, table: Documents, after: &str) -> Result<Vec<(String, String)>, StoreError> {
         let sql = match table {
             Documents::Properties => {

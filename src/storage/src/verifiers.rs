@@ -1,5 +1,6 @@
 //! Reads accounts' password verifiers, batching concurrent reads into one statement. In a login storm, the round trip to the database is
-//! most of a read's cost. On SQLite, where it is two thread switches, it measured 20 of the 50 CPU seconds for 100,000 logins.
+//! most of a read's cost. On SQLite, where a round trip is two thread switches, round trips took 20 of the 50 CPU seconds for 100,000
+//! logins.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -20,13 +21,13 @@ use crate::reader::Reader;
 
 /// The maximum number of queued reads. Further ones fail as `Unavailable` (P7).
 const WAITING_MAX: usize = 8_192;
-/// The account counts for which statements exist. Unused parameters repeat the last account, so that few statements are prepared.
+/// The numbers of accounts that a statement can take. Unused parameters repeat the last account, so that few statements are prepared.
 const SIZES: [usize; 3] = [1, 8, 32];
 
 static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| SIZES.map(statement));
 
-/// Release 0.1.1 kept the verifiers of an account that a provider took over. They do not count: see
-/// [`Access::owner`](vesta_engine::login::Access::owner).
+/// Builds the query for this many accounts. It skips accounts that an external provider has taken over, whose verifiers release 0.1.1 did
+/// not delete: see [`Access::owner`](vesta_engine::login::Access::owner).
 fn statement(accounts: usize) -> String {
     let places: Vec<_> = (2..=accounts + 1).map(|place| format!("${place}")).collect();
     format!(
@@ -61,7 +62,7 @@ pub(crate) struct Gatherer {
 }
 
 impl Verifiers {
-    /// Creates the handle and the task that serves it through [`Gatherer::run`].
+    /// Creates the handle and the task that serves it through [`BatchReader::run`].
     pub(crate) fn new(reader: Reader, stop: CancellationToken) -> (Self, Gatherer) {
         let (sender, asked) = mpsc::channel(WAITING_MAX);
         (Self(sender), Gatherer { reader, asked, stop })
@@ -146,7 +147,7 @@ fn read_verifier(row: &Row, hash: Hash) -> Result<Verifier, Fault> {
     })
 }
 
-/// The column `alternative_keys`: StoredKey and ServerKey of each alternative, concatenated. `None` where there is none.
+/// Encodes the column `alternative_keys`: StoredKey and ServerKey of each alternative, concatenated. `None` without alternatives.
 pub(crate) fn encode_keys(alternatives: &[Keys]) -> Option<Vec<u8>> {
     let keys = alternatives.iter().flat_map(|keys| [keys.stored_key.expose(), keys.server_key.expose()]);
     (!alternatives.is_empty()).then(|| keys.flatten().copied().collect())

@@ -42,7 +42,7 @@ pub(crate) struct Writer {
     retry: RetryPolicy,
     queue: mpsc::Receiver<Write>,
     stop: CancellationToken,
-    /// Present between two transactions, unless the last one left it in an unknown state.
+    /// The idle connection between transactions. `None` if the last transaction left it in an unknown state.
     connection: Option<Connection>,
     /// When the next transaction may begin.
     due: Instant,
@@ -90,7 +90,7 @@ impl Writer {
         )
     }
 
-    /// Writes until it is stopped.
+    /// Commits batches of queued writes until the writer is stopped.
     pub(crate) async fn run(mut self) {
         let mut batch = Vec::new();
         loop {
@@ -242,7 +242,7 @@ async fn transact(
     Ok(outcomes)
 }
 
-/// Which accounts exist, at the current point of a transaction.
+/// Caches which accounts exist at the current point of a transaction.
 #[derive(Default)]
 struct Existence<'a>(HashMap<&'a BareJid, bool>);
 
@@ -265,8 +265,8 @@ impl<'a> Existence<'a> {
     }
 }
 
-/// Splits a failed batch where that may save some of it: by shard, because their locks are independent, and within a shard in halves,
-/// if the database refuses one of the writes.
+/// Splits a failed batch if smaller batches may succeed: by shard, because shards' locks are independent, and within a shard in halves, if
+/// the database refuses one of the writes. Returns the batch as the error if splitting cannot help.
 fn split(mut part: Vec<Write>, fault: &Fault) -> Result<Vec<Vec<Write>>, Vec<Write>> {
     let one_shard = part.iter().all(|write| write.fence.shard == part[0].fence.shard);
     match fault {

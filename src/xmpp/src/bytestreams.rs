@@ -1,15 +1,16 @@
-//! XEP-0065: SOCKS5 Bytestreams, as a stream host sees the handshake.
+//! The stream host's side of the handshake of XEP-0065: SOCKS5 Bytestreams.
 //!
-//! The client sends two bytes and as many more as the second says. It gets [`METHOD_REPLY`], sends [`REQUEST_BYTES`], and gets the reply.
+//! The client sends the SOCKS version, a method count, and that many methods, and the host answers with [`METHOD_REPLY`]. The client then
+//! sends a CONNECT request of [`REQUEST_BYTES`] bytes, and the host sends the reply.
 
-/// The namespace.
+/// The XML namespace of XEP-0065.
 pub const NAMESPACE: &str = "http://jabber.org/protocol/bytestreams";
-/// Selects "no authentication".
+/// The SOCKS5 reply that selects the method "no authentication".
 pub const METHOD_REPLY: [u8; 2] = [5, 0];
-/// The length of a CONNECT request for an address of 40 digits.
+/// The length of a CONNECT request whose address is 40 hex digits.
 pub const REQUEST_BYTES: usize = 47;
 
-/// The address that both parties connect to.
+/// The SOCKS5 destination address that both parties request: the hex SHA-1 of the stream id and their JIDs.
 #[cfg(feature = "sasl")]
 pub fn address(sid: &str, requester: &crate::Jid, target: &crate::Jid) -> String {
     crate::sasl::Hash::Sha1
@@ -19,7 +20,7 @@ pub fn address(sid: &str, requester: &crate::Jid, target: &crate::Jid) -> String
         .collect()
 }
 
-/// The address in a CONNECT request, and the reply that grants it. `None`: it is no request of this protocol.
+/// Returns the address in a CONNECT request and the success reply, or `None` if the request is not valid for XEP-0065.
 pub fn parse_request(request: &[u8; REQUEST_BYTES]) -> Option<(String, [u8; REQUEST_BYTES])> {
     let digits =
         request.strip_prefix(&[5, 1, 0, 3, 40])?.get(..40).filter(|it| it.iter().all(u8::is_ascii_hexdigit))?;

@@ -22,7 +22,7 @@ impl ClientState {
     }
 }
 
-/// The stream feature.
+/// The `<csi/>` stream feature.
 pub fn feature() -> Element {
     Element::new(ns::CLIENT_STATE, "csi")
 }

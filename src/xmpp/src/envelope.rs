@@ -210,9 +210,9 @@ impl Flags {
     /// A partitioned leader held the message, and newer messages from its sender may have arrived since. It is too late to deliver it. Set
     /// by servers, never by the scanner.
     pub const OVERTAKEN: Flags = Flags(1 << 21);
-    /// Set by a server: one of a burst that the client cannot be expected to read at once, such as a large group's presence.
+    /// Part of a burst that the client cannot be expected to read at once, such as a large group's presence. Set by servers.
     pub const BULK: Flags = Flags(1 << 22);
-    /// Set by a server on a stanza without `to`: it is written with the recipient's bare JID.
+    /// The `to` attribute is written as the recipient's bare JID. Set by servers on a stanza without `to`.
     pub const TO_BARE: Flags = Flags(1 << 23);
 
     /// Whether a message carries a chat state and no other significant content.
@@ -298,16 +298,16 @@ pub struct Envelope {
     pub to: Option<Jid>,
     /// The attribute `id`, unescaped.
     pub id: Option<Box<str>>,
-    /// The attribute `xml:lang`, the stream's where the stanza has none (RFC 6120 §8.1.5), unescaped.
+    /// The attribute `xml:lang`, unescaped. Defaults to the stream's language (RFC 6120 §8.1.5).
     pub lang: Option<Box<str>>,
     /// The name of an IQ's only child. For other kinds, the name of the first child in a foreign namespace.
     pub payload: Option<Name>,
     /// The children that the scanner found, and markers set by servers.
     pub flags: Flags,
     /// The stanza's id in the message store of the receiving session's account or, for `groupchat`, of its room. 0 if it is not stored.
-    /// Ids only grow and entries arrive in order, so one number describes what a session has received from a store.
+    /// Ids only grow and entries arrive in order, so the highest id identifies all entries that a session has received from a store.
     pub logged: u64,
-    /// The deduplication key. Set by servers, never by the scanner. See [`Envelope::unlogged`].
+    /// The deduplication key. Set by servers, never by the scanner. See [`Envelope::unstored_dedup_key`].
     pub postmark: Postmark,
     /// Other attributes of the start tag as written, each with a space before it: prefix declarations that the content
     /// needs, attributes in foreign namespaces. Mostly empty.
@@ -387,7 +387,7 @@ impl Envelope {
         self.from.as_ref().map(Jid::to_bare)
     }
 
-    /// The result that answers this IQ, `payload` as its child.
+    /// Builds the result that answers this IQ, with `payload` as its child.
     pub fn result(&self, payload: Option<&Element>) -> Self {
         let mut answer = Self::iq(IqType::Result, self.id.as_deref().unwrap_or_default(), payload);
         answer.from = self.to.clone();
@@ -521,7 +521,7 @@ impl Envelope {
         if self.kind == StanzaType::Message(MessageType::Groupchat) { 0 } else { self.logged }
     }
 
-    /// The written bytes of its content, attributes, id and language: everything that its sender has chosen, except the addresses.
+    /// The serialized size of the content, attributes, id and language: all parts that the sender controls, except the addresses.
     pub fn size(&self) -> usize {
         self.content.len()
             + self.attributes.len()
@@ -537,7 +537,7 @@ impl Envelope {
     }
 }
 
-/// An attribute value's size with its references, which take up to 6 bytes each. Short values are not searched for them.
+/// An attribute value's size after escaping, where each escaped character takes up to 6 bytes. Short values are counted unescaped.
 fn written_size(value: Option<&str>) -> usize {
     const SEARCHED_FROM_BYTES: usize = 128;
     let is_escaped = |byte: &u8| *byte < b' ' || b"&<>'\"".contains(byte);

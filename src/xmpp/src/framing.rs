@@ -11,7 +11,7 @@ use crate::{Element, StreamError, escape_into, ns};
 pub const SUBPROTOCOL: &str = "xmpp";
 /// The end tag of a stream.
 pub const STREAM_END: &[u8] = b"</stream:stream>";
-/// The message that stands for it. Strophe.js compares this text literally, including its quotes and spaces.
+/// The WebSocket message that replaces the stream's end tag. Strophe.js compares this text literally, including its quotes and spaces.
 pub const CLOSE: &[u8] = b"<close xmlns=\"urn:ietf:params:xml:ns:xmpp-framing\" />";
 
 const STREAM_START: &[u8] = b"<stream:stream";
@@ -79,7 +79,7 @@ impl Part<'_> {
     }
 }
 
-/// Appends the stream bytes that a WebSocket message stands for.
+/// Converts a WebSocket message to XML stream bytes, and appends them to `stream`.
 ///
 /// # Errors
 /// The message is not exactly one element, or is an `<open/>` in the wrong namespace (RFC 7395 §3.3).
@@ -182,7 +182,7 @@ fn name(element: &[u8]) -> &[u8] {
     element[1..].split(is_end).next().unwrap_or_default()
 }
 
-/// Declares what the element would inherit from the stream's header.
+/// Appends `element` with the namespace declaration that it would otherwise inherit from the stream header.
 fn write_with_namespaces(element: &[u8], out: &mut Vec<u8>) {
     let name = name(element);
     let (start, rest) = element.split_at(1 + name.len());

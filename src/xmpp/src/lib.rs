@@ -32,14 +32,14 @@
 //! | [`jid`] | addresses and their preparation | RFC 7622 |
 //! | [`ns`] | namespaces | the specification named beside each |
 //! | [`scan`] | the resumable strict scanner of a stream's bytes | RFC 6120 §11, XML 1.0, Namespaces in XML 1.0 |
-//! | [`element`] | a small tree for payloads that somebody has to read | – |
-//! | [`envelope`] | a stanza in transit: what routing needs, and its content as bytes | RFC 6120 §8 |
+//! | [`element`] | a small XML tree for reading and building payloads | – |
+//! | [`envelope`] | a stanza in transit: routing attributes as fields, and content as bytes | RFC 6120 §8 |
 //! | [`stanza_error`], [`stream_error`], [`sasl::failure`] | the three families of errors | RFC 6120 §8.3, §4.9, §6.5 |
 //! | [`sasl`] | PLAIN and SCRAM, both sides | RFC 4616, 5802, 7677, 9266 |
-//! | [`negotiation`] | how a stream comes up, both sides | RFC 6120 §4–7 |
+//! | [`negotiation`] | stream negotiation, both sides | RFC 6120 §4–7 |
 //! | [`framing`] | a stream as separate XML documents, for WebSocket and BOSH | RFC 7395, XEP-0206 |
-//! | [`management`] | acknowledged stanzas | XEP-0198 |
-//! | [`client_state`] | clients that nobody looks at | XEP-0352 |
+//! | [`management`] | stream management: acks and resumption | XEP-0198 |
+//! | [`client_state`] | client state indication | XEP-0352 |
 //! | [`bytestreams`] | the SOCKS5 handshake of a stream host | XEP-0065 |
 //! | [`payload`] | typed payloads, one file per specification | the specification named in each file |
 

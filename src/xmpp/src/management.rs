@@ -66,7 +66,7 @@ impl Command {
     }
 }
 
-/// The stream feature.
+/// The `<sm/>` stream feature.
 pub fn feature() -> Element {
     Element::new(ns::STREAM_MANAGEMENT, "sm")
 }
@@ -140,7 +140,7 @@ pub fn write_answer(out: &mut Vec<u8>, handled: u32) {
 pub struct TooMany {
     /// The client's count, modulo 2³².
     pub handled: u32,
-    /// How many were sent, modulo 2³².
+    /// How many stanzas were sent, modulo 2³².
     pub sent: u32,
 }
 

@@ -19,9 +19,10 @@ const MIGRATIONS_TABLE: &str = "_sqlx_migrations";
 const TIMEOUTS: [(&str, &str); 3] =
     [("idle_in_transaction_session_timeout", "4000"), ("lock_timeout", "5000"), ("statement_timeout", "10000")];
 
-/// Every statement scans an index from a key, so one generic plan suits all values. The planner cannot know how uneven accounts
-/// are: an archive of a million rows is read as fast as one of ten only if the plan never collects rows to sort them. JIT is off
-/// because the disabled plan types inflate cost estimates past its threshold, and it would then compile on every execution.
+/// Planner settings for every session. Every statement scans an index from a key, so one generic plan suits all values. The planner cannot
+/// know how much accounts differ in size: an archive of a million rows is read as fast as one of ten only if the plan never collects rows
+/// to sort them. JIT is off because the disabled plan types inflate cost estimates past its threshold, and it would then compile on every
+/// execution.
 pub(crate) const PLANNER: [(&str, &str); 7] = [
     ("plan_cache_mode", "force_generic_plan"),
     ("enable_seqscan", "off"),
@@ -39,7 +40,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Opens no connection yet.
+    /// Creates the pool without opening a connection.
     pub(super) fn new(url: &str, options: &PostgresOptions) -> Result<Self, OpenError> {
         let password = options.password.as_deref();
         let pool = PgPoolOptions::new()
@@ -87,7 +88,7 @@ impl Server {
         }
         drop(second);
         let encoding: String = connection.fetch_one("SHOW server_encoding").await?.try_get(0)?;
-        // SQL_ASCII stores the bytes as they come.
+        // SQL_ASCII stores bytes without conversion.
         if !["UTF8", "SQL_ASCII"].contains(&encoding.as_str()) {
             return Err(Fault::Unsuitable(format!(
                 "its encoding is {encoding}, which cannot store all addresses and names. Create the database with ENCODING 'UTF8'"
@@ -96,7 +97,7 @@ impl Server {
         if is_migrated(&mut connection).await? {
             return Ok(());
         }
-        // A migration may take long, and so may the wait for another node's.
+        // Disable the timeouts: a migration may take long, and so may waiting for another node's migration.
         connection.execute("SET statement_timeout = 0; SET lock_timeout = 0").await?;
         match forgiving(&MIGRATIONS).run_direct(None, &mut connection, false).await.map_err(Fault::from) {
             Err(Fault::Refused(reason)) => Err(Fault::Unsuitable(format!(
@@ -114,8 +115,8 @@ async fn configure(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
     connection.execute(sqlx::AssertSqlSafe(settings.collect::<String>())).await.map(drop)
 }
 
-/// Refuses a read-only connection. After a failover the address may lead to a standby that has not applied all its WAL yet, and a
-/// shard leader would read a wrong end of an archive from it. The pool retries until its timeout. Writers fail by themselves.
+/// Refuses a read-only connection. After a failover the address may lead to a standby that has not applied all its WAL yet, where a shard
+/// leader would read a stale last id of an archive. The pool retries until its timeout. Writers need no check: their writes fail.
 async fn refuse_standby(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
     let read_only: String = sqlx::query_scalar("SHOW transaction_read_only").fetch_one(connection).await?;
     match read_only.as_str() {

@@ -45,7 +45,7 @@ pub(crate) struct Pending<'a> {
 }
 
 impl<'a> Pending<'a> {
-    /// Creates an empty batch. Set `is_again` if the entries may have been written before.
+    /// Creates an empty batch. Set `is_retry` if the entries may have been written before.
     pub(crate) fn new(is_again: bool) -> Self {
         Self { entries: Vec::new(), is_again }
     }
@@ -121,7 +121,7 @@ pub(crate) async fn wait(connection: &mut Connection, account: &BareJid, id: Log
     connection.execute(sql, &[Value::Text(account.as_str()), Value::number(id.0)]).await.map(drop)
 }
 
-/// Settles the offline messages from `from` to `up_to` inclusive: deletes the unarchived ones and unmarks the rest.
+/// Marks the offline messages from `from` to `up_to` inclusive as delivered: deletes the unarchived ones and clears the flag on the rest.
 pub(crate) async fn settle(
     connection: &mut Connection,
     account: &BareJid,

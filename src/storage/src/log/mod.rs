@@ -1,4 +1,4 @@
-//! The SQL of the message store. `append` writes entries, `page` reads them, `waiting` finds accounts with offline messages, and `prune`
+//! The SQL of the message store. `append` writes entries, `page` reads them, `offline` finds accounts with offline messages, and `prune`
 //! deletes expired entries.
 
 pub(crate) mod append;

@@ -12,7 +12,7 @@ use crate::database::{Row, Value};
 use crate::fault::Fault;
 use crate::reader::Reader;
 
-/// The id counts for which statements exist. Unused parameters are padded with [`NO_ID`], so that few statements are prepared.
+/// The numbers of ids that a statement can take. Unused parameters are padded with [`NO_ID`], so that few statements are prepared.
 const ID_SIZES: [usize; 3] = [1, 8, 32];
 /// An id that matches no entry.
 const NO_ID: Value<'static> = Value::Integer(-1);
@@ -22,7 +22,7 @@ const NO_ID: Value<'static> = Value::Integer(-1);
 struct Form {
     view: View,
     peer: Option<PeerKind>,
-    /// An index into [`ID_SIZES`].
+    /// An index into [`ID_BATCH_SIZES`].
     ids: Option<usize>,
     answer: Answer,
 }
@@ -211,7 +211,7 @@ pub(super) enum PlannedIndex {
     WaitingOfMany,
 }
 
-/// All statements, each with its index.
+/// All statements, each with the index that it is expected to use.
 #[cfg(test)]
 pub(super) fn planned_statements() -> impl Iterator<Item = (PlannedIndex, &'static str)> {
     STATEMENTS.iter().map(|(form, sql)| {

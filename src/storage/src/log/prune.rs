@@ -89,7 +89,7 @@ async fn unindex(reader: &Reader, number: Value<'_>, taken: &[Row]) -> Result<()
     Ok(())
 }
 
-/// Removes an emptied log from the search index. An interrupted or concurrent step may have left words there.
+/// Removes an emptied message store from the search index. An interrupted or concurrent pruning step may have left index entries.
 async fn unindex_all(reader: &Reader, number: Value<'_>, step: u64) -> Result<(), StoreError> {
     let sql = "DELETE FROM search_entries WHERE owner = $1 AND id IN \
                (SELECT id FROM search_entries WHERE owner = $1 ORDER BY id LIMIT $2) RETURNING id";

@@ -8,7 +8,7 @@ use vesta_xmpp::BareJid;
 use crate::database::Value;
 use crate::reader::Reader;
 
-/// The account counts for which statements exist. Unused parameters repeat the last account, so that few statements are prepared.
+/// The numbers of accounts that a statement can take. Unused parameters repeat the last account, so that few statements are prepared.
 const SIZES: [usize; 2] = [1, 64];
 
 static STATEMENTS: LazyLock<[String; 2]> = LazyLock::new(|| SIZES.map(statement));
@@ -39,7 +39,7 @@ pub(crate) async fn among(reader: &Reader, accounts: &[BareJid]) -> Result<Vec<B
     Ok(found)
 }
 
-/// All statements.
+/// The statement for each batch size, for the query plan tests.
 #[cfg(test)]
 pub(super) fn statements() -> impl Iterator<Item = &'static str> {
     STATEMENTS.iter().map(String::as_str)

@@ -1,4 +1,4 @@
-//! Tests a database that is unavailable: at start-up, during operation, and behind a connection that drops all bytes. The tests reach
+//! Tests a database that is unavailable: at start-up, during operation, and as a read-only standby. The tests reach
 //! PostgreSQL through a relay that can be cut, so no server has to be killed.
 
 use std::time::Duration;
@@ -13,7 +13,7 @@ use vesta_storage::{OpenError, PostgresOptions, SqlStore};
 
 use crate::place::{LEADER, Place, account};
 
-/// A relay on a port of its own. While it is down the port refuses connections.
+/// A TCP relay to the database server. While it is stopped, its port refuses connections.
 struct Relay {
     port: u16,
     target: String,
@@ -21,7 +21,7 @@ struct Relay {
 }
 
 impl Relay {
-    /// Creates a relay to the database server, initially down. Also returns the database URL through the relay.
+    /// Creates a relay to the database server, initially stopped. Also returns the database URL through the relay.
     async fn before(place: &Place) -> (Self, String) {
         let url = place.url();
         let address = url.split(['@', '/']).nth(3).expect("user@host:port").to_owned();
@@ -77,7 +77,7 @@ async fn until_back(store: &SqlStore) {
 async fn store_opens_without_its_database_and_connects_later() {
     let place = Place::postgres().await;
     let (mut relay, url) = Relay::before(&place).await;
-    let store = SqlStore::open_postgres(&url, short_timeout()).await.expect("absence is no error");
+    let store = SqlStore::open_postgres(&url, short_timeout()).await.expect("opens despite the outage");
     assert!(matches!(store.ping().await, Err(StoreError::Unavailable(_))));
     assert!(matches!(
         store.write(LEADER, &crate::place::jid("a@b"), Vec::new()).await,
@@ -135,7 +135,7 @@ async fn writes_succeed_across_a_short_outage() {
     place.remove().await;
 }
 
-/// F11: a fail-over of some seconds.
+/// F11: requests survive a failover of a few seconds.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_made_during_an_outage_complete_after_recovery() {
     let place = Place::postgres().await;
@@ -176,7 +176,7 @@ async fn read_only_standby_is_treated_as_unavailable() {
     place.execute("ALTER ROLE follower SET default_transaction_read_only = on").await;
     relay.down().await;
     relay.up().await;
-    assert!(matches!(store.roster(&romeo).await, Err(StoreError::Unavailable(_))), "what it has may be old");
+    assert!(matches!(store.roster(&romeo).await, Err(StoreError::Unavailable(_))), "a standby's data may be stale");
     assert!(matches!(store.write(LEADER, &romeo, Vec::new()).await, Err(StoreError::Unavailable(_))));
 
     place.execute("ALTER ROLE follower RESET default_transaction_read_only").await;

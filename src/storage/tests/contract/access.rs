@@ -1,4 +1,4 @@
-//! Credential generations, owners, and the index of grants.
+//! Contract tests for credential generations, account owners, and the index of grants.
 
 use vesta_engine::Store;
 use vesta_engine::login::identity_key;

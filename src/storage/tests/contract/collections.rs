@@ -1,4 +1,4 @@
-//! Ordered collections, and queries over the keys of values.
+//! Contract tests for ordered collections, and for queries over the keys of values.
 
 use vesta_engine::Store;
 use vesta_engine::store::{ALL_POSITIONS, Change};

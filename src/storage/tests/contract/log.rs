@@ -137,7 +137,7 @@ pub async fn offline_messages_stay_pending_until_marked_delivered(place: &Place)
     assert_eq!(numbers(&store, &romeo, &WAITING).await, [1, 2, 4, 5]);
     settle(&store, &romeo, id(4)).await;
     assert_eq!(numbers(&store, &romeo, &WAITING).await, [5]);
-    assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [2, 3, 5], "what the archive does not show is forgotten");
+    assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [2, 3, 5], "unarchived messages are deleted on delivery");
     assert_eq!(state(&store, &romeo).await.waiting, 1);
 
     assert_eq!(store.write(LEADER, &romeo, vec![Change::LogWait(id(3)), Change::LogWait(id(99))]).await, Ok(()));
@@ -224,7 +224,7 @@ pub async fn storing_a_message_for_a_missing_account_fails(place: &Place) {
         store.write(LEADER, &romeo, vec![Change::Log(entry(1, JULIET))]),
     );
     assert!(matches!(refused, Err(StoreError::Broken(_))), "{refused:?}");
-    assert_eq!(written, Ok(()), "its neighbour has one");
+    assert_eq!(written, Ok(()), "the other write in the batch is for an existing account");
     assert_eq!(store.log_page(&nobody, &ARCHIVED).await, Ok(Vec::new()));
     assert_eq!(store.log_count(&nobody, &ARCHIVED).await, Ok(0));
     store.close().await;
@@ -336,7 +336,7 @@ pub async fn migration_moves_legacy_offline_messages_into_the_message_store(plac
              ('romeo@montague.example', 'montague.example', 1, 7)",
         )
         .await;
-    // 'one', 'two' and 'five'.
+    // The hex literals are the stanzas 'one', 'two' and 'five'.
     place
         .execute(match place {
             Place::Sqlite(_) => {
@@ -367,7 +367,7 @@ pub async fn migration_moves_legacy_offline_messages_into_the_message_store(plac
     store.close().await;
 }
 
-/// A node of an older version, which has no message store, creates such an account.
+/// Nodes of older versions create accounts without a message store.
 pub async fn legacy_account_gets_a_message_store_when_its_state_is_read(place: &Place) {
     let store = place.open().await;
     place

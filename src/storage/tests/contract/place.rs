@@ -36,7 +36,7 @@ impl Place {
     /// The URL of the test's own schema on the PostgreSQL server.
     pub fn url(&self) -> String {
         match self {
-            Place::Sqlite(_) => unreachable!("asked of PostgreSQL only"),
+            Place::Sqlite(_) => unreachable!("only a PostgreSQL database has a URL"),
             Place::Postgres { server, schema } => format!("{server}?options=-csearch_path%3D{schema}"),
         }
     }
@@ -127,7 +127,7 @@ pub fn credentials(hashes: &[Hash], mark: u8) -> Credentials {
     Credentials { verifiers: hashes.iter().map(|hash| (*hash, verifier(*hash))).collect() }
 }
 
-/// A verifier as something that can be compared: hash, salt, iterations, and all keys.
+/// A verifier in comparable form: hash, salt, iterations, and all keys.
 type Shown = (Hash, Vec<u8>, u32, Vec<Vec<u8>>);
 
 /// Converts credentials to a comparable form.

@@ -262,7 +262,7 @@ pub async fn everything_is_there_after_a_restart(place: &Place) {
     let store = place.open().await;
     assert_eq!(store.ping().await, Ok(()));
     assert_eq!(numbers(&store, &romeo, &WAITING).await, [1]);
-    assert!(store.write(leader(1, 9), &romeo, Vec::new()).await.is_err(), "the fence is there too");
+    assert!(store.write(leader(1, 9), &romeo, Vec::new()).await.is_err(), "the fence survives too");
     assert!(store.next_generation().await.expect("a number") > generation);
     store.close().await;
 }
@@ -281,7 +281,7 @@ pub async fn stores_can_be_opened_concurrently(place: &Place) {
 
 pub async fn the_durability_is_told(place: &Place) {
     let store = place.open().await;
-    let durability = store.durability_note().await.expect("the database tells");
+    let durability = store.durability_note().await.expect("the database reports its settings");
     assert!(!durability.note.is_empty());
     if let Place::Sqlite(_) = place {
         assert!(durability.crash && !durability.failover);

@@ -147,7 +147,7 @@ pub async fn a_refused_row_is_isolated_from_the_other_writes_of_its_shard(place:
     store.close().await;
 }
 
-/// This happens when a write is retried after its commit's acknowledgement was lost.
+/// Duplicates occur when a write is retried after the acknowledgement of its commit was lost.
 pub async fn duplicate_message_does_not_fail_the_rest_of_its_batch(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
@@ -191,7 +191,7 @@ pub async fn submitted_writes_apply_and_complete_in_order(place: &Place) {
     let (told, mut outcomes) = unbounded_channel();
     let submit = |fence, account, number, changes| {
         let told = told.clone();
-        let done = move |outcome| told.send((number, outcome)).expect("listened to");
+        let done = move |outcome| told.send((number, outcome)).expect("receiver is open");
         store.submit(fence, account, changes, Box::new(done));
     };
     for number in 1..=100 {
@@ -221,14 +221,14 @@ pub async fn closing_the_store_calls_back_every_pending_write(place: &Place) {
     let (told, mut outcomes) = unbounded_channel();
     for number in 1..=100 {
         let told = told.clone();
-        let done = move |outcome: Result<(), StoreError>| told.send(outcome).expect("listened to");
+        let done = move |outcome: Result<(), StoreError>| told.send(outcome).expect("receiver is open");
         store.submit(LEADER, &romeo, vec![log(number)], Box::new(done));
     }
     store.close().await;
     drop(told);
     let mut kept = 0;
     while let Some(outcome) = outcomes.recv().await {
-        assert_eq!(outcome, Ok(()), "what was handed in before is written");
+        assert_eq!(outcome, Ok(()), "writes submitted before closing are committed");
         kept += 1;
     }
     assert_eq!(kept, 100);

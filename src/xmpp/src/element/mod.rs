@@ -176,7 +176,7 @@ impl Element {
         }
     }
 
-    /// A copy with the name and the attributes, but no content. It shares their namespaces.
+    /// A copy with the name and the attributes, but no content. It shares the namespace strings with the original.
     #[must_use]
     pub fn without_content(&self) -> Self {
         Self {
@@ -187,7 +187,7 @@ impl Element {
         }
     }
 
-    /// The element in another namespace. Its children stay in theirs.
+    /// Moves the element to another namespace. Its children keep their namespaces.
     #[must_use]
     pub fn with_namespace(self, namespace: &str) -> Self {
         Self { namespace: namespace.into(), ..self }
@@ -220,9 +220,9 @@ impl Element {
         parse::parse(bytes)
     }
 
-    /// Writes the element into a place whose default namespace is `outer`. Namespaces are declared where they change, and
-    /// attributes in namespaces get generated prefixes. So do elements, if repeated declarations would multiply the size of a tree
-    /// that was parsed.
+    /// Serializes the element as the child of a parent whose default namespace is `outer`. Namespaces are declared where they change, and
+    /// namespaced attributes get generated prefixes. Elements get prefixes too, if repeated declarations would multiply the size of a
+    /// parsed tree.
     pub fn write(&self, out: &mut Vec<u8>, outer: &str) {
         write::write(self, out, outer);
     }

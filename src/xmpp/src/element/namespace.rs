@@ -4,17 +4,17 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// Clones share the text. Namespaces are equal if their texts are.
+/// A namespace URI. Clones share the string, and equality compares its content.
 #[derive(Clone, Default)]
 pub(super) struct Namespace {
     /// `None` for no namespace, which most attributes have.
     text: Option<Arc<str>>,
-    /// Whether the parser found it in a prefix or on an ancestor, so that the input did not pay for a declaration here.
+    /// Whether the parser resolved the namespace from a prefix or an ancestor, so that the input had no declaration on this name.
     is_inherited: bool,
 }
 
 impl Namespace {
-    /// The same namespace, for a name in the scope of its declaration.
+    /// A clone that is marked as inherited, for a name in the scope of the declaration.
     pub(super) fn inherited(&self) -> Self {
         Self { text: self.text.clone(), is_inherited: true }
     }
@@ -23,12 +23,12 @@ impl Namespace {
         self.is_inherited
     }
 
-    /// The same number for all clones.
+    /// The address of the shared string, which identifies a namespace and all its clones.
     pub(super) fn identity(&self) -> usize {
         self.as_ptr() as usize
     }
 
-    /// Compares without reading the text if it is shared.
+    /// Whether the URI equals `other`. Compares pointers first, so a shared string is not read.
     pub(super) fn is(&self, other: &str) -> bool {
         std::ptr::eq(&**self, other) || **self == *other
     }

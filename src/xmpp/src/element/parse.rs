@@ -1,5 +1,5 @@
-//! The reading half of [`Element`], on quick-xml's `Reader`. Prefixes are resolved here, because its `NsReader` hands out a
-//! namespace's text for each name, and copying or comparing that costs its length each time.
+//! Parses XML into an [`Element`], using quick-xml's `Reader`. Prefixes are resolved here, because quick-xml's `NsReader` returns the
+//! namespace as a string for each name, and copying or comparing a long namespace each time is expensive.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 use super::{Attribute, DEPTH_MAX, Element, ElementError, Namespace, Node};
 use crate::ns;
 
-/// Equal namespaces above this length share their text, so that comparing them is cheap.
+/// Namespaces of at least this length are interned, so that comparing them is cheap.
 const SHARED_FROM_BYTES: usize = 128;
 
 /// Parses `bytes` as a single element. The parser is iterative, so deep input uses no extra stack.
@@ -52,7 +52,7 @@ struct Binding {
     /// Empty for the default namespace.
     prefix: Box<str>,
     namespace: Namespace,
-    /// Of the declaring element.
+    /// The nesting depth of the element that declares the prefix.
     depth: usize,
 }
 
@@ -91,7 +91,7 @@ impl Scope {
         }
     }
 
-    /// Namespaces in XML 1.0 §3.
+    /// Binds a prefix to a namespace. Rejects the reserved prefixes and namespaces (Namespaces in XML 1.0 §3).
     fn declare(&mut self, prefix: &str, text: &str, depth: usize) -> Result<(), ElementError> {
         if prefix == "xmlns" || (!prefix.is_empty() && (text == ns::XMLNS || (prefix == "xml") != (text == ns::XML))) {
             return Err(malformed("a reserved prefix or namespace is declared"));

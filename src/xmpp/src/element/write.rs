@@ -1,7 +1,8 @@
-//! The writing half of [`Element`].
+//! Serializes an [`Element`] as XML.
 //!
-//! Elements are written without prefixes, which all clients can read. An input can declare a long namespace once and use it many times,
-//! and that form would repeat the declaration each time. Such a tree is written again, with one prefix per declaration of the input.
+//! Elements are normally written without prefixes, a form that all clients can read. But an input can declare a long namespace once and use
+//! it many times, and that form would repeat the declaration each time. Such a tree is written again, with one prefix per declaration of
+//! the input.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,7 @@ use super::{Element, Namespace, Node};
 use crate::framing::write_attribute;
 use crate::{escape_into, ns};
 
-/// Repeated declarations may take this many bytes, plus as many as the rest of the output.
+/// The writer switches to prefixes once repeated declarations exceed the rest of the output by this many bytes.
 const REPEATED_BYTES_MAX: usize = 1024;
 
 pub(super) fn write(element: &Element, out: &mut Vec<u8>, outer: &str) {
@@ -24,16 +25,17 @@ pub(super) fn write(element: &Element, out: &mut Vec<u8>, outer: &str) {
 /// How an element's name gets its namespace.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Naming {
-    /// It is the default namespace.
+    /// The namespace is the inherited default.
     Default,
-    /// It has the reserved prefix `xml`, and must not be declared.
+    /// The name has the reserved prefix `xml`, which must not be declared.
     Xml,
-    /// The element declares it as the default.
+    /// The element declares its namespace as the new default.
     Declared,
     Prefixed,
 }
 
-/// The root never has a prefix, because a stanza cannot. Neither can a name without a namespace.
+/// Chooses how to write an element's namespace. The root gets no prefix, because a stanza must not have one, and neither does a name
+/// without a namespace.
 fn naming(element: &Element, default: &str, may_have_prefix: bool) -> Naming {
     match &element.namespace {
         namespace if namespace.is(default) => Naming::Default,
@@ -75,7 +77,8 @@ impl<'a> Prefixes<'a> {
             if number == self.scopes.len() {
                 self.scopes.push((namespace, usize::MAX));
             }
-            // An ancestor that begins before the earlier uses contains them too.
+            // Find the innermost common ancestor of all uses. An ancestor that starts at or before the previous scope contains the earlier
+            // uses too.
             let scope = &mut self.scopes[number].1;
             *scope = ancestors.iter().rev().copied().find(|ancestor| ancestor <= scope).unwrap_or(0);
         }
@@ -100,7 +103,7 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    /// `None`: it needs prefixes.
+    /// Writes an element and its content. Returns `None` if repeated declarations exceed the limit, so the tree needs prefixes.
     fn element(&mut self, element: &Element, default: &str) -> Option<()> {
         let naming = naming(element, default, self.prefixes.is_some() && self.position > 0);
         let prefixed = match (naming, self.prefixes) {

@@ -123,7 +123,7 @@ fn checked(text: Cow<'_, str>, part: Part) -> Result<Cow<'_, str>, JidError> {
     }
 }
 
-/// Whether every label is a legal one of letters, digits and hyphens, and none an A-label, which has to be decoded first.
+/// Whether every label is a valid letter-digit-hyphen label, and none is an A-label (`xn--`), which must be decoded first.
 fn are_plain_labels(name: &str) -> bool {
     name.split('.').all(|label| is_label(label) && !label.starts_with("xn--"))
 }

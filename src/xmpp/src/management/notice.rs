@@ -75,7 +75,7 @@ impl Notice {
 }
 
 impl Command {
-    /// Writes the element.
+    /// Builds the command's XML element.
     pub fn to_element(&self) -> Element {
         let element = |name: &str| Element::new(ns::STREAM_MANAGEMENT, name);
         match self {

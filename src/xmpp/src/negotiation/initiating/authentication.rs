@@ -11,18 +11,18 @@ use crate::sasl::{
 };
 use crate::{Element, FullJid, Secret, ns};
 
-/// The ways to log in beyond a password.
+/// Login options other than the password.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Options {
-    /// This installation. With it, SASL2, Bind 2 and FAST are used where they are offered, and the configured resource is only the
-    /// beginning of the bound one.
+    /// Identifies this client installation. If set, SASL2, Bind 2 and FAST are used where they are offered, and the configured resource is
+    /// only a prefix of the bound one.
     pub agent: Option<UserAgent>,
     /// The FAST token to try first. It is sent without waiting for the server's features.
     pub token: Option<SavedToken>,
     /// An OAuth access token, to use instead of the password.
     pub bearer: Option<Secret>,
-    /// Uses EXTERNAL where it is offered, because TLS has presented a client certificate.
+    /// Uses EXTERNAL where it is offered. Set this if the client presents a TLS certificate.
     pub certificate: bool,
     /// Logs in as a guest.
     pub anonymous: bool,
@@ -31,11 +31,11 @@ pub struct Options {
 /// A FAST token as a client keeps it between logins.
 #[derive(Clone, Debug)]
 pub struct SavedToken {
-    /// The mechanism that it was issued for.
+    /// The mechanism that the token was issued for.
     pub mechanism: HashedToken,
-    /// The token.
+    /// The token that the server issued.
     pub token: Token,
-    /// The count to send with its next use. It must grow with each attempt.
+    /// The replay counter to send with the token's next use. It must grow with each attempt.
     pub count: u64,
 }
 
@@ -52,10 +52,10 @@ pub(super) struct Login {
 #[derive(Debug)]
 enum Kind {
     Password(Exchange),
-    /// With the proof that the server must give.
+    /// A FAST login, with the proof that the server must send.
     Token(Secret),
     Bearer,
-    /// Nothing is left to check.
+    /// The server has nothing to prove, or its proof has been checked.
     Unchecked,
 }
 
@@ -69,7 +69,7 @@ fn names(list: Option<&Element>) -> Vec<String> {
 }
 
 impl Initiating {
-    /// `<authenticate/>` with the saved token, if it fits this connection.
+    /// Builds `<authenticate/>` with the saved FAST token, if this connection supports the token's channel binding.
     pub(super) fn authenticate_with_token(&self) -> Option<(Box<Login>, Element)> {
         let saved = self.options.token.as_ref().filter(|_| self.options.agent.is_some())?;
         let binding = saved.mechanism.binding(self.tls.as_ref()?)?;
@@ -123,7 +123,7 @@ impl Initiating {
         Ok((State::Exchange(login), vec![send(element)]))
     }
 
-    /// Chooses a mechanism, and returns its name and initial response too.
+    /// Chooses a mechanism. Returns its state, its name and its initial response.
     fn start(
         &mut self,
         features: &Element,
@@ -245,7 +245,7 @@ impl Initiating {
         Ok(send(Element::new(ns::SASL2, "task-data").with_child(hash)))
     }
 
-    /// A refused token is dropped, and the other credentials are tried.
+    /// Handles `<failure/>`. If the server refused a FAST token, drops the token and tries the other credentials.
     fn failed(&mut self, login: &Login, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
         let mut failure = SaslFailure::from_element(element);
         failure.text = failure.text.or_else(|| element.child(ns::SASL2, "text").map(Element::text));

@@ -156,9 +156,9 @@ pub struct Initiating {
     tls: Option<ChannelBindings>,
     options: Options,
     mechanism: &'static str,
-    /// A login that was sent with the header.
+    /// A FAST login that was pipelined with the stream header, before the server's features arrived.
     early_login: Option<Box<Login>>,
-    /// Kept in case that login is refused.
+    /// The server's features, kept to choose another mechanism if `early_login` is refused.
     unauthenticated_features: Option<Element>,
     state: State,
 }
@@ -210,13 +210,13 @@ impl Initiating {
         }
     }
 
-    /// Adds ways to log in.
+    /// Sets the login options other than the password.
     #[must_use]
     pub fn with_options(self, options: Options) -> Self {
         Self { options, ..self }
     }
 
-    /// The FAST token for the next login: a new one, the one that was given, or none if that was refused.
+    /// The FAST token for the next login: a newly issued one, else the configured one. `None` if the server refused the configured one.
     pub fn token(&self) -> Option<&SavedToken> {
         self.options.token.as_ref()
     }
@@ -337,7 +337,8 @@ impl Initiating {
     fn secure_or_authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
         if let Some(login) = self.early_login.take() {
             if features.child(ns::SASL2, "authentication").is_none() {
-                // The server ends this stream, because it no longer has SASL2. The next one does without the token.
+                // The server no longer offers SASL2, so it will end this stream. Drop the token, so that the next stream logs in without
+                // it.
                 self.options.token = None;
                 return Err(Failure::Closed);
             }

@@ -1,5 +1,5 @@
-//! Authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388). The two differ only in their elements, until the client is
-//! authenticated. What SASL2 does after that is in `inline`.
+//! The server's side of authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388). The two differ only in their elements, until
+//! the client is authenticated. SASL2's later steps are in `inline`.
 
 use super::inline::{Inline, Requests};
 use super::policy::Method;
@@ -13,12 +13,12 @@ use crate::scan::Item;
 use crate::stream_error::StreamCondition;
 use crate::{BareJid, Element, Secret, StreamError, ns};
 
-/// One authentication.
+/// An authentication attempt in progress.
 #[derive(Debug)]
 pub(super) struct Login {
     host: BareJid,
     kind: Kind,
-    /// `None` for the SASL of RFC 6120.
+    /// The inline requests of a SASL2 login. `None` for the SASL of RFC 6120.
     requests: Option<Requests>,
     /// The account that is being verified.
     pub(super) account: Option<BareJid>,
@@ -43,7 +43,7 @@ pub(super) fn sasl_data(element: &Element) -> Result<Option<Vec<u8>>, SaslCondit
 }
 
 impl Receiving {
-    /// The mechanisms on this connection, without those of FAST.
+    /// The mechanisms offered on this connection, except those of FAST.
     pub(super) fn methods(&self) -> Vec<Method> {
         if self.tls.is_none() && (self.offer.require_tls || self.policy().restricts_tls()) {
             return Vec::new();
@@ -64,7 +64,7 @@ impl Receiving {
         self.tls.iter().flat_map(|bindings| self.policy().token_mechanisms(bindings)).collect()
     }
 
-    /// This host's accounts in the client's certificate.
+    /// The accounts of this host that the client's certificate names.
     fn certified(&self) -> impl Iterator<Item = &BareJid> {
         let host = self.host.as_ref().map(|host| host.as_str());
         self.channel.certified.iter().filter(move |account| Some(account.domain()) == host && account.local().is_some())
@@ -232,7 +232,7 @@ impl Receiving {
         }
     }
 
-    /// Carries out a step of PLAIN or SCRAM.
+    /// Acts on the next step of a PLAIN or SCRAM exchange.
     fn advance(&mut self, login: Box<Login>, step: Step, grant: Option<Grant>) -> Vec<Output> {
         match step {
             Step::Challenge(challenge) => self.challenge(login, &challenge),

@@ -1,4 +1,4 @@
-//! Which features are offered, and when (RFC 6120 §4.3.2).
+//! Builds the stream features for each phase of negotiation (RFC 6120 §4.3.2).
 //!
 //! | stream | features |
 //! |---|---|

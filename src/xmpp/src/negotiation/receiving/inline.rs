@@ -1,5 +1,5 @@
-//! What SASL2 does between authentication and `<success/>`: upgrade tasks (XEP-0480), then resumption (XEP-0198 §9) or else
-//! Bind 2 (XEP-0386).
+//! The steps of SASL2 between authentication and `<success/>`: upgrade tasks (XEP-0480), then resumption (XEP-0198 §9) or else Bind 2
+//! (XEP-0386).
 
 use super::authentication::sasl_data;
 use super::{Action, Output, Receiving, Resumed, State, not_authorized, send};
@@ -15,10 +15,10 @@ use crate::{Element, FullJid, Secret, StanzaError, ns};
 
 /// The hash functions that an account can be upgraded to.
 pub(super) const UPGRADES: [Hash; 2] = [Hash::Sha512, Hash::Sha256];
-/// The most characters of a client's tag that go into its resource.
+/// The maximum number of characters of a client's Bind 2 tag that are used in its resource.
 const TAG_MAX: usize = 64;
 
-/// What `<authenticate/>` asks for beside the login.
+/// The requests that `<authenticate/>` carries in addition to the credentials.
 #[derive(Debug)]
 pub(super) struct Requests {
     pub(super) agent: Option<UserAgent>,
@@ -62,7 +62,7 @@ pub(super) struct Inline {
     stage: Stage,
 }
 
-/// What is awaited.
+/// The client element or driver result that a SASL2 login is waiting for.
 #[derive(Debug)]
 enum Stage {
     Next,
@@ -208,7 +208,7 @@ impl Receiving {
         }
     }
 
-    /// The client can bind or resume as in RFC 6120.
+    /// Sends `<success/>` without binding a resource. The client can then bind or resume as in RFC 6120.
     fn succeed_unbound(&mut self, inline: Inline) -> Vec<Output> {
         let account = inline.grant.account.clone();
         let mut out = inline.success(account.as_str());
@@ -217,7 +217,7 @@ impl Receiving {
         vec![send(out)]
     }
 
-    /// Draws the resource of a client that does not identify its installation.
+    /// Generates the random resource suffix for a client that does not identify its installation.
     pub(super) fn draw_suffix(&mut self, random: &mut dyn FnMut(&mut [u8])) {
         self.random_suffix = token(random);
     }

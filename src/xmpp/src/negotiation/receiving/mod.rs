@@ -100,11 +100,11 @@ pub enum Action {
     Close,
 }
 
-/// What [`Receiving::step`] is told.
+/// An input to [`Receiving::step`].
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Input {
-    /// An event.
+    /// An event, as for [`Receiving::handle`].
     Event(Event),
     /// The answer to [`Output::Verify`].
     Verdict(Verdict),
@@ -112,14 +112,14 @@ pub enum Input {
     Bound(Result<(FullJid, Vec<Element>), StanzaError>),
 }
 
-/// What [`Receiving::step`] wants done.
+/// A request from [`Receiving::step`] to the driver.
 #[derive(Debug)]
 pub enum Output {
-    /// An action.
+    /// An action, as from [`Receiving::handle`].
     Action(Action),
-    /// Verify a login, then [`Input::Verdict`].
+    /// Verify a login, then report [`Input::Verdict`].
     Verify(Box<Attempt>),
-    /// Bind a resource and enable features (XEP-0386), then [`Input::Bound`].
+    /// Bind a resource and enable features (XEP-0386), then report [`Input::Bound`].
     Bind {
         /// The authenticated account.
         account: BareJid,
@@ -157,7 +157,7 @@ pub struct Offer {
     pub features: Bytes,
 }
 
-/// What one virtual host offers beyond the listener's [`Offer`].
+/// The features and login policy that one virtual host adds to the listener's [`Offer`].
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct HostOffer {
@@ -165,7 +165,7 @@ pub struct HostOffer {
     pub features: Bytes,
     /// Whether an account can be registered with an invitation (XEP-0445). Needs [`Offer::registration`].
     pub invitations: bool,
-    /// How its users log in.
+    /// The host's rules for logins.
     pub login: LoginPolicy,
 }
 
@@ -200,11 +200,11 @@ enum State {
     Handshake,
     /// Waits for the client's next SASL message.
     Responding(Box<Login>),
-    /// Waits for a verdict.
+    /// Waits for the driver to verify the credentials.
     Verifying(Box<Login>),
     /// Waits for a step between SASL2's authentication and its `<success/>`.
     Inline(Box<Inline>),
-    /// Waits for an answer about registration.
+    /// Waits for the driver to answer a registration request.
     Registering,
     /// Waits for the request to bind a resource.
     Authenticated { account: BareJid },
@@ -236,7 +236,7 @@ impl Receiving {
         }
     }
 
-    /// Adds what each virtual host offers, by domain.
+    /// Sets the virtual hosts' offers, keyed by domain.
     #[must_use]
     pub fn with_host_offers(self, offers: Arc<BTreeMap<String, HostOffer>>) -> Self {
         Self { host_offers: Some(offers), ..self }
@@ -255,7 +255,7 @@ impl Receiving {
         self.host.as_ref()
     }
 
-    /// That host's rules for logins.
+    /// The login policy of the virtual host that the client has addressed.
     pub fn policy(&self) -> &LoginPolicy {
         self.host_offer().map_or(&policy::DEFAULT_POLICY, |offer| &offer.login)
     }
@@ -284,7 +284,7 @@ impl Receiving {
         self.channel = channel;
     }
 
-    /// The last mechanism that the client has tried. Empty before the first.
+    /// The last mechanism that the client has tried. Empty before the first attempt.
     pub fn mechanism(&self) -> &'static str {
         self.mechanism
     }
@@ -308,7 +308,8 @@ impl Receiving {
         self.step(Input::Event(event), random).into_iter().map(action).collect()
     }
 
-    /// Takes a step, with any [`LoginPolicy`]. It yields [`Output::Verify`] instead of [`Action::Ask`].
+    /// Handles one input. Unlike [`Receiving::handle`], it supports any [`LoginPolicy`], and yields [`Output::Verify`] instead of
+    /// [`Action::Ask`].
     pub fn step(&mut self, input: Input, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         match (std::mem::replace(&mut self.state, State::Over), input) {
             (state, Input::Event(event)) => self.on_event(state, event, random),
@@ -346,7 +347,7 @@ impl Receiving {
                 self.resumed(account, &previous, outcome)
             }
             (State::Inline(inline), Event::Resumed(outcome)) => self.resumed_inline(inline, outcome),
-            // The driver has reported something that was not asked for.
+            // The driver reported an event that this state does not expect.
             _ => fail(StreamCondition::InternalServerError),
         }
     }
@@ -358,7 +359,7 @@ impl Receiving {
         Vec::new()
     }
 
-    /// Answers a header with ours and features, or with ours and an error (RFC 6120 §4.9.1.2).
+    /// Answers the client's header with our header, followed by the features or by an error (RFC 6120 §4.9.1.2).
     fn open(
         &mut self,
         header: &StreamHeader,

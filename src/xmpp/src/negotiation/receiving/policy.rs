@@ -1,4 +1,4 @@
-//! How a virtual host's users may log in, and which mechanisms follow from that on a connection.
+//! A virtual host's login policy, and the SASL mechanisms that it allows on a connection.
 
 use crate::BareJid;
 use crate::sasl::fast::HashedToken;
@@ -42,19 +42,19 @@ impl Default for LoginPolicy {
     }
 }
 
-/// What is known of a TLS connection, beside its channel bindings.
+/// The properties of a TLS connection, other than its channel bindings.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Channel {
-    /// Whether it uses TLS 1.3.
+    /// Whether the connection uses TLS 1.3.
     pub is_tls13: bool,
-    /// Whether its key exchange is post-quantum.
+    /// Whether the key exchange is post-quantum.
     pub is_post_quantum: bool,
     /// The accounts that the client's verified certificate names.
     pub certified: Vec<BareJid>,
 }
 
-/// A mechanism of any family.
+/// A SASL mechanism of any kind: password, bearer token, certificate, anonymous or FAST.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Method {
     Password(Mechanism),
@@ -100,12 +100,12 @@ impl LoginPolicy {
         partial_verifiers: false,
     };
 
-    /// Whether only some TLS connections are good enough.
+    /// Whether the policy rejects some TLS connections.
     pub(super) fn restricts_tls(&self) -> bool {
         self.require_channel_binding || self.require_tls13 || self.require_post_quantum
     }
 
-    /// Why a TLS connection is not good enough.
+    /// The reason why the policy rejects a TLS connection, or `None` if it is accepted.
     pub(super) fn refusal(&self, channel: &Channel, bindings: &ChannelBindings) -> Option<&'static str> {
         let rules = [
             (self.require_tls13 && !channel.is_tls13, "this domain requires TLS 1.3"),

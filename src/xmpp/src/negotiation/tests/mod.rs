@@ -18,7 +18,7 @@ use crate::scan::{Limits, Scanner};
 use crate::stanza_error::Condition;
 use crate::{Envelope, IqType, StanzaError};
 
-/// The token that is generated from the bytes of [`chance`].
+/// The token that is generated from the bytes of [`fake_random`].
 const TOKEN: &str = "QUFBQUFBQUFBQUFBQUFBQUFB";
 
 /// A deterministic source of randomness for tests.

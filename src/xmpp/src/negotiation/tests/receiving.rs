@@ -107,7 +107,7 @@ fn login_matches_rfc_6120_section_9_1() {
         "<iq type='result' id='yhc13a95'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'>\
          <jid>juliet@im.example.com/balcony</jid></bind></iq>[established juliet@im.example.com/balcony]"
     );
-    assert_eq!(server.hear("<presence/>"), "", "the machine has done its work");
+    assert_eq!(server.hear("<presence/>"), "", "negotiation is finished");
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn unexpected_element_before_authentication_closes_the_stream() {
     }
 }
 
-/// XEP-0198 §3: the order is enforced by `<failed/>`, and the client may go on.
+/// XEP-0198 §3: a premature request gets `<failed/>`, and the stream stays open.
 #[test]
 fn stream_management_is_refused_before_authentication() {
     let mut server = Server::secured(offer(), ChannelBindings::default());
