@@ -1,4 +1,4 @@
-//! Starts a router's tasks, and those of the links that others make to it.
+//! Starts a router's background tasks, and a task for each incoming link.
 
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@
 //!    │
 //! delivery   each session's inbox and outbox
 //!
-//! state      what Raft replicates to every voter: sessions, entities' records, and what failover needs
+//! state      the data that Raft replicates to every voter: sessions, entities' records, and failover data
 //! ```
 //!
 //! Each folder uses only those below it. `failover` calls back into the leader through the trait [`failover::Leader`].

@@ -168,7 +168,7 @@ async fn offline_flush_continues_when_a_detached_session_resumes() {
     first.give_receipts();
     first.take_frames_for(Duration::from_secs(1)).await;
     let leader = world.router(NAMES[0]).leading(phone.shard).expect("it leads");
-    assert!(leader.is_flush_deferred(&juliet), "nobody looks");
+    assert!(leader.is_flush_deferred(&juliet), "the flush is deferred, not polled");
 
     let (phone, _) = second.resumes(&juliet, phone.number, DIGEST, 0).await.expect("the session is there");
     for id in &ids {

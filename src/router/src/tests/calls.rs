@@ -102,16 +102,16 @@ async fn router_does_not_identify_itself_before_reading_its_disk() {
 async fn new_cluster_on_the_same_database_uses_a_higher_generation() {
     let world = World::of_one().await;
     let router = world.router(NAMES[0]);
-    soon("the cluster is founded", router.founded()).await;
+    soon("the cluster is bootstrapped", router.founded()).await;
     let generation = |router: &Router| {
         let meta = router.meta().expect("it is in a cluster");
         meta.read(|machine| machine.0.placement(ShardId(0)).expect("a shard").generation)
     };
     let first = generation(&router);
     world.router(NAMES[0]).stop().await;
-    world.start(NAMES[0]).await.expect("founded anew");
+    world.start(NAMES[0]).await.expect("the cluster is bootstrapped again");
     let router = world.router(NAMES[0]);
-    soon("the cluster is founded", router.founded()).await;
+    soon("the cluster is bootstrapped", router.founded()).await;
     assert!(first > 0 && generation(&router) > first);
 }
 

@@ -28,7 +28,7 @@ impl Cast {
         Self { world, manager, sender, sending, recipient, receiving }
     }
 
-    /// As [`Cast::together`], with both accounts in shards of one router.
+    /// Like [`UserPair::on_one_manager`], with both accounts in shards that one router leads.
     pub(super) async fn neighbours(router: &str) -> Self {
         let world = World::of_three().await;
         let mut manager = Manager::attach(&world, "cm-1").await;

@@ -293,7 +293,7 @@ async fn partitioned_router_causes_no_elections() {
             true => world.wires.give_voice(NAMES[0]),
             false => world.wires.heal(NAMES[0]),
         }
-        soon("everything is in its place", world.settled()).await;
+        soon("placement has converged", world.settled()).await;
         let after = terms(&world);
         let is_calm = meanwhile.iter().zip(&after).all(|(before, now)| *now <= before + FEW);
         assert!(is_calm, "mute: {is_mute}: {meanwhile:?} have become {after:?}");
@@ -333,7 +333,7 @@ async fn a_message_that_only_the_leader_had_is_delivered_by_the_next_one() {
     first.says(sending, &chat(&recipient, "log-1"));
     second.take_frames_for(Duration::from_secs(1)).await;
     first.take_frames_for(Duration::from_secs(1)).await;
-    assert_eq!(first.unaccepted(sending), 1, "nobody but the leader has it");
+    assert_eq!(first.unaccepted(sending), 1, "only the leader has the message");
 
     world.kill(NAMES[0]);
     second.leader_but(shard(&recipient), NAMES[0]).await;
@@ -352,7 +352,7 @@ async fn message_refused_by_a_manager_is_accepted_only_after_delivery() {
     first.says(sending, &chat(&recipient, "log-1"));
     second.take_frames_for(Duration::from_secs(1)).await;
     first.take_frames_for(Duration::from_secs(1)).await;
-    assert_eq!(first.unaccepted(sending), 1, "nobody but the leader has it");
+    assert_eq!(first.unaccepted(sending), 1, "only the leader has the message");
 
     world.kill(NAMES[0]);
     let (ids, ()) = tokio::join!(second.next_ids(receiving, 1), first.all_accepted(sending));
@@ -360,7 +360,7 @@ async fn message_refused_by_a_manager_is_accepted_only_after_delivery() {
     second.nothing_more(receiving).await;
 }
 
-/// Transfers a shard's leadership to the router `heir`.
+/// Transfers a shard's leadership to the router `successor`.
 async fn hand_to(world: &World, shard: ShardId, heir: &str) {
     let leader = Some(world.router(heir).node());
     soon("it leads", async {
@@ -412,7 +412,7 @@ async fn next_leader_does_not_duplicate_a_delivered_message() {
     first.says(sending, &chat(&recipient, "log-1"));
     assert_eq!(second.next_ids(receiving, 1).await, ["log-1"]);
     first.take_frames_for(Duration::from_secs(1)).await;
-    assert_eq!(first.unaccepted(sending), 1, "nobody knows that it has come");
+    assert_eq!(first.unaccepted(sending), 1, "the receipt is withheld");
 
     world.kill(NAMES[0]);
     let (_, ()) = tokio::join!(second.leader_but(shard(&recipient), NAMES[0]), first.all_accepted(sending));
@@ -447,7 +447,7 @@ async fn message_for_a_disconnected_manager_is_accepted_only_after_delivery() {
     world.wires.cut("cm-2");
     first.says(sending, &chat(&recipient, "log-1"));
     first.take_frames_for(Duration::from_secs(1)).await;
-    assert_eq!(first.unaccepted(sending), 1, "nobody but the leader has it");
+    assert_eq!(first.unaccepted(sending), 1, "only the leader has the message");
 
     world.kill(NAMES[0]);
     first.leader_but(shard(&recipient), NAMES[0]).await;
@@ -470,7 +470,7 @@ async fn retransmitted_message_is_not_accepted_while_its_manager_is_disconnected
     hand_over(&world.router(NAMES[1])).await;
     first.leader_but(sending.shard, NAMES[1]).await;
     first.take_frames_for(Duration::from_secs(1)).await;
-    assert_eq!(first.unaccepted(sending), 1, "nobody but the leader has it");
+    assert_eq!(first.unaccepted(sending), 1, "only the leader has the message");
 
     world.kill(NAMES[0]);
     first.leader_but(shard(&recipient), NAMES[0]).await;
@@ -497,7 +497,7 @@ async fn permanently_lost_manager_does_not_block_senders() {
 }
 
 /// P3: a stored message that is still unacked is retransmitted by its sender, in order. The next leader therefore delivers from the store
-/// only the messages recorded as owed to the session.
+/// only the messages recorded as pending for the session.
 #[tokio::test(start_paused = true)]
 async fn next_leader_redelivers_only_stored_messages_pending_for_the_session() {
     let (Cast { world, manager: mut first, sending, recipient, receiving, .. }, mut second) =
@@ -514,7 +514,7 @@ async fn next_leader_redelivers_only_stored_messages_pending_for_the_session() {
         let key = leading.state.read(|state| state.of_number(receiving.number).map(|it| it.session.key))?;
         Some(leading.delivery.open(key, Sequence(0))).filter(|held| !held.is_empty())
     };
-    soon("the log is read", async {
+    soon("the message store is read", async {
         while held().is_none() {
             first.take_frames_for(Duration::from_millis(100)).await;
         }
@@ -537,7 +537,7 @@ async fn leadership_transfer_completes_after_its_requester_is_gone() {
     first.says(sending, &chat(&recipient, "last"));
     first.take_frames_for(Duration::from_millis(100)).await;
     let asked = change(&router, ShardChange { shard: led.shard, voters, leader });
-    assert!(tokio::time::timeout(Duration::from_millis(50), asked).await.is_err(), "it waits for the last things");
+    assert!(tokio::time::timeout(Duration::from_millis(50), asked).await.is_err(), "the transfer waits for pending receipts");
     second.set_deaf(false);
     second.leader_but(shard(&recipient), NAMES[1]).await;
     first.says(sending, &chat(&recipient, "next"));

@@ -1,4 +1,4 @@
-//! Sessions with push notifications stay resumable and in their rooms, through busy rooms and lost nodes (P4).
+//! Tests that sessions with push notifications stay resumable and in their rooms, despite busy rooms and lost nodes (P4).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::cluster::shards::hand_over_one;
 /// Longer than a session's ordinary resumption time.
 const NAP: Duration = Duration::from_secs(6);
 
-/// Juliet's phone and Romeo, who is also its app server, share two rooms.
+/// Juliet's phone and Romeo share two rooms. Romeo's session also acts as the phone's push app server.
 struct Night {
     world: World,
     phone_manager: Manager,
@@ -75,7 +75,7 @@ impl Night {
         self.manager.until(self.romeo, |stanza| stanza.kind == StanzaType::Iq(IqType::Set)).await;
     }
 
-    /// Resumes at Romeo's manager, and returns the ids of the messages that come.
+    /// Resumes the phone's session at Romeo's manager, and returns the ids of the messages that it receives.
     async fn wakes(&mut self, handled: u32) -> Vec<String> {
         let resumed = self.manager.resumes(&self.juliet, self.phone.number, DIGEST, handled).await;
         let (phone, _) = resumed.expect("the session is there");

@@ -66,7 +66,7 @@ pub(super) struct Session {
     inbox: VecDeque<Envelope>,
     /// The stanzas that its client has not acknowledged, if it uses stream management (XEP-0198).
     unacked_queue: Option<VecDeque<Arc<Envelope>>>,
-    /// Its connection is lost.
+    /// Whether the session's connection is lost.
     is_detached: bool,
     closed: Option<StreamCondition>,
     /// The term of the leader to which the session was announced, until that leader answers.
@@ -318,12 +318,12 @@ impl Manager {
     }
 
     /// Enables resumption for a session, and waits until the router knows. From then on its client acknowledges only through
-    /// [`Manager::acknowledges`].
+    /// [`Manager::acknowledge`].
     pub(super) async fn counts(&mut self, id: SessionId, digest: Digest) {
         self.counts_with_timeout(id, digest, 300).await;
     }
 
-    /// The same with another resumption time.
+    /// Like [`Manager::enable_resumption`], with a resumption timeout of `seconds`.
     pub(super) async fn counts_with_timeout(&mut self, id: SessionId, digest: Digest, seconds: u32) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.unacked_queue = Some(VecDeque::new());
@@ -335,7 +335,7 @@ impl Manager {
     /// Makes a client with stream management acknowledge `count` more stanzas.
     pub(super) fn acknowledges(&mut self, id: SessionId, count: usize) {
         let session = self.sessions.get_mut(&id).expect("a session");
-        session.unacked_queue.as_mut().expect("it counts").drain(..count);
+        session.unacked_queue.as_mut().expect("stream management is enabled").drain(..count);
         let (epoch, sequence) = (session.bound.epoch, Sequence(session.delivered()));
         self.send(id.shard, ToRouter::Delivered { session: id, epoch, sequence });
     }
@@ -359,7 +359,7 @@ impl Manager {
         self.send(id.shard, ToRouter::Detached { session: id, epoch });
     }
 
-    /// A client resumes a session over a stream of this manager. Returns how many of its stanzas are handled.
+    /// Resumes a session on a new stream of this manager. Returns the session and the count of its handled stanzas.
     pub(super) async fn resumes(
         &mut self,
         account: &BareJid,
@@ -388,7 +388,7 @@ impl Manager {
         let resumed = result?;
         let id = resumed.bound.session;
         // The frames that followed the answer have already been processed.
-        let session = self.sessions.get_mut(&id).expect("put in when the answer came");
+        let session = self.sessions.get_mut(&id).expect("inserted when the answer arrived");
         session.stream = stream;
         self.announce_if_led_anew(id);
         Ok((id, resumed.accepted.0 - resumed.received_before.0))
@@ -452,14 +452,14 @@ impl Manager {
         self.silent.insert(id);
     }
 
-    /// A session's client sends a stanza.
+    /// Sends a stanza from a session's client.
     pub(super) fn says(&mut self, id: SessionId, xml: &str) {
         let mut stanza = read(xml);
         stanza.from = Some(self.jid(id).clone().into());
         self.submit(id, Inbound::Stanza(Arc::new(stanza), Trace::NONE));
     }
 
-    /// A session's client leaves.
+    /// Closes a session's stream from the client's side.
     pub(super) fn leaves(&mut self, id: SessionId) {
         self.submit(id, Inbound::Ended(EndReason::Closed));
     }
@@ -487,7 +487,7 @@ impl Manager {
         .await
     }
 
-    /// Skips received stanzas until one matches `is_it`.
+    /// Skips received stanzas until one matches `predicate`.
     pub(super) async fn until(&mut self, id: SessionId, is_it: impl Fn(&Envelope) -> bool) -> Envelope {
         loop {
             let stanza = self.next(id).await;

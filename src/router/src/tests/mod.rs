@@ -5,16 +5,16 @@
 //! |---|---|
 //! | [`world`] | the fixture: routers, their store, and the links between them |
 //! | [`manager`] | fake connection managers |
-//! | [`cast`] | a sender and a recipient |
-//! | [`module`] | a module that records undeliverable messages and has bugs on request |
+//! | [`user_pair`] | a sender and a recipient |
+//! | [`module`] | a module that records undeliverable messages and panics on request |
 //! | `sessions` | login, binding, conflicts, and the ways in which sessions end |
 //! | `delivery` | stanzas between accounts of different routers |
 //! | `resumption` | sessions that resume at any manager |
 //! | `hibernation` | sessions with push notifications, which stay for days |
-//! | `absence` | messages held for unavailable devices that other devices may need |
+//! | `detached_sessions` | messages held for unavailable devices that other devices may need |
 //! | `failover` | leaders that are killed, transfer leadership, or lose their quorum |
 //! | `scaling` | routers that join, leave, lose their disks, and shards that lose their voters |
-//! | `logging` | stored messages, which are accepted when they are durable |
+//! | `message_store` | stored messages, which are accepted when they are durable |
 //! | `unlogged` | unstored messages, which are accepted when a second node has them |
 //! | `forwarding` | the order of frames from router to router |
 //! | [`simulation`] | everything together under a seed, with the real connection managers, checked by the ledger |

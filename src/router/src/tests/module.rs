@@ -12,9 +12,9 @@ use vesta_engine::hooks::{
 use vesta_engine::module::{Module, Spec};
 use vesta_xmpp::Envelope;
 
-/// The namespace of the request that triggers a bug.
+/// The namespace of the IQ request that makes the module panic.
 pub(super) const BUG: &str = "urn:vesta:test:bug";
-/// The id of the archived message whose delivery triggers another bug.
+/// The id of the archived message whose delivery makes the module panic.
 pub(super) const LOG_BUG: &str = "log-bug";
 
 /// The retention time of archives.
@@ -87,7 +87,7 @@ impl Hook<InboundMessage> for TestModule {
 #[async_trait]
 impl Hook<MessageDelivered> for TestModule {
     async fn on(&self, _: &mut Context<'_>, event: &mut MessageDelivered) -> Flow {
-        assert!(event.stanza.id.as_deref() != Some(LOG_BUG), "the bug that was asked for");
+        assert!(event.stanza.id.as_deref() != Some(LOG_BUG), "deliberate panic in the test module");
         Flow::Continue
     }
 }
@@ -102,6 +102,6 @@ impl RegistrationHandler for TestModule {
 #[async_trait]
 impl IqHandler for TestModule {
     async fn answer(&self, _: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
-        panic!("the bug that was asked for")
+        panic!("deliberate panic in the test module")
     }
 }

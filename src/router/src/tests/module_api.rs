@@ -1,4 +1,4 @@
-//! The parts of the module API that the router provides: slots, activity events, timers and best-effort delivery.
+//! Tests of the parts of the module API that the router provides: slots, activity events, timers and best-effort delivery.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::manager::Manager;
 use super::resumption::DIGEST;
 use super::world::{NAMES, World};
 
-/// Collects a session's activities in a slot, and sends the account their list a second after each.
+/// Appends each activity event of a session to a slot, and sends the list to the account one second later.
 struct Recorder;
 const SLOT: Slot = Slot(1);
 

@@ -86,7 +86,7 @@ async fn session_resumes_at_another_manager_after_its_manager_dies() {
 
     let (session, handled) =
         it.second.resumes(&it.juliet, it.session.number, DIGEST, 2).await.expect("the session is there");
-    assert_eq!(handled, 1, "what she had said");
+    assert_eq!(handled, 1, "the handled count covers her one stanza");
     assert_eq!(it.second.next_ids(session, 3).await, ["3", "to herself", "4"]);
     it.second.nothing_more(session).await;
     it.second.says(session, &chat(&it.juliet, "here I am"));
@@ -113,7 +113,7 @@ async fn session_survives_a_temporary_partition_of_its_manager() {
 async fn last_resumption_wins_and_earlier_streams_are_closed() {
     let mut it = Verona::new().await;
     it.says(&["1"]).await;
-    it.comes_back(0).await.expect("the old stream is alive, and has lost");
+    it.comes_back(0).await.expect("resumption succeeds while the old stream is alive");
     assert_eq!(it.first.closed(it.session).await, StreamCondition::Conflict);
     assert_eq!(it.second.next_ids(it.session, 1).await, ["1"]);
     it.first.says(it.session, &chat(&it.juliet, "a ghost"));
@@ -139,7 +139,7 @@ async fn later_of_two_concurrent_resumptions_wins() {
         Ok(_) => assert_eq!(it.second.closed(it.session).await, StreamCondition::Conflict),
         Err(refusal) => assert_eq!(refusal, Refusal::Failed { condition: Condition::Conflict, handled: None }),
     }
-    let (session, _) = other.expect("whoever asked last");
+    let (session, _) = other.expect("the later request wins");
     third.nothing_more(session).await;
     assert_eq!(third.is_closed(session), None);
     let leader = it.world.router(it.world.leader(shard(&juliet)).expect("a leader"));
@@ -209,7 +209,7 @@ async fn a_session_that_is_being_resumed_is_not_ended_by_its_old_stream() {
         set_acting(&padua, &held, true);
     };
     let (resumed, ()) = tokio::join!(second.resumes(&juliet, session.number, DIGEST, 0), leaving);
-    assert_eq!(resumed, Ok((session, 1)), "what she had said");
+    assert_eq!(resumed, Ok((session, 1)), "the handled count covers her one stanza");
     assert_eq!(second.next_ids(contact, 1).await, ["1"]);
     second.nothing_more(contact).await;
 }
@@ -241,11 +241,11 @@ async fn failed_resumption_after_old_stream_closes_does_not_block_senders() {
         second.all_accepted(contact).await;
     }
     assert!(begun.elapsed() < Duration::from_secs(10));
-    assert_eq!(second.resumes(&juliet, session.number, DIGEST, 0).await, Ok((session, 1)), "what she had said");
+    assert_eq!(second.resumes(&juliet, session.number, DIGEST, 0).await, Ok((session, 1)), "the handled count covers her one stanza");
     assert_eq!(second.next_ids(session, 4).await, ["log-2", "log-3", "log-4", "log-5"]);
 }
 
-/// T16, T19: neither a guess nor another account's id is of use, and no attempt disturbs the session.
+/// T16, T19: a guessed secret or another account's session id is refused, and no such attempt disturbs the session.
 #[tokio::test(start_paused = true)]
 async fn session_cannot_be_resumed_without_its_secret() {
     let mut it = Verona::new().await;
@@ -300,10 +300,10 @@ async fn resumption_with_too_high_handled_count_is_refused() {
     let mut it = Verona::new().await;
     it.says(&["1", "2"]).await;
     assert_eq!(it.comes_back(3).await, Err(Refusal::TooMany(TooMany { handled: 3, sent: 2 })));
-    assert_eq!(it.comes_back(2).await, Ok(0), "the session is still to be had");
+    assert_eq!(it.comes_back(2).await, Ok(0), "the session is still resumable");
 }
 
-/// The refusal also closes the old stream. Its manager gets no more deliveries, because it would disown them.
+/// The refusal also closes the old stream. Its manager gets no more deliveries, because it would reject them.
 #[tokio::test(start_paused = true)]
 async fn messages_are_kept_after_a_resumption_with_too_high_handled_count() {
     let mut it = Verona::new().await;
@@ -337,7 +337,7 @@ async fn unresumed_session_expires_and_its_unacked_stanzas_are_rerouted() {
     assert!(it.second.take_inbox(it.contact).iter().any(is_farewell));
     it.second.until(other, |stanza| stanza.kind == StanzaType::Presence(PresenceType::Unavailable)).await;
     let too_late = Refusal::Failed { condition: Condition::ItemNotFound, handled: Some(0) };
-    assert_eq!(it.comes_back(0).await, Err(too_late), "and is told what was handled");
+    assert_eq!(it.comes_back(0).await, Err(too_late), "the refusal includes the handled count");
 }
 
 /// P1, P5: the leader dies while the session is detached. The manager's unacked queue has all its stanzas.
@@ -404,7 +404,7 @@ async fn session_resumes_after_losing_its_manager_and_then_its_leader() {
         it.second.says(it.contact, &chat(&it.juliet, "5"));
         let (juliet, number) = (it.juliet.clone(), it.session.number);
         let (session, handled) = it.second.resumes(&juliet, number, DIGEST, 2).await.expect("the session is there");
-        assert_eq!(handled, 1, "what she had said");
+        assert_eq!(handled, 1, "the handled count covers her one stanza");
         assert_eq!(it.second.next_ids(session, missed.len()).await, missed);
         it.second.nothing_more(session).await;
         it.second.says(session, &chat(&it.juliet, "here I am"));

@@ -20,12 +20,12 @@ use vesta_xmpp::{Envelope, Flags, MessageType, Postmark, StanzaType};
 use self::thinning::is_placeholder;
 use crate::routing::{AckGuard, MessageId};
 
-/// The limit (P7). A client that is further behind loses its session, and its stanzas are rerouted.
+/// The most stanzas in an outbox (P7). A client that is further behind loses its session, and its stanzas are rerouted.
 pub const STANZAS_MAX: usize = 2_000;
 const _: () = assert!(STANZAS_MAX >= 2 * crate::routing::queued::BROADCASTS_MAX);
-/// The limit in bytes of [`Envelope::weight`].
+/// The most bytes in an outbox, as measured by [`Envelope::weight`].
 pub const BYTES_MAX: usize = 4 * 1024 * 1024;
-/// The limit including [bulk stanzas](comes_in_bulk), which also have `BYTES_MAX` of their own.
+/// The stanza limit including [bulk stanzas](is_bulk), which also have `BYTES_MAX` of their own.
 const WITH_BULK_MAX: usize = 5 * STANZAS_MAX;
 
 /// The outbox is full, and its session must end.
@@ -41,7 +41,7 @@ pub struct Unconfirmed {
     pub others: usize,
 }
 
-/// A map by address in memory, which the sessions' copies of one message share.
+/// A map keyed by a message's address in memory, which all sessions' copies of that message share.
 pub type Same<T> = BTreeMap<*const Envelope, T>;
 
 /// Whether a stanza is rerouted if its session ends without receiving it.
@@ -68,7 +68,7 @@ struct Load {
     bytes: usize,
     bulk: usize,
     bulk_bytes: usize,
-    /// These count towards no limit but the hard one.
+    /// The number of placeholders for dropped stanzas. They count only towards the hard limit.
     placeholders: usize,
 }
 
@@ -109,11 +109,11 @@ pub struct Outbox {
     load: Load,
     /// The first stanza's number. `None` until the manager has announced the session.
     first: Option<u64>,
-    /// How many of them were sent to the link.
+    /// How many of `stanzas` were sent to the link.
     sent: usize,
     /// The last stanza that the client is known to have.
     delivered: u64,
-    /// The stored messages that were ever in it, or that the manager announced.
+    /// The ids of the stored messages that this outbox has ever held, or that the manager announced.
     entries: Entries,
 }
 
@@ -133,7 +133,7 @@ impl Outbox {
         Self::default()
     }
 
-    /// Appends a stanza that `others` sessions also get.
+    /// Appends a stanza that `other_holders` other sessions also get.
     pub fn push(&mut self, stanza: Arc<Envelope>, others: usize) -> Result<(), Full> {
         if self.is_full_for(&stanza) {
             return Err(Full);
@@ -145,7 +145,7 @@ impl Outbox {
     pub fn is_full_for(&self, stanza: &Envelope) -> bool {
         let Load { bulk, bulk_bytes, placeholders, .. } = self.load;
         let (stanzas, bytes) = (self.stanzas.len() - placeholders, self.load.bytes + stanza.weight());
-        // One stanza fits whatever its size, or the largest that an operator can allow would end every session.
+        // One stanza of any size is allowed. Otherwise a stanza of the largest configurable size would end every session.
         let is_full_without_bulk =
             stanzas - bulk >= STANZAS_MAX || (bytes - bulk_bytes > BYTES_MAX && !self.has_few_bytes());
         is_full_without_bulk || stanzas >= WITH_BULK_MAX || bytes > 2 * BYTES_MAX
@@ -159,13 +159,13 @@ impl Outbox {
         self.load.bytes
     }
 
-    /// Whether more is unconfirmed than one sender can have in flight.
+    /// Whether the outbox holds more unconfirmed stanzas than one sender can have in flight.
     pub fn is_far_behind(&self) -> bool {
         self.stanzas.len() >= STANZAS_MAX * 3 / 8 || self.load.bytes >= BYTES_MAX * 3 / 8
     }
 
-    /// Whether a limit is close, and the selected stanzas are at least half of the load. The rest of the outbox is for what their sender
-    /// has in flight, and for the other senders.
+    /// Whether the outbox is close to a limit, and the selected stanzas are at least half of its load. The remaining capacity is reserved
+    /// for their sender's in-flight stanzas and for other senders.
     pub fn is_nearly_filled_by(&self, is_selected: impl Fn(&Envelope) -> bool) -> bool {
         let selected = || self.stanzas.iter().map(|it| &it.stanza).filter(|it| is_selected(it));
         let (stanzas, bytes) = (self.stanzas.len(), self.load.bytes);
@@ -198,13 +198,13 @@ impl Outbox {
         self.stanzas.push_back(Unconfirmed { stanza, guard: AckGuard::none(), others });
     }
 
-    /// A duplicate was dropped because the message is here, so this session alone is responsible for it.
+    /// Makes this session solely responsible for a message, after a duplicate was dropped because this outbox holds the message.
     pub fn answer_for(&mut self, message: MessageId) {
         let same = self.stanzas.iter_mut().filter(|it| message.is(&it.stanza));
         same.for_each(|it| it.others = 0);
     }
 
-    /// Takes over responsibility for the messages that an ended session has `left` and that are here too.
+    /// Takes over responsibility for an ended session's `undelivered` messages that are also in this outbox.
     pub fn inherit(&mut self, left: &mut Same<&mut usize>) {
         for it in &mut self.stanzas {
             if let Some(others) = left.get_mut(&Arc::as_ptr(&it.stanza)) {
@@ -214,7 +214,7 @@ impl Outbox {
         }
     }
 
-    /// The messages that no session but their `holders` was sent. From now on they count as sent to one more.
+    /// Returns the messages that were sent only to the sessions counted in `holders`, and counts one more holder for each.
     pub fn share(&mut self, holders: &Same<usize>) -> Vec<Arc<Envelope>> {
         let mut shared = Vec::new();
         for it in &mut self.stanzas {
@@ -233,13 +233,13 @@ impl Outbox {
         }
     }
 
-    /// A message's guard, if it is awaited.
+    /// A message's ack guard, if a sender is waiting on it.
     pub fn guard_of(&mut self, message: MessageId) -> Option<&mut AckGuard> {
         let mailbox = self.stanzas.iter_mut().find(|it| message.is(&it.stanza))?;
         Some(&mut mailbox.guard).filter(|guard| guard.is_awaited())
     }
 
-    /// The last guard that is awaited.
+    /// The newest ack guard that a sender is waiting on.
     pub fn last_guard(&mut self) -> Option<&mut AckGuard> {
         self.stanzas.iter_mut().map(|it| &mut it.guard).rfind(|guard| guard.is_awaited())
     }
@@ -255,7 +255,7 @@ impl Outbox {
         }
     }
 
-    /// Releases the guards of what cannot be replicated: broadcasts, and stanzas without an id.
+    /// Releases the guards of stanzas that cannot be replicated: broadcasts, and stanzas without an id.
     pub fn release_unowed(&mut self) -> Released {
         self.release(|stanza| MessageId::to_account(stanza).is_none())
     }
@@ -301,7 +301,8 @@ impl Outbox {
         released
     }
 
-    /// The manager has everything up to `received`, and its client up to `delivered`. The rest is sent again.
+    /// Aligns the sequence numbers with the manager, which has all stanzas up to `received`. Its client has those up to `delivered`. Later
+    /// stanzas are sent again.
     pub fn resynchronise(&mut self, received: Sequence, delivered: Sequence) -> Released {
         let mut released = self.confirm(delivered);
         let first = *self.first.get_or_insert(received.0.saturating_add(1));
@@ -337,12 +338,12 @@ impl Outbox {
         come.into_iter().map(|come| come.guard).collect()
     }
 
-    /// Whether this stored message is known to have been here or at the manager.
+    /// Whether this outbox or the manager is known to have had this stored message.
     pub fn names(&self, entry: u64) -> bool {
         self.entries.names(entry)
     }
 
-    /// The same for a message that is not stored.
+    /// Whether this outbox or the manager is known to have had the unstored message with this deduplication key.
     pub fn has_had(&self, postmark: Postmark) -> bool {
         self.entries.unlogged().has(postmark)
     }
@@ -353,7 +354,7 @@ impl Outbox {
         open.peek().is_some() && open.all(|it| it.stanza.flags.has(Flags::COPY))
     }
 
-    /// The messages that the client has, if it has everything up to `delivered`.
+    /// The ids of the messages that the client has, given that it has received all stanzas up to `delivered`.
     pub fn got(&self, delivered: Sequence) -> Entries {
         let mut unlogged = self.entries.unlogged().clone();
         self.behind(delivered).filter_map(|stanza| stanza.unlogged()).for_each(|open| unlogged.forget(open));
@@ -376,7 +377,7 @@ impl Outbox {
         }
         let count = stanzas.len() as u64;
         if count >= first {
-            return; // More than there were: only a faulty manager says so.
+            return; // More stanzas than were ever sent: the manager is faulty.
         }
         self.first = Some(first - count);
         self.sent += stanzas.len();
@@ -411,7 +412,7 @@ impl Outbox {
         self.stanzas.iter().skip(self.sent).map(|it| &it.stanza)
     }
 
-    /// Drops the sent stanzas and the numbers, which the manager knows better.
+    /// Drops the sent stanzas and the sequence numbers, so that the manager's newer state can replace them.
     pub fn forget_sent(&mut self) {
         for Unconfirmed { stanza, .. } in self.stanzas.drain(..self.sent) {
             self.load.remove(&stanza);
@@ -438,7 +439,7 @@ impl Outbox {
         awaited
     }
 
-    /// Releases the guards of the stanzas that are safe.
+    /// Releases the guards of the stanzas that match `is_safe`.
     pub fn release(&mut self, is_safe: impl Fn(&Envelope) -> bool) -> Released {
         let safe = self.stanzas.iter_mut().filter(|it| is_safe(&it.stanza));
         safe.map(|it| std::mem::take(&mut it.guard)).filter(AckGuard::is_awaited).collect()

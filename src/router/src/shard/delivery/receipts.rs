@@ -10,8 +10,8 @@ use super::{Delivery, outlives_session};
 use crate::routing::managers::ManagerHandle;
 
 impl Delivery {
-    /// Whether each message has reached the manager of at least one session that it was `handed` to. If all those
-    /// sessions are abandoned, one of the `takers` must be connected instead.
+    /// Whether each message has reached the manager of at least one of its `recipients`. If all those sessions are abandoned, one of the
+    /// `eligible` sessions must be connected instead.
     pub async fn have_taken(&self, takers: &[SessionKey], handed: &[Vec<SessionKey>]) -> bool {
         let mut open: Vec<_> = handed.iter().map(|sessions| self.present_of(sessions, takers)).collect();
         let mut asked = open.concat();
@@ -38,7 +38,7 @@ impl Delivery {
         !self.read(key, |mailbox| mailbox.link.is_some() || !mailbox.is_away)
     }
 
-    /// Waits until a session's manager has all its stanzas. `false`: some are only here.
+    /// Waits until a session's manager has all its stanzas. Returns `false` if some exist only on this leader.
     pub async fn has_taken(&self, key: SessionKey) -> (SessionKey, bool) {
         let is_taken = match self.link_of(key) {
             // A manager reports a session's end before it refuses the session's stanzas.

@@ -1,4 +1,4 @@
-//! The mailbox's part in a resumption.
+//! The mailbox operations that XEP-0198 resumption needs.
 //!
 //! A session is *fenced* while it is resumed: its old stream is ignored, so that the count that the new stream is told
 //! is final.
@@ -23,15 +23,15 @@ use crate::routing::managers::ManagerHandle;
 pub struct Settled {
     /// The last frame from its client.
     pub accepted: Sequence,
-    /// The last frame sent to it.
+    /// The last frame sent to the client.
     pub sent: Sequence,
-    /// The last one that it confirmed.
+    /// The last frame that the client confirmed.
     pub confirmed: Sequence,
 }
 
 impl Delivery {
-    /// Fences a session. Returns a notifier for each step towards [`Delivery::settled`]. `None`: the leadership has
-    /// ended, or the session has a newer epoch.
+    /// Fences a session. Returns a notifier that fires on each step towards [`Delivery::settled_counts`]. `None`: the leadership has ended,
+    /// or the session has a newer epoch.
     pub fn fence(&self, key: SessionKey) -> Option<Arc<Notify>> {
         let mut sessions = self.sessions.lock();
         let mailbox = sessions.as_mut()?.entry(key.number).or_insert_with(|| Mailbox::inherited(key));
@@ -54,7 +54,7 @@ impl Delivery {
         self.read(key, |mailbox| mailbox.outbox.awaited())
     }
 
-    /// Releases the guards of a session's stanzas that are safe.
+    /// Releases the guards of a session's stanzas that match `is_safe`.
     pub fn release(&self, key: SessionKey, is_safe: impl Fn(&Envelope) -> bool) {
         end_all(self.change(key.number, |mailbox| mailbox.outbox.release(is_safe)));
     }
@@ -64,7 +64,7 @@ impl Delivery {
         self.read(key, |mailbox| mailbox.outbox.open(delivered).collect())
     }
 
-    /// Its recognisable messages after `delivered`, stored or not, oldest first.
+    /// A session's messages after `delivered` that have an id for deduplication, stored or not, oldest first.
     pub fn open_messages(&self, key: SessionKey, delivered: Sequence) -> Vec<Arc<Envelope>> {
         let is_recognisable = |stanza: &&Arc<Envelope>| MessageId::to_account(stanza).is_some();
         self.read(key, |mailbox| mailbox.outbox.behind(delivered).filter(is_recognisable).cloned().collect())
@@ -79,12 +79,12 @@ impl Delivery {
         Some(Settled { accepted: inbox.accepted(), sent, confirmed })
     }
 
-    /// The messages that a session has, if it has everything up to `delivered`.
+    /// The ids of the messages that a session's client has, given that it has received all stanzas up to `delivered`.
     pub fn got(&self, key: SessionKey, delivered: Sequence) -> Entries {
         self.read(key, |mailbox| mailbox.outbox.got(delivered))
     }
 
-    /// The same for its broadcast high-water marks.
+    /// A session's broadcast high-water marks, given that its client has received all stanzas up to `delivered`.
     pub fn heard(&self, key: SessionKey, delivered: Sequence) -> Heard {
         self.read(key, |mailbox| mailbox.heard_up_to(delivered))
     }
@@ -99,8 +99,8 @@ impl Delivery {
         self.read(key, |mailbox| mailbox.attempt > attempt)
     }
 
-    /// Attaches a resumed session to `link`, and retransmits what follows `delivered`. Returns whether it may have
-    /// missed presence.
+    /// Attaches a resumed session to `link`, and retransmits the stanzas after `delivered`. Returns whether the session may have missed
+    /// presence.
     pub fn resumed(&self, key: SessionKey, link: Arc<ManagerHandle>, attempt: u64, delivered: Sequence) -> bool {
         let mut sessions = self.sessions.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|mailbox| mailbox.get_mut(&key.number)) else { return false };
@@ -130,7 +130,7 @@ impl Delivery {
         Some((mailbox.progress(inbox, sent, confirmed), mailbox.outbox.sent().cloned().collect()))
     }
 
-    /// Notes that the session's checkpoint is saved. `false`: the manager is back, so it is out of date.
+    /// Marks the session's checkpoint as saved. Returns `false` if the manager is back, which makes the checkpoint stale.
     pub fn note_checkpoint(&self, key: SessionKey) -> bool {
         let mut sessions = self.sessions.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|mailbox| mailbox.get_mut(&key.number)) else { return true };
@@ -140,7 +140,7 @@ impl Delivery {
         mailbox.link.is_none()
     }
 
-    /// Restores a checkpoint. `false`: this leader knows more.
+    /// Restores a checkpoint. Returns `false` if this leader already has newer state for the session.
     pub fn restore_checkpoint(&self, key: SessionKey, progress: Progress) -> bool {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return false };

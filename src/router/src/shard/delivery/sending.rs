@@ -41,7 +41,7 @@ impl Delivery {
         let mut sessions = self.sessions.lock();
         let sessions = sessions.as_mut()?;
         for key in targets {
-            // In any epoch, because the session may be resumed meanwhile.
+            // Matches the session in any epoch, because it may have been resumed meanwhile.
             let mailbox = sessions.entry(key.number).or_insert_with(|| Mailbox::inherited(*key));
             if self.is_passed_over(key.number, mailbox, outgoing) {
                 if guard.is_awaited() {
@@ -114,8 +114,8 @@ impl Delivery {
         true
     }
 
-    /// Makes a skipped duplicate wait for the first copy to reach the manager. Otherwise later stanzas could overtake
-    /// it at the next leader. `asked`: the links already searched.
+    /// Makes a skipped duplicate wait for the first copy to reach the manager. Otherwise later stanzas could overtake it at the next
+    /// leader. `searched_links` lists the links that were already searched for the first copy.
     fn await_first(&self, mailbox: &mut Mailbox, outgoing: Outgoing<'_>, asked: &mut Vec<Arc<ManagerHandle>>) {
         let Some(message) = outgoing.entry.map(MessageId::Broadcast).or_else(|| MessageId::to_account(outgoing.stanza))
         else {
@@ -146,7 +146,7 @@ impl Delivery {
         }
     }
 
-    /// Makes `guard` wait with the first copy of a message, if that is still awaited.
+    /// Keeps `guard` pending until the first copy of a message reaches the manager, if that copy is still in flight.
     pub fn await_message(&self, number: u64, message: MessageId, guard: &AckGuard) {
         self.change(number, |mailbox| match mailbox.outbox.guard_of(message) {
             Some(waiting) => waiting.join(guard),
@@ -154,7 +154,7 @@ impl Delivery {
         });
     }
 
-    /// Makes `guard` wait with the session's last awaited stanza.
+    /// Keeps `guard` pending until the session's last awaited stanza reaches the manager.
     pub fn await_last(&self, number: u64, guard: &AckGuard) {
         self.change(number, |mailbox| match mailbox.outbox.last_guard() {
             Some(waiting) => waiting.join(guard),

@@ -1,5 +1,5 @@
-//! Who may fill the outboxes (P7). One sender must not end the session of a slow client, and one account's sessions must not take the
-//! router's memory.
+//! Per-sender and per-account limits on outbox usage (P7). One sender must not end the session of a slow client, and one account's sessions
+//! must not exhaust the router's memory.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::Delivery;
 use super::mailbox::Mailbox;
 use super::outbox::BYTES_MAX;
 
-/// The bytes in the outboxes of one account's sessions. Beyond that, a session with a backlog ends when it gets more.
+/// The most bytes in all outboxes of one account. Beyond that, a session with a backlog ends when it gets another stanza.
 const ACCOUNT_BYTES_MAX: usize = 4 * BYTES_MAX;
 /// A smaller backlog never ends a session.
 const BACKLOG_BYTES: usize = BYTES_MAX / 8;
@@ -25,7 +25,8 @@ impl Mailbox {
         self.outbox.bytes() >= BACKLOG_BYTES
     }
 
-    /// The client has confirmed stanzas. One that reads nothing is never marked, so its session overflows and ends.
+    /// Updates the slow-reader marker after the client has confirmed stanzas. A client that reads nothing is never marked, so its session
+    /// overflows and ends.
     pub(super) fn note_progress(&mut self, mark: &SlowReader) {
         self.slow_reader = self.outbox.is_far_behind().then(|| mark.clone());
     }

@@ -55,7 +55,7 @@ fn two_sessions_behind_one_manager_share_a_frame() {
     delivery.bound(KEY, link.clone());
     delivery.bound(other, link);
     delivery.deliver(&[KEY, other], &message("a"), &AckGuard::none());
-    let Ok(ToManager::Deliver { targets, .. }) = receiver.try_recv() else { panic!("nothing came") };
+    let Ok(ToManager::Deliver { targets, .. }) = receiver.try_recv() else { panic!("no frame was delivered") };
     assert_eq!(targets.len(), 2);
     assert!(receiver.try_recv().is_err());
 }
@@ -88,7 +88,7 @@ fn inherited_session_gets_its_stanzas_once_its_manager_announces_it() {
         Progress { received: Sequence(9), delivered: Sequence(9), accepted: Sequence(4), ..Progress::default() };
     let announcement = delivery.announced(KEY, link.clone(), progress);
     assert_eq!(announcement.map(|it| it.accepted), Some(Sequence(4)));
-    let Some(ToManager::Deliver { targets, .. }) = next(&delivery, &link) else { panic!("nothing") };
+    let Some(ToManager::Deliver { targets, .. }) = next(&delivery, &link) else { panic!("no frame was delivered") };
     assert_eq!(targets[0].sequence, Sequence(10));
     assert_eq!(delivery.arrive(1, Epoch(1), Sequence(5), None), Some(Arrival::Next));
 }
@@ -180,7 +180,7 @@ fn stanzas_for_a_session_that_left_its_manager_stay_in_the_outbox() {
     assert_eq!(delivery.awaited(KEY), [LogId(10), LogId(20)]);
 }
 
-/// P1: an offline message stays in the message store until one of its recipient sessions has taken it.
+/// P1: an offline message stays in the message store until the manager of one of its recipient sessions has received it.
 #[test]
 fn message_is_not_taken_while_all_its_recipient_sessions_lag_or_just_left() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
@@ -205,15 +205,15 @@ fn message_is_not_taken_while_all_its_recipient_sessions_lag_or_just_left() {
     narrow.taken(2, &[]);
     assert_eq!(are_taken(&one_for_each), Some(true));
     delivery.left(other);
-    assert_eq!(are_taken(&one_for_each), Some(false), "what it has not got is here alone");
+    assert_eq!(are_taken(&one_for_each), Some(false), "the unconfirmed message exists only on the leader");
     delivery.confirm(other.number, Epoch(1), Sequence(1));
     assert_eq!(are_taken(&one_for_each), Some(true), "its client got the message before it left");
     delivery.detached(other);
-    assert_eq!(are_taken(&one_for_each), Some(true), "its client may be away for long");
+    assert_eq!(are_taken(&one_for_each), Some(true), "a detached session is not waited for");
     // The client is about to resume on another stream, and closes this one.
     assert!(delivery.fence(KEY).is_some());
     delivery.left(KEY);
-    assert_eq!(are_taken(&one_for_each), Some(false), "nobody is there who has it");
+    assert_eq!(are_taken(&one_for_each), Some(false), "no connected session has the message");
 }
 
 #[test]
@@ -226,7 +226,7 @@ fn rebind_over_a_new_link_retransmits_all_stanzas() {
     delivery.link_lost(&first, &[]);
     let (second, mut receiver) = link(8);
     delivery.bound(KEY, second.clone());
-    let Some(frame) = next(&delivery, &second) else { panic!("nothing") };
+    let Some(frame) = next(&delivery, &second) else { panic!("no frame was delivered") };
     let ToManager::Deliver { targets, .. } = frame else { panic!("{frame:?}") };
     assert_eq!(targets[0].sequence, Sequence(1));
     assert!(next(&delivery, &second).is_none());
@@ -412,7 +412,7 @@ fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
     flush_offline(&delivery);
     delivery.announced(KEY, second.clone(), progress);
     for (_, place, id) in expected {
-        let Some(ToManager::Deliver { targets, stanza, .. }) = next(&delivery, &second) else { panic!("nothing") };
+        let Some(ToManager::Deliver { targets, stanza, .. }) = next(&delivery, &second) else { panic!("no frame was delivered") };
         assert_eq!((targets[0].sequence.0, stanza.id.as_deref()), (place, Some(&*id)));
     }
     assert!(next(&delivery, &second).is_none());
@@ -448,7 +448,7 @@ fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
     let entry = |id: &str, logged, flags| Arc::new(Envelope { logged, flags, ..Envelope::clone(&message(id)) });
     let progress = Progress { received: Sequence(2), entries: Entries::new(0, [10, 20]), ..Progress::default() };
     delivery.announced(KEY, link, progress);
-    assert!(!delivery.has_capacity(KEY), "nobody knows what its client has got");
+    assert!(!delivery.has_capacity(KEY), "the unacked stanzas are not restored yet");
     let copies = [10, 20].map(|logged| entry("copy", logged, Flags::COPY));
     delivery.restore(KEY.number, Epoch(1), Sequence(2), copies.into());
     assert!(delivery.has_capacity(KEY));
@@ -472,7 +472,7 @@ fn session_skipped_as_a_duplicate_becomes_responsible_for_the_message() {
     delivery.deliver(&[KEY, other], &entry(Flags::default()), &AckGuard::none());
     delivery.deliver(&[KEY], &entry(Flags::AGAIN), &AckGuard::none());
     let undelivered = delivery.ended(KEY, &[]).undelivered;
-    assert_eq!(undelivered.iter().map(|it| it.others).collect::<Vec<_>>(), [0], "once, and for nobody else");
+    assert_eq!(undelivered.iter().map(|it| it.others).collect::<Vec<_>>(), [0], "one copy, with no other holder");
 }
 
 /// P3: the session that was bound first became available later than the other.
@@ -487,7 +487,7 @@ fn messages_of_detached_sessions_are_shared_in_order() {
         delivery.deliver(targets, stanza, &AckGuard::none());
     }
     assert_eq!(delivery.share(&[KEY, other]), all);
-    assert!(delivery.share(&[KEY, other]).is_empty(), "it is with somebody else as well now");
+    assert!(delivery.share(&[KEY, other]).is_empty(), "the messages have another holder now");
 }
 
 /// P2, P3: a chat state stays in an inactive client's CSI buffer, so that client gets it after newer stanzas.
@@ -537,7 +537,7 @@ fn room_messages_are_deduplicated_before_the_session_is_announced() {
     }
     let heard = Heard(BroadcastEntry::of(&said("a", 11, none)).into_iter().collect());
     delivery.announced(KEY, link.clone(), Progress { received: Sequence(4), heard, ..Progress::default() });
-    let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) else { panic!("nothing") };
+    let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) else { panic!("no frame was delivered") };
     assert_eq!(stanza.id.as_deref(), Some("b"));
     assert!(next(&delivery, &link).is_none());
 }
@@ -563,7 +563,7 @@ fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
     }
     let heard = Heard(BroadcastEntry::of(&said("last", 10, Flags::default())).into_iter().collect());
     delivery.announced(KEY, link.clone(), Progress { received: Sequence(4), heard, ..Progress::default() });
-    let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) else { panic!("nothing") };
+    let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) else { panic!("no frame was delivered") };
     assert_eq!(stanza.id.as_deref(), Some("newer"));
     assert!(next(&delivery, &link).is_none());
 }

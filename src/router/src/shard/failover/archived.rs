@@ -1,4 +1,4 @@
-//! Pending redelivery of stored messages that no connection manager takes.
+//! Tracks the pending redelivery of stored messages that no connection manager has received.
 //!
 //! Senders wait until a manager has their message, but cannot wait as long as a session may be detached. So the shard
 //! replicates the messages' ids and releases the senders, and the next leader reads the messages from the store. The
@@ -16,7 +16,7 @@ use crate::shard::state::{Command, Redelivery};
 /// Roughly how many ids one proposal holds, so that it does not delay other commands.
 const ENTRIES_AT_ONCE: usize = 10_000;
 
-/// As many as one proposal takes.
+/// The leading non-empty redeliveries that fit into one proposal.
 fn first_of(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery> {
     let mut entries = 0;
     let has_capacity = |redelivery: &Redelivery| {
@@ -31,8 +31,8 @@ fn first_of(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery> {
 }
 
 impl Failover {
-    /// Replicates these sessions' unacked messages or their ids, then releases their senders. What fails or does not
-    /// fit is left for the next call.
+    /// Replicates these sessions' unacked messages or their ids, then releases their senders. Messages that fail to replicate or do not fit
+    /// into one proposal are left for the next call.
     pub async fn secure_unacked(&self, sessions: &[SessionKey]) {
         self.replicate_unacked(sessions, Sequence(0)).await;
         let redelivery =
@@ -121,6 +121,6 @@ mod tests {
         let redeliveries = [redelivery(1, ENTRIES_AT_ONCE - 1), redelivery(2, 0), redelivery(3, 2), redelivery(4, 1)];
         assert_eq!(numbers(first_of(redeliveries.iter().cloned())), [1, 3]);
         assert_eq!(numbers(first_of(redeliveries[3..].iter().cloned())), [4]);
-        assert_eq!(numbers(first_of([redelivery(5, 2 * ENTRIES_AT_ONCE)].into_iter())), [5], "one is never too much");
+        assert_eq!(numbers(first_of([redelivery(5, 2 * ENTRIES_AT_ONCE)].into_iter())), [5], "an oversized one is allowed");
     }
 }

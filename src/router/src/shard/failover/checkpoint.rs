@@ -20,7 +20,7 @@ use crate::shard::state::{Checkpoint, Command, Record};
 
 /// Sessions per proposal, which must fit into one message between nodes.
 const AT_ONCE: usize = 64;
-/// The limit for a session's unacked stanzas. With more, the session does not survive a leader change.
+/// The most bytes of unacked stanzas in a checkpoint. With more, the session does not survive a leader change.
 const BYTES_MAX: usize = 64 * 1024;
 
 impl Failover {
@@ -103,8 +103,8 @@ impl Failover {
         self.announcement(record, Progress { received: delivered, delivered, accepted, sent: accepted, entries, heard })
     }
 
-    /// Restores it if the same stream asks again, because it got no answer. `false`: it is another stream, or this
-    /// leader knows more.
+    /// Restores the resumption checkpoint if the same stream asks again because it got no answer. Returns `false` for another stream, or if
+    /// this leader has newer state.
     pub fn restore_resumption_checkpoint(&self, key: SessionKey, manager: &ManagerName, stream: StreamId) -> bool {
         let from = self.state.read(|state| {
             let record = state.record(key).filter(|it| it.manager == *manager && it.stream == stream)?;

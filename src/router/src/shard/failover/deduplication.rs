@@ -2,7 +2,7 @@
 //!
 //! Stored messages' ids come from their leader's clock, which may be hours off. So the shard replicates two timestamps
 //! of its leaders, at least [`TURN_EVERY`] apart. No message stored since the older one has an id before
-//! [`WindowStart::since`]. A leader whose clock jumps back holds its ids still until the shard knows.
+//! [`WindowStart::since`]. If a leader's clock jumps back, its ids keep their last timestamp until the new time is replicated.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,7 +32,7 @@ impl Window {
         Self { recent, turned: Mutex::new(clock::instant()), no_earlier: AtomicU64::new(window_start.newest.0) }
     }
 
-    /// The timestamp for new ids: the current time, but never before `no_earlier`.
+    /// The timestamp for new ids: the current time, but never before `min_timestamp`.
     pub fn now(&self) -> Timestamp {
         Timestamp(clock::now().0.max(self.no_earlier.load(Ordering::Relaxed)))
     }
@@ -48,7 +48,7 @@ impl Window {
 }
 
 impl Failover {
-    /// Drops old keys and replicates the time when that is due. Called about once a second.
+    /// Drops expired deduplication keys and replicates the window's new start, if it is time to advance. Called about once a second.
     pub fn advance_window(self: &Arc<Self>, now: Instant) {
         let is_due = self.window.is_due(now);
         if is_due {

@@ -21,28 +21,28 @@ const AT_ONCE: usize = 2_000;
 /// How long a manager whose link is up has to announce a session to a new leader.
 const ANNOUNCE_WITHIN: Duration = Duration::from_secs(30);
 
-/// What happens to an abandoned session.
+/// The action to take on an abandoned or expired session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
     Ends,
     Detaches,
-    /// It ends if it cannot hibernate.
+    /// The session hibernates, or ends if it cannot.
     Hibernates,
 }
 
 /// This leader's view of the detached sessions. All sets are bounded by the replicated state.
 #[derive(Debug, Default)]
 pub(super) struct Detached {
-    /// When each expires, by session number.
+    /// The expiry time of each detached session, by session number.
     deadlines: Mutex<HashMap<u64, Instant>>,
-    /// Those that no manager holds.
+    /// The detached sessions that no manager holds.
     abandoned: Mutex<BTreeSet<SessionKey>>,
-    /// The lost managers that have only hibernating sessions left. Only thorough sweeps look at those.
+    /// The lost managers that have only hibernating sessions left. Only full-scan sweeps check their sessions.
     dormant: Mutex<Vec<ManagerName>>,
 }
 
 impl Failover {
-    /// When a detached session expires. Each leadership starts the timer anew.
+    /// When a detached session expires. Each new leader restarts the timer.
     pub(super) fn waits_until(&self, key: SessionKey, resumption: &Resumption, now: Instant) -> Instant {
         let deadline = now + Duration::from_secs(resumption.seconds.into());
         *self.detached.deadlines.lock().entry(key.number).or_insert(deadline)
@@ -115,8 +115,8 @@ impl Failover {
         }
     }
 
-    /// `None` unless the session is abandoned or expired. Ask within the account's event: a session that is being bound
-    /// looks abandoned.
+    /// The action for an abandoned or expired session, or else `None`. Call this from an event in the account's queue, because elsewhere a
+    /// session that is being bound looks abandoned.
     pub fn fate(&self, key: SessionKey) -> Option<Fate> {
         let now = clock::instant();
         self.state.read(|state| {
@@ -172,10 +172,10 @@ impl Failover {
         }
     }
 
-    /// `false`: the proposal has failed.
+    /// Proposes to detach a session. Returns `false` if the proposal failed.
     pub(super) async fn try_detach(self: &Arc<Self>, account: &BareJid, key: SessionKey) -> bool {
         match self.state.propose(Command::Detach { key, at: clock::now() }).await {
-            // It has ended or was resumed.
+            // The session has ended or was resumed.
             Ok(Outcome::Unknown) => {}
             Ok(_) => {
                 self.delivery.detached(key);
@@ -199,7 +199,7 @@ impl Failover {
     /// next.
     pub async fn attach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
         let lost = self.state.read(|state| state.record(key).and_then(Record::lost).cloned());
-        // It may have begun to hibernate since.
+        // The session may have begun to hibernate since.
         let Some(lost) = lost.filter(|_| !self.delivery.is_hibernating(key)) else { return };
         let resumption = Resumption { detached_at: None, checkpoint: Vec::new(), ..lost };
         match self.state.propose(Command::MakeResumable { key, resumption }).await {

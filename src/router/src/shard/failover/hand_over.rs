@@ -18,13 +18,13 @@ use vesta_wire::{Epoch, Sequence, SessionId};
 use super::Failover;
 use crate::shard::delivery::{Progress, Snapshot};
 
-/// How long the old leader keeps sending. A router that stops waits for that.
+/// How long the old leader keeps trying to send the sessions. A stopping router waits this long at most.
 const SEND_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The pause before it asks again whether the next leader is ready.
+/// The pause before the old leader asks again whether the next leader is ready.
 const RETRY_AFTER: Duration = Duration::from_millis(10);
 /// How long a new leader expects sessions to be handed over or announced.
 const EXPECT_FOR: Duration = Duration::from_secs(2);
-/// Roughly how much one call carries.
+/// Roughly how many bytes of sessions one call carries.
 const CALL_BYTES: usize = 1024 * 1024;
 
 /// The sessions from the previous leader that are not restored yet, by number. Bounded by that leader's mailboxes.
@@ -53,7 +53,7 @@ impl Failover {
         }
     }
 
-    /// Retries until the next leader has begun.
+    /// Sends one batch of sessions, and retries until the next leader has started.
     async fn send(&self, hand_over: SessionHandOver) -> Result<(), String> {
         let router = &self.router;
         loop {
@@ -111,7 +111,7 @@ fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Op
 
 /// The new leader's side.
 impl Failover {
-    /// Takes sessions from the previous leader. `false`: a leader in between has made their counts obsolete.
+    /// Accepts sessions from the previous leader. Returns `false` if an intermediate leader has made their counts obsolete.
     pub fn accept_hand_over(&self, hand_over: SessionHandOver) -> bool {
         let follows = self.state.follows(hand_over.term);
         if follows {
@@ -125,7 +125,7 @@ impl Failover {
         now.saturating_duration_since(self.active_since()) < EXPECT_FOR
     }
 
-    /// Restores what the previous leader has handed over of a session, unless its manager has supplied that.
+    /// Restores a session from the previous leader's copy, unless its manager has already supplied the state.
     pub(super) fn restore_handed_over(&self, key: SessionKey) {
         let session = self.handed_over.0.lock().remove(&key.number);
         let Some(session) = session.filter(|_| !self.delivery.is_up_to_date(key)) else { return };
@@ -139,7 +139,7 @@ impl Failover {
         }
     }
 
-    /// Restores all inherited sessions once the managers have had their time.
+    /// Restores all inherited sessions once the managers' time to announce them has passed.
     pub(super) fn sweep_handed_over(&self, now: Instant) {
         if !self.expects_hand_over(now) {
             self.restore_inherited();

@@ -22,12 +22,12 @@ use crate::shard::state::{Checkpoint, Command, Record, Redelivery};
 /// The pause before messages whose proposal has failed are replicated again.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
-/// Both sets are bounded by the replicated state.
+/// This leader's pending work for hibernating sessions. Both sets are bounded by the replicated state.
 #[derive(Debug, Default)]
 pub(super) struct Hibernating {
-    /// Those from earlier leaders whose checkpoints are not restored yet.
+    /// The sessions from earlier leaders whose checkpoints are not restored yet.
     inherited: Mutex<Vec<SessionKey>>,
-    /// Those with messages to replicate. `Some` while a task does that.
+    /// The sessions with messages to replicate. `Some` while the replication task runs.
     unsecured: Mutex<Option<BTreeSet<SessionKey>>>,
 }
 
@@ -45,7 +45,7 @@ impl Failover {
             && detached_for(record) < self.router.config.hibernation_timeout
     }
 
-    /// Lets a session hibernate instead of ending. `false`: it may not or cannot.
+    /// Starts a session's hibernation instead of ending it. Returns `false` if the session may not or cannot hibernate.
     pub fn begin_hibernation(&self, key: SessionKey) -> bool {
         let account = self.state.read(|state| {
             state.record(key).filter(|record| self.may_hibernate(record)).map(|record| record.session.jid.to_bare())
@@ -76,14 +76,15 @@ impl Failover {
         }
     }
 
-    /// `false`: a proposal has failed, or the old stream's frames are still in progress.
+    /// Replicates a hibernating session's messages and checkpoint. Returns `false` if a proposal failed, or if the old stream's frames are
+    /// still in progress.
     async fn replicate_hibernating(self: &Arc<Self>, account: &BareJid, record: &Record) -> bool {
         let key = record.session.key;
         if record.detached().is_none() && !self.try_detach(account, key).await {
             return false;
         }
         self.secure_unacked(&[key]).await;
-        // Nobody waits for the message that made the outbox overflow.
+        // No sender waits on the message that made the outbox overflow, so its id is replicated separately.
         let more = self.delivery.unsent_entries(key);
         let redeliveries = (!more.is_empty()).then(|| vec![Redelivery { key, more, got: Vec::new() }]);
         if let Some(redeliveries) = redeliveries
@@ -99,7 +100,7 @@ impl Failover {
         self.state.propose(Command::Checkpoints { checkpoints }).await.is_ok() && self.delivery.note_checkpoint(key)
     }
 
-    /// Has a manager drop a session that hibernates. Returns whether it does.
+    /// Tells a manager to drop a hibernating session whose checkpoint has replaced it. Returns whether the manager was told.
     pub fn release_manager(&self, key: SessionKey, link: &ManagerHandle) -> bool {
         let is_replaced = self.delivery.has_replaced_manager(key);
         if is_replaced {
@@ -143,7 +144,7 @@ impl Failover {
             while let Some(mut keys) = this.take_unsecured().filter(|_| !this.state.over.is_cancelled()) {
                 this.secure_unacked(&keys).await;
                 keys.retain(|key| this.delivery.is_hibernating(*key) && this.delivery.is_awaited(*key));
-                // A session that is listed already has a newer message. The proposal has failed for the others.
+                // A session that is already in the set has a newer message. For the others the proposal failed, so pause before the retry.
                 keys.retain(|key| this.hibernating.unsecured.lock().get_or_insert_default().insert(*key));
                 if !keys.is_empty() {
                     tokio::time::sleep(RETRY_AFTER).await;
@@ -152,7 +153,7 @@ impl Failover {
         });
     }
 
-    /// `None` ends the task.
+    /// Takes the sessions that await replication. `None` ends the replication task.
     fn take_unsecured(&self) -> Option<Vec<SessionKey>> {
         let mut unsecured = self.hibernating.unsecured.lock();
         let keys = unsecured.take().filter(|keys| !keys.is_empty())?;

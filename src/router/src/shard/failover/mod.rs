@@ -5,7 +5,7 @@
 //! | `detached` | sessions that have lost their connection or their manager, and their expiry |
 //! | `resumption` | XEP-0198 resumption, also after a leader change |
 //! | `checkpoint` | stream management counts, replicated while no manager knows them |
-//! | `hand_over` | what a leader gives to the next one in a transfer |
+//! | `hand_over` | the session state sent to the next leader in a transfer |
 //! | `hibernation` | sessions that stay resumable for days |
 //! | `archived`, `unarchived` | messages that only the leader holds (P1): it replicates their ids, or else the stanzas |
 //! | `reordered` | messages left on a leader that was cut off, whose senders get an error |
@@ -58,19 +58,19 @@ pub enum Event {
     Redeliver(u64),
     /// A session's client has missed presence.
     Refresh(SessionKey),
-    /// Modules are told of a change in a session's activity.
+    /// A session's activity has changed, and modules must be notified.
     Activity(SessionKey, Activity),
 }
 
-/// What failover needs from the shard's leader.
+/// The operations that failover needs from the shard's leader.
 pub trait Leader: Send + Sync {
     /// Adds an event to an account's queue.
     fn enqueue(self: Arc<Self>, account: &BareJid, event: Event);
-    /// The same after a pause, because Raft could not commit.
+    /// Adds an event to an account's queue after a pause, because Raft could not commit.
     fn enqueue_later(self: Arc<Self>, account: &BareJid, event: Event);
     /// Runs a task, and keeps the leader alive until it ends.
     fn run(self: Arc<Self>, task: BoxFuture<'static, ()>);
-    /// Ends a session with a stream error, or else as lost, if it is still abandoned when its turn comes.
+    /// Ends a session with `error`. Without an error, ends it as lost, provided that it is still abandoned when the event runs.
     fn end_session(self: Arc<Self>, account: &BareJid, key: SessionKey, error: Option<StreamError>);
     /// Puts a stanza into a session's outbox.
     fn redeliver(self: Arc<Self>, key: SessionKey, stanza: &Arc<Envelope>);
@@ -84,11 +84,11 @@ pub trait Leader: Send + Sync {
         account: BareJid,
         generation: Option<u64>,
     ) -> BoxFuture<'static, Result<(), StanzaError>>;
-    /// Since when the leader has had a quorum.
+    /// The time since which the leader has had a quorum.
     fn active_since(&self) -> Instant;
 }
 
-/// The failover logic of one leadership. Each field below `leader` belongs to the file of its name.
+/// The failover logic of one leadership. Each field after `leader` is the state of one submodule.
 pub struct Failover {
     router: Arc<RouterCore>,
     state: Arc<Replicated>,
@@ -115,7 +115,7 @@ impl Failover {
         Self { router, state, delivery, leader, detached, handed_over, hibernating, resumptions, unacked, window }
     }
 
-    /// The periodic work. A thorough sweep looks at every session, and not only at those known to need it.
+    /// Runs the periodic work. A full scan checks every session, not only those known to need it.
     pub fn sweep(self: &Arc<Self>, now: Instant, is_thorough: bool) {
         self.sweep_handed_over(now);
         for key in self.expired(now, is_thorough) {
@@ -138,14 +138,14 @@ impl Failover {
         }
     }
 
-    /// Tells the modules, if any wants to know.
+    /// Reports a change in a session's activity to the modules, if any of them observes activity.
     pub fn report_activity(&self, key: SessionKey, activity: Activity) {
         if self.router.engine().observes_activity() {
             self.state.account_of(key).inspect(|account| self.enqueue(account, Event::Activity(key, activity)));
         }
     }
 
-    /// The leader is gone only after its last task has ended, and then nothing is left to do.
+    /// Calls `action` with the leader, if it still exists. The leader is dropped only after its last task ends, so skipping is safe.
     fn with_leader(&self, act: impl FnOnce(Arc<dyn Leader>)) {
         if let Some(leader) = self.leader.upgrade() {
             act(leader);

@@ -31,7 +31,7 @@ pub fn left_in(replica: &Group<ShardMachine>) -> Option<ShardState> {
     Some(with(state, replica.undecided(), replica.id())).filter(has_begun)
 }
 
-/// The same from disk. Also `None` if that cannot be read.
+/// Reads a stopped replica's state from disk. `None` if its group had not started or the state cannot be read.
 pub fn left_on_disk(host: &RaftHost, group: GroupId) -> Option<ShardState> {
     let unreadable = |error: &dyn std::fmt::Display| {
         tracing::error!(group = group.0, %error, "cannot read the surviving replica of a lost shard; recovering it without sessions");
@@ -149,9 +149,9 @@ mod tests {
 
         let mut begun = ShardState::default();
         for command in recovery_commands(&left) {
-            assert!(!has_begun(&begun), "whoever stops here has to begin again");
-            assert!(command.encode().len() < 1024 * 1024, "no follower gets what is too large for a message");
-            assert_eq!(begun.apply(command.clone()), begun.apply(command), "a repeated one changes nothing");
+            assert!(!has_begun(&begun), "an interrupted recovery must restart");
+            assert!(command.encode().len() < 1024 * 1024, "each command must fit into one Raft message");
+            assert_eq!(begun.apply(command.clone()), begun.apply(command), "recovery commands are idempotent");
         }
         assert!(has_begun(&begun));
         assert_eq!(begun.encode(), left.encode());

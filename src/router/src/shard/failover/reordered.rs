@@ -1,4 +1,4 @@
-//! Unarchived messages left on a leader that was cut off while their manager was also lost.
+//! Bounces unarchived messages that were left on a partitioned leader while their manager was also lost.
 //!
 //! They were acknowledged (P1), but the next leader has continued without them. Delivering them later would break the
 //! order (P3), so those not known to have arrived are bounced (XEP-0198 §4).
@@ -25,8 +25,8 @@ fn is_nowhere_else(Unconfirmed { stanza, guard, .. }: &Unconfirmed, account: &Ba
 }
 
 impl Failover {
-    /// Removes such messages from `left` and sends them to the next leader to bounce, except those sent to a manager
-    /// that is alive.
+    /// Removes the messages that exist nowhere else from `leftover`, and sends them to the next leader to bounce. Messages already sent to
+    /// a live manager are not bounced.
     pub fn set_aside_reordered(&self, left: &mut Left) {
         let record = self.state.read(|state| state.record(left.key).cloned());
         let Some(record) = record else { return };
@@ -53,7 +53,7 @@ impl Failover {
         });
     }
 
-    /// Bounces such a message unless a session has had it.
+    /// Bounces a reordered message, unless one of the account's sessions has received it.
     pub fn bounce_reordered(&self, account: &BareJid, stanza: &Envelope) {
         let sessions: Vec<_> = self.state.read(|state| state.records(account).map(|it| it.session.key).collect());
         if !sessions.into_iter().any(|key| self.delivery.has_had(key, stanza)) {

@@ -35,7 +35,7 @@ use crate::shard::state::{Command, Outcome, Record, Resumption};
 
 /// How long the old stream's frames may take, which covers a short database outage. The client may then retry.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
-/// How often to check meanwhile whether the old manager is lost.
+/// How often to check whether the old manager is lost, while waiting for the old stream's frames.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// How many ended sessions' counts each shard keeps (P7).
 const COUNTS_MAX: usize = 1_024;
@@ -43,7 +43,7 @@ const COUNTS_MAX: usize = 1_024;
 /// A client's request to resume.
 #[derive(Clone, Debug)]
 pub struct Resume {
-    /// Its number among this leader's requests.
+    /// The request's number on this leader. A higher number supersedes a lower one.
     pub attempt: u64,
     pub manager: Arc<ManagerHandle>,
     pub request: RequestId,
@@ -55,7 +55,7 @@ pub struct Resume {
     pub handled: u32,
     /// The new stream.
     pub stream: StreamId,
-    /// How it has logged in.
+    /// The new stream's login details, for the session's login slot.
     pub login: bytes::Bytes,
     /// The credential generation of that login.
     pub generation: Option<u64>,
@@ -74,7 +74,7 @@ enum Reason {
     Unsettled,
     /// The new stream's access has ended since it authenticated.
     Revoked,
-    /// The database cannot say whether it has. The client may try again.
+    /// The database is unavailable for the access check. The client may try again.
     Unchecked,
     /// A later request has resumed the session.
     Superseded,
@@ -83,7 +83,7 @@ enum Reason {
 }
 
 impl Reason {
-    /// The label in metrics and logs, and the answer.
+    /// The reason's label in metrics and logs, and the refusal to send to the client.
     fn describe(self) -> (&'static str, Refusal) {
         let failed = |condition| Refusal::Failed { condition, handled: None };
         match self {
@@ -136,7 +136,7 @@ impl LastCounts {
     }
 }
 
-/// The command that makes a session resumable. Its client's frames are counted from `place`.
+/// The command that makes a session resumable. Its client's frames are counted from `sequence`.
 pub fn made_resumable(key: SessionKey, place: Sequence, resumable: &vesta_wire::attach::Resumable) -> Command {
     let resumption = Resumption {
         digest: resumable.digest,
@@ -170,7 +170,7 @@ impl Failover {
         self.resumptions.attempts.load(Ordering::Relaxed)
     }
 
-    /// A session has ended after `accepted` frames from its client.
+    /// Records that a session has ended after `accepted` frames from its client.
     pub fn session_ended(&self, record: &Record, accepted: Option<Sequence>) {
         if let (Some(resumption), Some(accepted)) = (&record.resumption, accepted) {
             let counters = Counters::new(resumption.received_before, resumption.sent_before);
@@ -225,7 +225,7 @@ impl Failover {
     /// Fences the session and waits for its frames to finish. `false`: its inbound count is lost.
     async fn settle(self: &Arc<Self>, key: SessionKey) -> bool {
         loop {
-            // The leadership or the session has ended, or the session was resumed. The event finds out which.
+            // Stop if the leadership or the session has ended, or if the session was resumed. The `Resume` event handles each case.
             let Some(step) = self.state.session(key).and_then(|_| self.delivery.fence(key)) else { return true };
             let mut next = std::pin::pin!(step.notified());
             next.as_mut().enable();
@@ -250,10 +250,10 @@ impl Failover {
         }
     }
 
-    /// The new stream takes the session over.
+    /// Moves a settled session to the new stream, and answers the resumption request.
     pub async fn resume(self: &Arc<Self>, account: &BareJid, key: SessionKey, resume: Resume) {
         if !self.router.managers.is_newest(&resume.manager) {
-            return; // The manager has asked again over another link, and may go on over that already.
+            return; // The manager has repeated the request over a newer link, and may already be using that one.
         }
         let Some((newest, resumption)) = self.find_resumable(account, &resume) else {
             return resume.refuse_missing(self, account);
@@ -278,7 +278,7 @@ impl Failover {
             return resume.refuse(self, account, Reason::TooMany(too_many));
         }
         let delivered = Sequence(counters.acknowledged());
-        // Until the new manager has the retransmitted stanzas, only this leader would.
+        // Replicate first: until the new manager has the retransmitted stanzas, only this leader holds them.
         if !self.replicate_unacked(&[key], delivered).await {
             return self.router.redirect(self.state.shard, &resume.manager, resume.request);
         }
@@ -324,7 +324,7 @@ impl Failover {
         self.unacked.note(key);
         self.router.metrics.resumed();
         self.report_activity(key, Activity::Resumed);
-        // Before the retransmitted stanzas.
+        // The answer must precede the retransmitted stanzas.
         resume.answer(Ok(ResumedSession {
             bound: self.bound_session(key, jid),
             seconds: resumption.seconds,

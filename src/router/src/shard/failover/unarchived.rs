@@ -20,19 +20,20 @@ use super::Failover;
 use crate::routing::again;
 use crate::shard::state::{Command, Record, Unacked};
 
-/// The limit per session (P7). Messages beyond it stay with the leader alone.
+/// The most bytes of replicated messages per session (P7). Messages beyond that stay only on the leader.
 const BYTES_MAX: usize = 128 * 1024;
 /// Sessions per proposal, which must fit into one message between nodes.
 const AT_ONCE: usize = 32;
 /// How long one sweep waits for a manager's receipt.
 const TAKEN_WITHIN: Duration = Duration::from_millis(500);
 
-/// An unarchived offline message is deleted from the store on delivery.
+/// Whether a message may be missing from the store: it was never stored, or it is an offline message, which is deleted on delivery unless
+/// it is archived.
 fn may_be_nowhere_else(message: &Envelope) -> bool {
     message.logged == 0 || message.flags.has(Flags::DELAY)
 }
 
-/// As many as fit the limit.
+/// Encodes the leading messages that fit into `BYTES_MAX`.
 fn first_of(messages: &[Arc<Envelope>]) -> Vec<Bytes> {
     let mut bytes = 0;
     let has_capacity = |message: &&Arc<Envelope>| {
@@ -129,7 +130,7 @@ impl Failover {
         });
     }
 
-    /// Proposes the lists that have changed. `false`: that failed.
+    /// Proposes the lists of unacked messages that have changed. Returns `false` if the proposal failed.
     async fn propose_unacked(&self, mut sessions: Vec<Unacked>) -> bool {
         let numbers: Vec<_> = sessions.iter().map(|it| it.key.number).collect();
         self.state.read(|state| {

@@ -1,4 +1,4 @@
-//! What reaches a leadership from the router: stanzas, broadcasts, administrators' commands and handed-over sessions.
+//! Accepts the router's input for a shard's leader: stanzas, broadcasts, admin commands and handed-over sessions.
 
 use std::sync::Arc;
 
@@ -40,7 +40,7 @@ impl LocalLeader for ShardLeader {
 }
 
 impl ShardLeader {
-    /// See [`LocalLeader::take`].
+    /// Accepts a routed stanza or broadcast. Returns `false` if it must go to the next leader instead.
     pub fn take_forward(self: &Arc<Self>, forward: Forward) -> bool {
         match forward {
             Forward::One(arrived) => self.take_stanza(arrived),

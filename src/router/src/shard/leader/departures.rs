@@ -1,4 +1,4 @@
-//! Sessions that have ended. Each stays in the replicated state until its contacts have been told.
+//! Handles ended (departed) sessions. Each stays in the replicated state until its contacts have been notified.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,13 +14,13 @@ use super::{ShardLeader, Work};
 use crate::shard::delivery::{Remains, outlives_session};
 use crate::shard::state::{Command, Departed};
 
-/// The departed sessions in progress, and whether their contacts have been told. Bounded by the replicated state.
+/// The departed sessions being processed, and whether their contacts have been notified. Bounded by the replicated state.
 #[derive(Debug, Default)]
 pub(super) struct Departures(Mutex<HashMap<SessionKey, bool>>);
 
 impl ShardLeader {
-    /// Closes a departed session's stream with `error`, or with `conflict` if it was replaced, and has its contacts
-    /// told. Idempotent.
+    /// Closes a departed session's stream with `error`, or with `conflict` if it was replaced, and queues the notification of its contacts.
+    /// Idempotent.
     pub fn depart(self: &Arc<Self>, key: SessionKey, error: Option<StreamError>) {
         let departed = self.state.read(|state| state.departed(key).cloned());
         let Some(Departed { record, replaced }) = departed else { return };
@@ -58,7 +58,7 @@ impl ShardLeader {
         }
     }
 
-    /// Takes what a departed session's mailbox holds.
+    /// Takes the link, the undelivered stanzas and the accepted count out of a departed session's mailbox.
     pub fn remains(&self, account: &BareJid, key: SessionKey) -> Remains {
         let others: Vec<_> = self.state.read(|state| {
             // Other departed sessions are still responsible for their messages.

@@ -21,7 +21,7 @@ use crate::routing::{AckGuard, FrameOwner};
 use crate::shard::failover;
 use crate::shard::failover::Event;
 
-/// Why an event was returned.
+/// Why an event was not queued. Each variant returns the event to the caller.
 pub enum Refused {
     Over(Box<Work>),
     Full(Box<Work>),
@@ -42,7 +42,7 @@ impl ShardLeader {
         Ok(())
     }
 
-    /// Like [`ShardLeader::submit`], but forwards or refuses an event that is returned.
+    /// Like [`ShardLeader::submit`], but forwards the event if the leadership has ended, and refuses it if the queue is full.
     pub fn submit_or_refuse(self: &Arc<Self>, account: &Jid, work: Work) {
         match self.submit(account, work) {
             Ok(()) => {}
@@ -145,13 +145,12 @@ impl FrameOwner for ShardLeader {
         }
     }
 
-    /// The answer goes first: once the frame is accepted, nobody retransmits it.
+    /// Delivers the answer before it accepts the frame, because an accepted frame is never retransmitted.
     fn frame_done(self: Arc<Self>, ingress: IngressId, answer: Option<Arc<Envelope>>) {
         let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
         if let Some(mut answer) = answer {
             let must_wait = !self.delivery.is_prompt(key) && self.state.session(key).is_some();
-            // A postmark lets the shard replicate the answer. Losing an acknowledged message's error would lose the
-            // message (P1).
+            // A deduplication key lets the shard replicate the answer. Losing an acknowledged message's error would lose the message (P1).
             let is_kept = must_wait || matches!(answer.kind, StanzaType::Message(_));
             if let Some(postmark) = self.router.postmark(ingress).filter(|_| is_kept) {
                 Arc::make_mut(&mut answer).postmark = postmark;

@@ -30,7 +30,7 @@ enum Targets {
     /// The recipient is a bare JID without a session.
     None,
     Sessions(SmallVec<[SessionKey; 2]>),
-    /// The engine decides.
+    /// The stanza goes through the account's queue, where the engine chooses the sessions.
     Account,
 }
 

@@ -60,7 +60,7 @@ impl ShardLeader {
                     link.close(self.shard, key, error);
                 }
             }
-            // Dropping the sender tells the administrator.
+            // Dropping the reply channel reports the failure to the administrator.
             Work::Administer { .. } => {}
         }
     }
@@ -91,7 +91,7 @@ impl ShardLeader {
                 self.router.redirect(self.shard, &resume.manager, resume.request);
                 "resume"
             }
-            // Dropping the sender tells the administrator.
+            // Dropping the reply channel reports the failure to the administrator.
             Work::Administer { .. } => "administer",
             // The next sweep retries a lost session. The others are never refused.
             _ => "session",
@@ -131,8 +131,8 @@ impl ShardLeader {
         asked.into_iter().for_each(|sender| self.router.probe(session.jid.clone(), sender));
     }
 
-    /// Discards a cut-off leadership's unsent presence, which the next leader may have superseded. Dropping the guards
-    /// has the rest retransmitted.
+    /// Discards a partitioned leader's unsent presence, which the next leader may have superseded. Dropping the guards makes senders
+    /// retransmit the presence that is still needed.
     pub(super) fn take_back_presence(&self) {
         let shards = self.router.shards();
         self.router.lanes.discard(|Arrived { stanza, guard, .. }| {
@@ -143,7 +143,7 @@ impl ShardLeader {
         });
     }
 
-    /// Whom to probe for a sender's presence: the bare JID of an account, or the full JID within a service.
+    /// The JID to probe for a sender's presence: the bare JID of an account, or the full JID within a service.
     fn who_tells(&self, sender: &Jid) -> Jid {
         match self.router.engine().routes().kind(sender.domain()) {
             Some(DomainKind::Service) => sender.clone(),

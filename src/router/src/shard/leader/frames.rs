@@ -16,8 +16,8 @@ use crate::routing::RouterCore;
 use crate::routing::managers::ManagerHandle;
 
 impl ShardLeader {
-    /// Processes a frame that the session's inbox has registered. `is_repeated`: an earlier leader may have processed part of it.
-    /// Without a `manager`, it comes from that leader.
+    /// Processes a frame that the session's inbox has registered. `is_repeated` means that an earlier leader may have processed part of it.
+    /// `manager` is `None` if that leader handed the frame over.
     pub fn take_frame(
         self: &Arc<Self>,
         sender: &Session,
@@ -60,7 +60,7 @@ impl ShardLeader {
     }
 }
 
-/// Gives a deduplication key to the stanzas that a client would act on twice (P2).
+/// Adds a deduplication key to a stanza whose duplicate a client would act on again (P2).
 pub(super) fn postmarked(router: &RouterCore, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
     let comes_once = match stanza.kind {
         StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Headline) => !stanza.is_fleeting(),

@@ -14,18 +14,18 @@ use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaType};
 
 use super::{ShardLeader, Work, run_inline};
 
-/// By sender and recipient, the token that is cancelled when their newest held stanza has gone on.
+/// By sender and recipient, the token that is cancelled when their newest held stanza is released.
 type Tails = HashMap<Jid, HashMap<Option<BareJid>, Arc<CancellationToken>>>;
 
 #[derive(Default)]
 pub(super) struct Held {
-    /// The number of senders in `tails`, so that other traffic takes no lock.
+    /// The number of senders in `last_held`, so that other traffic takes no lock.
     senders: AtomicUsize,
     tails: Mutex<Tails>,
 }
 
 impl Held {
-    /// What a stanza must wait for. Without a stanza, everything that the sender has sent.
+    /// The tokens of the held stanzas that `stanza` must wait for. With `None`, those of all the sender's held stanzas.
     fn ahead(&self, sender: &Jid, stanza: Option<&Envelope>) -> Vec<Arc<CancellationToken>> {
         if self.senders.load(Ordering::Acquire) == 0 {
             return Vec::new();
@@ -62,7 +62,8 @@ impl Held {
 }
 
 impl ShardLeader {
-    /// Calls `proceed` with the decision on a stanza that enters the cluster: at once, unless it is selected or must wait.
+    /// Calls `proceed` with the plug-ins' decision on a stanza that enters the cluster. The call is immediate, unless a plug-in inspects
+    /// the stanza or an earlier one is still held.
     pub fn inspect(
         self: &Arc<Self>,
         sender: &Jid,

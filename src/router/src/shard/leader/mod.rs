@@ -82,7 +82,7 @@ pub struct ShardLeader {
 }
 
 struct Lifecycle {
-    /// Since when a quorum has responded without a break.
+    /// The time since which a quorum has responded without interruption.
     since: Mutex<Instant>,
     /// Whether the leadership is suspended because it is being transferred.
     hands_over: AtomicBool,
@@ -160,8 +160,8 @@ impl ShardLeader {
         self.enter(Phase::Open);
     }
 
-    /// Ends the leadership and forwards what waits. Tasks that outlast the timeout are harmless: they cannot propose,
-    /// and their writes are fenced.
+    /// Ends the leadership and forwards the queued events. Tasks that outlast the timeout are harmless: they cannot propose, and their
+    /// writes are fenced.
     pub async fn end(self: &Arc<Self>) {
         let was_in_doubt = self.is_in_doubt();
         let is_transfer = self.lifecycle.hands_over.load(Ordering::Relaxed);
@@ -171,7 +171,7 @@ impl ShardLeader {
         self.state.over.cancel();
         let is_resumable = |key| self.state.read(|state| state.record(key).is_some_and(|it| it.resumption.is_some()));
         let (all_left, snapshots) = self.delivery.close(|key| is_transfer && is_resumable(key));
-        // In a task of the router, which goes on to learn who leads next.
+        // Runs in a separate router task, so that the router can meanwhile learn who leads next.
         let (failover, handed_over) = (self.failover.clone(), self.lifecycle.handed_over.clone());
         self.router.spawn(async move {
             failover.hand_over(snapshots).await;

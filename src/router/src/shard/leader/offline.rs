@@ -44,14 +44,14 @@ impl ShardLeader {
         }
         let leader = self.clone();
         self.spawn(async move {
-            // In the task, because there may be very many.
+            // Sorted inside the task, because there may be very many accounts.
             takers.sort_unstable();
             takers.dedup();
             let _ = leader.state.over.run_until_cancelled(leader.find_offline_messages(&takers)).await;
         });
     }
 
-    /// A flush failed. If the database is unavailable, it continues when that is back.
+    /// Handles a failed flush. If the database is unavailable, the flush continues when it recovers.
     pub fn offline_flush_failed(self: &Arc<Self>, account: &BareJid, error: &StoreError) {
         let (is_first, is_news) = match error {
             StoreError::Unavailable(_) => {
@@ -79,8 +79,8 @@ impl ShardLeader {
         }
     }
 
-    /// Whether all sessions that take messages are detached. If so, the flush waits for
-    /// [`ShardLeader::resume_offline_flush`].
+    /// Defers the flush until [`ShardLeader::resume_offline_flush`] if all sessions that accept messages are detached. Returns whether it
+    /// was deferred.
     pub fn defer_flush_while_detached(&self, account: &BareJid) -> bool {
         let are_away = || {
             self.state.read(|state| {
@@ -103,7 +103,7 @@ impl ShardLeader {
         }
     }
 
-    /// Retries until the store answers.
+    /// Queues a flush for each of these accounts that has offline messages. Retries until the store answers.
     async fn find_offline_messages(self: &Arc<Self>, takers: &[BareJid]) {
         let (shard, mut is_away) = (self.shard, false);
         for takers in takers.chunks(AT_ONCE) {

@@ -1,4 +1,4 @@
-//! A leadership's side of its [queues for other servers and components](crate::federation), and the stanzas that those send.
+//! Connects a shard's leader to its [queues for other servers and components](crate::federation), and routes those peers' stanzas.
 
 use std::sync::Arc;
 use std::time::Instant;

@@ -28,7 +28,7 @@ use crate::shard::state::{Command, FLAG_SLOT, Outcome, Record, in_pieces};
 impl ShardLeader {
     /// The deduplication key of an ingress id. It omits the epoch, because a resumed session continues its numbers.
     pub(super) fn mark(&self, IngressId { session, sequence, part, .. }: IngressId) -> Mark {
-        // Sessions are numbered anew in each life of the cluster. A peer's ids are not.
+        // Session numbers restart with each cluster bootstrap. A peer's ids do not.
         let life = if session.shard == vesta_wire::peers::PEER_SHARD { 0 } else { self.state.life };
         Mark::ingress(life, session.shard.0, session.number, sequence.0, part)
     }
@@ -54,14 +54,14 @@ pub struct ShardPorts<'a> {
     ingress: Option<IngressId>,
     /// Whether the stanza was submitted to the message store, so that the engine deduplicates it.
     is_in_log: AtomicBool,
-    /// Whether the leadership ended during the event, which is then the next leader's.
+    /// Whether the leadership ended during the event. The next leader must then process the event.
     is_futile: AtomicBool,
     /// Whether the store has seen a newer leader. The event then sends nothing more.
     has_successor: AtomicBool,
 }
 
 impl<'a> ShardPorts<'a> {
-    /// For an event that nothing waits for.
+    /// Creates the ports for an event that has no ack guard.
     pub fn new(leader: &'a Arc<ShardLeader>) -> Self {
         Self::with(leader, AckGuard::none(), None, None)
     }
@@ -102,7 +102,7 @@ impl<'a> ShardPorts<'a> {
         self.parts.load(Ordering::Relaxed) as usize
     }
 
-    /// Ends the event. `false`: the leadership had ended, and the event is the next leader's.
+    /// Ends the event. Returns `false` if the leadership had ended, so that the next leader must process the event.
     pub fn finish(self) -> bool {
         self.guard.done();
         !self.is_futile.into_inner()
@@ -127,7 +127,7 @@ impl<'a> ShardPorts<'a> {
         sessions.iter().filter(|session| session.takes_messages()).map(|session| session.key).collect()
     }
 
-    /// A retransmitted frame gives its stanzas the same numbers under another leader.
+    /// The ingress id of the next stanza that the frame causes. A retransmitted frame gets the same ids under another leader.
     fn next_part(&self) -> Option<IngressId> {
         let part = self.parts.fetch_add(1, Ordering::Relaxed);
         self.frame.map(|ingress| IngressId { part, ..ingress })
@@ -153,7 +153,7 @@ impl ClockPorts for ShardPorts<'_> {
     }
 
     async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) {
-        // The caller finds no result.
+        // After a panic or cancellation, the caller gets no result.
         if let Err(error) = tokio::task::spawn_blocking(work).await {
             tracing::error!(%error, "a blocking task panicked or was cancelled; report this bug");
         }
@@ -282,7 +282,7 @@ impl RoutingPorts for ShardPorts<'_> {
 
     fn await_entry(&self, account: &BareJid, entry: LogId) {
         if entry != LogId(0) && self.guard.is_awaited() {
-            // So that a further duplicate waits too.
+            // Counts as stored, so that a further duplicate waits too.
             self.is_in_log.store(true, Ordering::Relaxed);
             self.await_message(account, MessageId::Logged(entry.0));
         }
@@ -338,7 +338,7 @@ impl OfflinePorts for ShardPorts<'_> {
                 if takers.is_empty() || takers != takers_before {
                     break;
                 }
-                // Until then, the flush would read the same page again.
+                // Wait for the receipts, or the flush would read the same page again.
                 if ports.has_capacity(&takers) && ports.have_taken(&takers, &handed).await {
                     break;
                 }
@@ -356,7 +356,7 @@ impl StorePorts for ShardPorts<'_> {
 
     fn log(&self, account: &BareJid, changes: Vec<Change>, logged: Logged) {
         self.is_in_log.store(true, Ordering::Relaxed);
-        // An undelivered offline message must not be settled.
+        // After the leadership has ended, the changes must not mark an undelivered offline message as delivered.
         let changes = if self.is_futile.load(Ordering::Relaxed) { Vec::new() } else { changes };
         self.leader.log(account, changes, logged, self.ingress, &self.guard);
     }

@@ -35,7 +35,7 @@ pub async fn process(leader: &Arc<ShardLeader>, account: &mut Account, work: Wor
     }
 }
 
-/// The rarer events.
+/// Handles all events except stanzas and completed writes.
 async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
     let engine = leader.router.engine();
     match work {
@@ -225,7 +225,7 @@ async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arri
 /// Whether a stanza is a duplicate, or has been superseded.
 fn is_seen_to(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, name: Name, sequence: u64) -> bool {
     let Some(newest) = leader.failover.window.recent.newest(name) else { return false };
-    // An entity answers a repeated join again, because nothing waits for its first answer any more.
+    // A room answers a retransmitted join again, because no ack guard protects its first answer any more.
     newest > sequence || (newest == sequence && !is_presence_to_entity(leader, account, stanza))
 }
 
@@ -361,7 +361,8 @@ async fn close(leader: &Arc<ShardLeader>, account: &BareJid, key: SessionKey, er
     }
 }
 
-/// Tells a departed session's contacts. `false`: the leadership has ended, and the next leader does it.
+/// Sends a departed session's unavailable presence to its contacts. Returns `false` if the leadership has ended; the next leader then sends
+/// it.
 async fn tell_end(leader: &Arc<ShardLeader>, account: &mut Account, session: &Arc<Session>) -> bool {
     let ports = ShardPorts::new(leader);
     // After a leader change, a newer session with the same JID may have sent its presence already.

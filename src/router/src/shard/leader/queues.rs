@@ -3,9 +3,8 @@
 //! An event for an idle account runs inline on the submitter's thread, so a message between online users needs no task
 //! or wake-up. The queue moves to a task only when a handler waits for the database or Raft.
 //!
-//! Without a quorum the queues are *suspended*, and events wait. If that lasts they are *stranded*, and inbound stanzas
-//! go back to their lanes. When the leadership is *over*, everything is forwarded. The account's runner does that too,
-//! to keep the order (P3).
+//! Without a quorum the queues are *suspended*, and events wait. If that lasts too long, inbound stanzas go back to their lanes. When the
+//! leadership has *ended*, all events are forwarded. The account's runner also does the forwarding, to keep the order (P3).
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -44,23 +43,23 @@ pub struct Queues {
 #[derive(Debug, Default)]
 struct Inner {
     phase: Phase,
-    /// The accounts that are connected, linger, or have events.
+    /// The accounts that are connected, have events, or are kept only for their caches.
     slots: HashMap<BareJid, Slot>,
-    /// Oldest first. May name accounts that no longer linger.
+    /// The accounts kept only for their caches, oldest first. May list accounts that have connected or been evicted since.
     lingering: VecDeque<BareJid>,
 }
 
 /// Whether queued events run, wait or are forwarded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Phase {
-    /// They run.
+    /// Events run.
     #[default]
     Open,
     /// Events wait.
     Suspended,
-    /// They wait, but inbound stanzas are forwarded.
+    /// Events wait, but inbound stanzas are forwarded.
     Stranded,
-    /// They are forwarded.
+    /// All events are forwarded.
     Over,
 }
 
@@ -70,7 +69,7 @@ struct Slot {
     account: Option<Box<Account>>,
     running: bool,
     waiting: VecDeque<Work>,
-    /// Whether it is here only for its caches.
+    /// Whether the account has no sessions and is kept only for its caches.
     lingers: bool,
 }
 
@@ -86,7 +85,7 @@ pub enum Pushed {
     Over(Box<Work>),
 }
 
-/// What to do with an account's next event.
+/// The action to take on an account's next event.
 #[derive(Debug)]
 pub enum Turn {
     Process(Work),
@@ -94,13 +93,13 @@ pub enum Turn {
 }
 
 impl Queues {
-    /// [`Queues::push_from`], with each account as a party.
+    /// [`Queues::push_from`], with each sending account as its own party.
     #[cfg(test)]
     pub fn push(&self, jid: &Jid, work: Work) -> Pushed {
         self.push_from(jid, work, |sender| sender.bare_str().to_owned())
     }
 
-    /// Adds an event to an account's queue. `jid` may be a full JID. `party` says who a stanza's sender counts as.
+    /// Adds an event to an account's queue. `jid` may be a full JID. `party` maps a stanza's sender to the party whose share it uses.
     pub fn push_from(&self, jid: &Jid, work: Work, party: impl FnOnce(&Jid) -> String) -> Pushed {
         let mut inner = self.inner.lock();
         let Inner { phase, slots, .. } = &mut *inner;
@@ -112,7 +111,7 @@ impl Queues {
             None => slots.entry(jid.to_bare()).or_default(),
         };
         if !slot.running && !phase.is_in_doubt() {
-            // The queue is empty: a runner drains it, and `enter` restarts suspended ones.
+            // The queue is empty: a runner drains it, and `set_phase` restarts suspended ones.
             return Pushed::Run(slot.start(jid), work);
         }
         if slot.waiting.len() >= WAITING_MAX && work.may_be_refused() && !slot.has_room_for(work.sender().map(party)) {
@@ -150,7 +149,7 @@ impl Queues {
             if phase == Phase::Over {
                 inner.slots.remove(jid);
             } else if !slot.is_in_use() {
-                // Otherwise its last pending event passes here again.
+                // An account that is in use is checked again after its last pending event.
                 match keep() {
                     true => slot.lingers = false,
                     false => inner.let_linger(jid),
@@ -196,7 +195,7 @@ impl Queues {
 }
 
 impl Inner {
-    /// Removes an idle account without sessions, or lets it linger in place of the oldest one.
+    /// Removes an idle account without sessions, or keeps its caches and evicts the oldest such account if there are too many.
     fn let_linger(&mut self, jid: &BareJid) {
         let Some(slot) = self.slots.get_mut(jid) else { return };
         if !slot.account.as_ref().is_some_and(|account| account.is_worth_keeping()) {
@@ -239,7 +238,8 @@ impl Slot {
         !self.running && self.waiting.is_empty() && !self.account.as_ref().is_some_and(|it| it.has_pending_writes())
     }
 
-    /// A party gets half of what the others leave. The account's own events count as one party.
+    /// Whether a party may queue another event. It may use half of the capacity that other parties leave free. The account's own events
+    /// count as one party.
     fn has_room_for(&self, party: Option<String>) -> bool {
         let is_own = |work: &&Work| match (work.sender(), &party) {
             (Some(sender), Some(party)) => is_of_party(sender, party),
@@ -274,7 +274,7 @@ pub fn run_inline<F: Future<Output = ()> + Unpin>(mut future: F) -> Option<F> {
     }
 }
 
-/// One level of nesting, which a panic also leaves.
+/// Counts one level of inline nesting, and restores the depth on drop, also after a panic.
 struct Nested(u32);
 
 impl Nested {
@@ -412,7 +412,7 @@ mod tests {
         assert!(matches!(queues.push(&juliet(), ended(2)), Pushed::Waits));
         assert_eq!(run(&queues, account), []);
         assert!(matches!(queues.push(&juliet(), ended(3)), Pushed::Waits));
-        let account = queues.enter(Phase::Open).pop().expect("something waits");
+        let account = queues.enter(Phase::Open).pop().expect("an account has queued events");
         assert_eq!(run(&queues, account), [(2, false), (3, false)]);
     }
 
@@ -421,12 +421,12 @@ mod tests {
         let queues = Queues::default();
         let account = start(&queues, ended(1));
         queues.push(&juliet(), ended(2));
-        assert!(queues.enter(Phase::Over).is_empty(), "somebody is at it");
-        assert!(matches!(queues.push(&juliet(), ended(3)), Pushed::Waits), "behind what waits");
+        assert!(queues.enter(Phase::Over).is_empty(), "the account already has a runner");
+        assert!(matches!(queues.push(&juliet(), ended(3)), Pushed::Waits), "queued behind earlier events");
         assert_eq!(run(&queues, account), [(2, true), (3, true)]);
         assert!(matches!(queues.push(&juliet(), ended(4)), Pushed::Over(_)));
         assert!(queues.enter(Phase::Open).is_empty());
-        assert_eq!(queues.phase(), Phase::Over, "for good");
+        assert_eq!(queues.phase(), Phase::Over, "an ended leadership never restarts");
     }
 
     #[test]
@@ -438,7 +438,7 @@ mod tests {
         queues.enter(Phase::Suspended);
         assert!(matches!(queues.push(&juliet(), message()), Pushed::Waits));
         assert_eq!(run(&queues, account), []);
-        let account = queues.enter(Phase::Stranded).pop().expect("something waits");
+        let account = queues.enter(Phase::Stranded).pop().expect("an account has queued events");
         let mut account = Some(account);
         for _ in 0..2 {
             let turn = queues.next(&juliet(), &mut account, || true);
@@ -448,7 +448,7 @@ mod tests {
         assert!(matches!(queues.push(&juliet(), message()), Pushed::Over(_)));
         assert_eq!(queues.enter(Phase::Open).len(), 1, "the rest was held");
         assert!(queues.enter(Phase::Stranded).is_empty());
-        assert_eq!(queues.phase(), Phase::Open, "it was too late");
+        assert_eq!(queues.phase(), Phase::Open, "the quorum returned before the timeout");
     }
 
     #[test]
@@ -456,7 +456,7 @@ mod tests {
         let queues = Queues::default();
         queues.enter(Phase::Suspended);
         queues.push(&juliet(), ended(1));
-        let account = queues.enter(Phase::Over).pop().expect("something waits");
+        let account = queues.enter(Phase::Over).pop().expect("an account has queued events");
         assert_eq!(run(&queues, account), [(1, true)]);
     }
 
@@ -488,6 +488,6 @@ mod tests {
             if run_inline(inner).is_some() { depth } else { deepest }
         }
         assert_eq!(nest(0), NESTED_MAX);
-        assert_eq!(nest(0), NESTED_MAX, "and leave nothing behind");
+        assert_eq!(nest(0), NESTED_MAX, "the depth is reset afterwards");
     }
 }

@@ -1,4 +1,4 @@
-//! Applies the shares of the outboxes to accounts (P7).
+//! Enforces the per-sender and per-account limits on outbox usage (P7).
 
 use vesta_engine::SessionKey;
 use vesta_xmpp::stanza_error::Condition;
@@ -15,7 +15,7 @@ impl ShardLeader {
             return Ok(());
         };
         let party = self.router.engine().routes().party(sender);
-        // A room that the session has joined would take an error for its departure.
+        // Skips sessions that have joined the sending room, because the room would remove an occupant that returns an error.
         let sessions: Vec<_> = self.state.read(|state| {
             let sessions = state.records(account).map(|it| &it.session);
             let strangers = sessions.filter(|it| !it.directed.iter().any(|to| to.bare_str() == sender.bare_str()));

@@ -43,7 +43,7 @@ pub enum Work {
     Bind {
         manager: Arc<ManagerHandle>,
         request: RequestId,
-        /// Prepared already.
+        /// The requested resource, already normalised.
         resource: Option<String>,
         stream: StreamId,
         details: Box<vesta_wire::attach::StreamDetails>,
@@ -58,7 +58,7 @@ pub enum Work {
     /// A client enables resumption.
     MakeResumable {
         session: SessionKey,
-        /// Its frames are counted from here.
+        /// The client's frames are counted from this sequence number.
         place: Sequence,
         resumable: Resumable,
         guard: AckGuard,
@@ -75,7 +75,7 @@ pub enum Work {
         session: u64,
         epoch: Epoch,
         reason: EndReason,
-        /// The manager and its frame, to be accepted. `None` if the manager is lost.
+        /// The manager that reported the end, and the sequence number of the frame to accept. `None` if the manager is lost.
         said_by: Option<(Arc<ManagerHandle>, Sequence)>,
     },
     /// A session must end with an error.
@@ -102,8 +102,8 @@ pub enum Work {
 }
 
 impl Work {
-    /// Whether a full queue refuses it. A session's own frames are bounded by its manager's window, and follow-up
-    /// events by their causes.
+    /// Whether a full queue may refuse this event. A session's own frames are bounded by its manager's window, and follow-up events by
+    /// their causes.
     pub fn may_be_refused(&self) -> bool {
         match self {
             Work::Inbound(_)
@@ -128,12 +128,12 @@ impl Work {
         }
     }
 
-    /// Whether it is queued ahead of ordinary events.
+    /// Whether this event is queued ahead of ordinary events.
     pub fn goes_next(&self) -> bool {
         matches!(self, Work::Logged(_))
     }
 
-    /// Whether it is queued ahead of everything, because a session's undelivered stanzas are older than the queue (P3).
+    /// Whether this event is queued ahead of all others, because a session's undelivered stanzas are older than the queue (P3).
     pub fn goes_first(&self) -> bool {
         matches!(self, Work::Close { .. } | Work::Ended { .. })
     }

@@ -36,7 +36,7 @@ impl Durable {
     }
 }
 
-/// The channel's task starts with the first write.
+/// The channel for completed writes, whose task starts with the first write, and the state of fencing.
 #[derive(Debug, Default)]
 pub(super) struct Writes {
     completions: OnceLock<mpsc::UnboundedSender<(BareJid, Box<Durable>)>>,
@@ -112,7 +112,7 @@ pub async fn logged(leader: &Arc<ShardLeader>, account: &mut Account, durable: D
     if ports.finish() && !is_fenced {
         return guard.done();
     }
-    // It is for a newer leader. Nothing would retransmit a stanza that was routed within this process.
+    // The stanza needs a newer leader. Retry it here if it was routed within this process, because no sender would retransmit it.
     if let Some(stanza) = stanza.filter(|_| !guard.comes_again()) {
         leader.retry(&account.jid, Work::Inbound(Arrived { stanza, ingress, guard }));
     }

@@ -18,7 +18,7 @@ pub enum Command {
         /// A stream that binds again gets the same session.
         stream: StreamId,
         at: Timestamp,
-        /// The new number is above this one, which earlier generations may have used.
+        /// The new session's number is above this one, which earlier generations may have used.
         after: u64,
         /// The session's login slot. Empty leaves it unset.
         login: Bytes,
@@ -55,7 +55,7 @@ pub enum Command {
         /// A stream that resumes again gets the same epoch.
         stream: StreamId,
         pending_entries: Vec<LogId>,
-        /// See [`Resumption::resumed_from`].
+        /// The resumption's checkpoint, saved as [`Resumption::resumed_from`].
         from: Bytes,
         /// The session's login slot. Empty leaves it as it is.
         login: Bytes,
@@ -112,9 +112,9 @@ pub enum Outcome {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Redelivery {
     pub key: SessionKey,
-    /// To add.
+    /// The ids of the stored messages that become pending.
     pub more: Vec<LogId>,
-    /// To remove.
+    /// The ids of the stored messages that have been delivered.
     pub got: Vec<LogId>,
 }
 

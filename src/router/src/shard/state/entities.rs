@@ -9,7 +9,7 @@ use vesta_xmpp::BareJid;
 /// The size of one proposal, which must fit into a message between routers.
 const PIECE_BYTES: usize = 256 * 1024;
 
-/// Splits changes into proposals.
+/// Splits record changes into chunks that each fit into one proposal.
 pub fn in_pieces(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
     let (mut pieces, mut piece, mut bytes) = (Vec::new(), Vec::new(), 0);
     for change in changes {
@@ -31,7 +31,7 @@ pub fn in_pieces(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
 pub struct Entities(BTreeMap<BareJid, BTreeMap<String, Bytes>>);
 
 impl Entities {
-    /// Idempotent.
+    /// Sets or removes an entity's records. Idempotent.
     pub fn apply(&mut self, entity: BareJid, changes: Vec<RecordChange>) {
         let records = self.0.entry(entity.clone()).or_default();
         for RecordChange { name, value } in changes {
@@ -55,7 +55,7 @@ impl Entities {
         self.0.contains_key(entity)
     }
 
-    /// In the order of their names.
+    /// An entity's records, sorted by name.
     pub fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {
         let records = self.0.get(entity).into_iter().flatten();
         records.map(|(name, value)| (name.clone(), value.clone())).collect()

@@ -33,7 +33,7 @@ pub use window::WindowStart;
 
 /// The only slot that protocol 5 knows. It has no value, and keeps its encoding as a flag so that those routers can read it.
 pub const FLAG_SLOT: vesta_engine::Slot = vesta_engine::Slot(280);
-/// A further session is refused with `resource-constraint` (RFC 6120 §7.6.2.1).
+/// The most sessions per account. A further one is refused with `resource-constraint` (RFC 6120 §7.6.2.1).
 pub const SESSIONS_PER_ACCOUNT_MAX: usize = 64;
 
 /// A session and the location of its stream.
@@ -60,7 +60,7 @@ pub struct Resumption {
     pub detached_at: Option<Timestamp>,
     /// The stored messages that only a leader may hold for the session, oldest first.
     pub pending_entries: Vec<LogId>,
-    /// The same for messages that are not stored.
+    /// The encoded unstored messages that only a leader may hold for the session, oldest first.
     pub unacked: Vec<Bytes>,
     /// The stream management checkpoint. Empty while the manager is linked.
     pub checkpoint: Vec<Bytes>,
@@ -73,7 +73,7 @@ impl Record {
         self.resumption.as_deref().filter(|it| it.detached_at.is_some())
     }
 
-    /// Set if the session is detached or its manager is presumed lost.
+    /// The resumption state, if the session is detached or its manager is presumed lost.
     pub fn lost(&self) -> Option<&Resumption> {
         self.resumption.as_deref().filter(|it| it.detached_at.is_some() || !it.checkpoint.is_empty())
     }
@@ -102,7 +102,7 @@ pub struct ShardState {
     window_start: WindowStart,
 }
 
-/// The value is copied, so that it does not keep a log entry's buffer alive.
+/// Sets the session's login slot. The value is copied, so that it does not keep a log entry's buffer alive.
 fn set_login(session: &mut Session, login: &[u8]) {
     if !login.is_empty() {
         session.slots.set(vesta_engine::Slot::LOGIN, Some(Bytes::copy_from_slice(login)));
@@ -189,7 +189,7 @@ impl ShardState {
         }
     }
 
-    /// Does nothing to a session that is not resumable.
+    /// Changes a session's resumption state. Does nothing if the session is not resumable.
     fn change_resumption(&mut self, key: SessionKey, change: impl FnOnce(&mut Resumption)) -> Outcome {
         self.change(key, |record| {
             if let Some(resumption) = record.resumption.as_mut() {
@@ -367,7 +367,7 @@ impl ShardState {
         numbers.iter().filter_map(|number| self.sessions.get(number)).find(|it| it.session.jid.as_str() == jid.as_str())
     }
 
-    /// In the order of binding.
+    /// All sessions, in the order of binding.
     pub fn all(&self) -> impl Iterator<Item = &Record> {
         self.sessions.values()
     }

@@ -1,4 +1,4 @@
-//! The state as a Raft group applies it, and a leader's handle on it.
+//! The shard's Raft state machine, and a leader's handle for reading it and proposing commands.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use vesta_xmpp::BareJid;
 use super::{Command, Outcome, ShardState};
 use crate::raft::{Group, Machine, ProposeError, RestoreError};
 
-/// Far more than a shard ever binds.
+/// The range of session numbers reserved for each generation, far more than a shard ever binds.
 const SESSIONS_PER_GENERATION: u64 = 1 << 32;
 
 #[derive(Debug, Default)]
@@ -75,14 +75,14 @@ impl Replicated {
     /// # Errors
     /// [`Undecided`] if the outcome is unknown. The command may still be applied.
     pub async fn propose(&self, command: Command) -> Result<Outcome, Undecided> {
-        // If this node leads again, the newer leadership proposes.
+        // An ended leadership must not propose, even if this node leads again in a newer term.
         if self.over.is_cancelled() {
             return Err(Undecided);
         }
         self.outcome(self.group.propose(command.encode()).await)
     }
 
-    /// See [`Group::propose_deferred`]. Pass the reply to [`Self::outcome`].
+    /// Proposes a command that may share a later log entry ([`Group::propose_deferred`]). Pass the reply to [`Self::outcome`].
     ///
     /// # Errors
     /// [`Undecided`]: the leadership has ended.

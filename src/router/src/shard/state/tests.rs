@@ -118,12 +118,12 @@ fn pending_entries_are_kept_until_the_session_receives_them() {
 fn concurrent_resumptions_have_one_winner_and_retries_are_idempotent() {
     let mut state = ShardState::default();
     let session = key(&bind(&mut state, "juliet@example.com/balcony", 1));
-    assert_eq!(resume(&mut state, session, "cm-2", 4), Outcome::Unknown, "nobody asked for that");
+    assert_eq!(resume(&mut state, session, "cm-2", 4), Outcome::Unknown, "the session is not resumable yet");
     state.apply(Command::MakeResumable { key: session, resumption: resumption() });
     let next = SessionKey { epoch: 2, ..session };
     assert_eq!(resume(&mut state, session, "cm-2", 4), Outcome::Resumed { session: next });
     assert_eq!(resume(&mut state, session, "cm-2", 4), Outcome::Resumed { session: next });
-    assert_eq!(resume(&mut state, session, "cm-1", 9), Outcome::Unknown, "of an epoch that is over");
+    assert_eq!(resume(&mut state, session, "cm-1", 9), Outcome::Unknown, "the epoch is stale");
     assert_eq!(resume(&mut state, next, "cm-1", 9), Outcome::Resumed { session: SessionKey { epoch: 3, ..session } });
     assert_eq!(state.len(), 1);
 }

@@ -10,7 +10,7 @@ pub struct WindowStart {
 }
 
 impl WindowStart {
-    /// Advances the window. A time before the newest one corrects that.
+    /// Advances the window to `at`. An earlier time than `newest` means that the clock jumped back, and replaces `newest`.
     pub fn turn(&mut self, at: Timestamp) {
         match self.newest {
             Timestamp(0) => *self = Self { older: at, newest: at },

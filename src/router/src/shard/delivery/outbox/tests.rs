@@ -70,7 +70,7 @@ fn managers_unacked_queue_is_restored_in_chunks_newest_first() {
     outbox.push(message("e"), 0).expect("room");
     outbox.resynchronise(Sequence(14), Sequence(10));
     assert!(outbox.lacks());
-    assert_eq!(outbox.progress(), None, "the client has not got what is not here");
+    assert_eq!(outbox.progress(), None, "progress is unknown while unacked stanzas are missing");
     outbox.restore(Sequence(14), vec![message("c"), message("d")]);
     assert!(outbox.lacks());
     outbox.restore(Sequence(13), vec![message("not joined")]);

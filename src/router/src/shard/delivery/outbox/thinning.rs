@@ -1,4 +1,4 @@
-//! Drops what a hibernating session can do without: superseded presence, chat states and subjects, and old room messages.
+//! Drops the stanzas that a hibernating session does not need: superseded presence, chat states and subjects, and old room messages.
 //!
 //! Messages of rooms without an archive are dropped only when they would fill the outbox.
 //!
@@ -12,12 +12,12 @@ use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
 use super::{BYTES_MAX, Outbox, STANZAS_MAX, Unconfirmed, outlives_session};
 
-/// The archived room messages that are kept. The busiest rooms lose theirs first.
+/// The most archived room messages that an outbox keeps. The busiest rooms lose theirs first.
 const ROOM_MESSAGES_MAX: usize = 1_000;
-/// The same in bytes.
+/// The most bytes of archived room messages that an outbox keeps.
 const ROOM_BYTES_MAX: usize = 1024 * 1024;
 
-/// A router of an older release delivers it, and clients ignore it.
+/// An empty headline that replaces a dropped stanza. A router of an older release delivers it, and clients ignore it.
 static PLACEHOLDER: LazyLock<Arc<Envelope>> =
     LazyLock::new(|| Arc::new(Envelope::new(StanzaType::Message(MessageType::Headline))));
 
@@ -40,13 +40,13 @@ fn is_groupchat(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Message(MessageType::Groupchat)
 }
 
-/// A room of another server shows that by its `<stanza-id/>` (XEP-0313 §6.1.2).
+/// Whether a room has archived a message. A room on another server signals that with a `<stanza-id/>` (XEP-0313 §6.1.2).
 fn is_archived(stanza: &Envelope) -> bool {
     const TAG: &[u8] = b"<stanza-id";
     stanza.logged > 0 || stanza.content.windows(TAG.len()).any(|bytes| bytes == TAG)
 }
 
-/// Rates stanzas, which must come newest first.
+/// Classifies stanzas by importance. They must be passed in newest first.
 #[derive(Default)]
 struct Rating<'a> {
     presences: BTreeSet<&'a str>,
@@ -77,7 +77,7 @@ impl<'a> Rating<'a> {
 }
 
 impl Outbox {
-    /// Returns how many stanzas were dropped.
+    /// Drops superseded stanzas and old room messages. Returns how many were dropped.
     pub fn thin(&mut self) -> usize {
         let mut rating = Rating::default();
         let mut worths: Vec<_> = self.stanzas.iter().rev().map(|it| rating.next(it)).collect();
@@ -147,7 +147,7 @@ impl Outbox {
     }
 }
 
-/// How many of these pairs of stanzas and bytes fit into `free`, which is reduced by them.
+/// Counts the leading (stanzas, bytes) pairs of `ranks` that fit into `free`, and subtracts them from `free`.
 fn take_fitting(ranks: &[(usize, usize)], free: &mut (usize, usize)) -> usize {
     let take = |(stanzas, bytes): &(usize, usize)| {
         *free = (free.0.checked_sub(*stanzas)?, free.1.checked_sub(*bytes)?);

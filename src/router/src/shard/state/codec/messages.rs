@@ -220,7 +220,7 @@ pub(super) struct CheckpointMessage {
 pub(super) struct RedeliveryMessage {
     #[prost(message, optional, tag = "1")]
     pub(super) key: Option<KeyMessage>,
-    /// Tag 2 is retired: it held the first of these values.
+    /// Tag 2 is retired. It held the first id of this list.
     #[prost(fixed64, repeated, tag = "3")]
     pub(super) more: Vec<u64>,
     #[prost(fixed64, repeated, tag = "4")]

@@ -389,7 +389,7 @@ mod tests {
         state.apply(commands().remove(0));
         let key = state.all().next().expect("a session").session.key;
         state.apply(Command::Change { key, change: SessionChange::Presence(Some(available())) });
-        let Command::MakeResumable { resumption, .. } = commands().remove(1) else { panic!("the second one does") };
+        let Command::MakeResumable { resumption, .. } = commands().remove(1) else { panic!("the second command is MakeResumable") };
         state.apply(Command::MakeResumable { key, resumption });
         state.apply(Command::Change { key, change: SessionChange::Slot(FLAG_SLOT, Some(Bytes::new())) });
         state.apply(Command::Change { key, change: SessionChange::Slot(Slot(191), Some("value".into())) });
