@@ -54,7 +54,7 @@ fn drain_keeps_a_resumable_session_detached_until_it_resumes_elsewhere() {
             router.send(ToManager::Close { session: session(7), epoch: Epoch(1), error }).await;
         };
         tokio::join!(left, elsewhere);
-        assert!(router.is_quiet(), "nothing was said of an end");
+        assert!(router.is_quiet(), "the session must not be reported as ended");
     });
 }
 

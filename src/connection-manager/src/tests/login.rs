@@ -49,7 +49,7 @@ fn rfc6120_starttls_login_works_from_stream_open_to_close() {
         let mut clear = Clear::connect(world.starttls()).await;
         let features = clear.open(HOSTS[0]).await;
         assert!(features.contains("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'"), "{features}");
-        assert!(!features.contains("mechanism"), "no mechanism in clear (T7): {features}");
+        assert!(!features.contains("mechanism"), "no mechanism over plaintext (T7): {features}");
         clear.send(STARTTLS).await;
         clear.expect("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await;
         let mut config = tls_config(&world);
@@ -98,7 +98,7 @@ fn failed_authentication_allows_four_retries_and_is_counted() {
         client.open(HOSTS[0]).await;
         for _ in 0..4 {
             client.send(PLAIN).await;
-            let ToRouter::Ask { request, .. } = router.next().await else { panic!("no question") };
+            let ToRouter::Ask { request, .. } = router.next().await else { panic!("expected an Ask frame") };
             let answer = Answer::Denied(SaslCondition::NotAuthorized);
             router.send(ToManager::Answered { request, answer, generation: None }).await;
             client.expect("<not-authorized/>").await;
@@ -125,7 +125,7 @@ fn auth_request_to_a_former_leader_is_retried_at_the_new_leader() {
         let mut client = Client::direct_tls(&world, HOSTS[0]).await;
         client.open(HOSTS[0]).await;
         client.send(PLAIN).await;
-        let ToRouter::Ask { request, .. } = old.next().await else { panic!("no question") };
+        let ToRouter::Ask { request, .. } = old.next().await else { panic!("expected an Ask frame") };
         let news = vesta_wire::attach::Leader { shard: SHARD, term: Term(2), node: Some(NodeId(2)) };
         let routers =
             vec![vesta_wire::attach::RouterInfo { node: NodeId(2), name: "padua".into(), address: "padua".into() }];
@@ -169,7 +169,7 @@ fn refused_bind_gets_an_error_and_can_be_retried() {
         let mut client = Client::direct_tls(&world, HOSTS[0]).await;
         client.open(HOSTS[0]).await;
         client.send(PLAIN).await;
-        let ToRouter::Ask { request, .. } = router.next().await else { panic!("no question") };
+        let ToRouter::Ask { request, .. } = router.next().await else { panic!("expected an Ask frame") };
         let answer = Answer::Accepted { server_signature: Vec::new() };
         router.send(ToManager::Answered { request, answer, generation: None }).await;
         client.expect("<success").await;
@@ -194,7 +194,7 @@ fn disconnect_during_bind_ends_the_session_immediately() {
         let mut client = Client::direct_tls(&world, HOSTS[0]).await;
         client.open(HOSTS[0]).await;
         client.send(PLAIN).await;
-        let ToRouter::Ask { request, .. } = router.next().await else { panic!("no question") };
+        let ToRouter::Ask { request, .. } = router.next().await else { panic!("expected an Ask frame") };
         let answer = Answer::Accepted { server_signature: Vec::new() };
         router.send(ToManager::Answered { request, answer, generation: None }).await;
         client.expect("<success").await;

@@ -52,7 +52,7 @@ fn a_stanza_is_delivered_when_the_client_has_acknowledged_it() {
         juliet.expect(REQUEST).await;
         router.deliver(7, 1, 2, chat("two")).await;
         juliet.expect("two</body></message>").await;
-        assert!(router.is_quiet(), "what is written is not yet delivered");
+        assert!(router.is_quiet(), "a stanza counts as delivered only once it is acked");
         juliet.send(&answer(1)).await;
         assert_eq!(router.delivered(7).await, 1);
         juliet.expect(REQUEST).await;

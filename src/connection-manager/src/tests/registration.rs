@@ -1,4 +1,4 @@
-//! The rate limit on in-band registration.
+//! Tests of the rate limit on in-band registration.
 
 use std::sync::Arc;
 

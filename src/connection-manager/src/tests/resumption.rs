@@ -28,7 +28,7 @@ fn resumed(previous: &str, handled: u32) -> String {
 pub(super) async fn resumable(world: &World, router: &mut Router) -> (Client, String, Digest) {
     let mut juliet = world.juliet(router).await;
     juliet.send(ENABLE).await;
-    let (1, Inbound::Resumable(wish)) = router.inbound(7).await else { panic!("no wish to resume") };
+    let (1, Inbound::Resumable(wish)) = router.inbound(7).await else { panic!("expected a Resumable event") };
     router.accept(7, 1).await;
     juliet.expect("<enabled xmlns='urn:xmpp:sm:3' resume='true' id='").await;
     let id = juliet.expect("'").await.trim_end_matches('\'').to_owned();
@@ -36,7 +36,7 @@ pub(super) async fn resumable(world: &World, router: &mut Router) -> (Client, St
     (juliet, id, wish.digest)
 }
 
-/// A new connection of Juliet's, authenticated.
+/// Opens a new authenticated connection for Juliet.
 async fn back(world: &World, router: &mut Router) -> Client {
     let mut juliet = Client::direct_tls(world, HOSTS[0]).await;
     tokio::join!(juliet.authenticate(), router.authenticate());
@@ -75,7 +75,7 @@ fn enabled_waits_for_router_confirmation_and_precedes_later_stanzas() {
         juliet.expect("before</body></message>").await;
         assert_eq!(router.delivered(7).await, 1);
         juliet.send(ENABLE).await;
-        let (1, Inbound::Resumable(wish)) = router.inbound(7).await else { panic!("no wish to resume") };
+        let (1, Inbound::Resumable(wish)) = router.inbound(7).await else { panic!("expected a Resumable event") };
         assert_eq!((wish.seconds, wish.sent_before), (300, Sequence(1)));
         router.deliver(7, 1, 2, chat("behind")).await;
         router.accept(7, 1).await;
@@ -91,7 +91,7 @@ fn enabled_honours_a_shorter_max_and_includes_the_location() {
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
         juliet.send("<enable xmlns='urn:xmpp:sm:3' resume='1' max='60'/>").await;
-        let (1, Inbound::Resumable(wish)) = router.inbound(7).await else { panic!("no wish to resume") };
+        let (1, Inbound::Resumable(wish)) = router.inbound(7).await else { panic!("expected a Resumable event") };
         assert_eq!(wish.seconds, 60);
         router.accept(7, 1).await;
         juliet.expect(" max='60' location='verona.example:5222'/>").await;
@@ -130,7 +130,7 @@ fn session_resumes_on_a_new_connection_without_losing_stanzas() {
         juliet.send(&resume(&id, 1)).await;
         let ToRouter::Resume { request, account, session: number, digest: proof, handled, .. } = router.next().await
         else {
-            panic!("no wish to go on")
+            panic!("expected a Resume request")
         };
         assert_eq!((account.as_str(), number, proof, handled), ("juliet@capulet.example", 7, digest, 1));
         let_go_on(&router, request, 2, 1).await;
@@ -140,7 +140,7 @@ fn session_resumes_on_a_new_connection_without_losing_stanzas() {
 
         juliet.send("<message id='2'/><r xmlns='urn:xmpp:sm:3'/>").await;
         let ToRouter::Inbound { epoch: Epoch(2), sequence: Sequence(3), .. } = router.next().await else {
-            panic!("the next stanza has the next place, in the next epoch")
+            panic!("expected the next sequence number in the new epoch")
         };
         juliet.expect("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
         juliet.send("<a xmlns='urn:xmpp:sm:3' h='2'/>").await;
@@ -175,7 +175,7 @@ fn unacked_stanzas_are_restored_to_a_new_leader() {
         let outcome = Announced::Continues { term: Term(2), accepted, lacks: true };
         router.send(ToManager::Announced { session: session(7), epoch: Epoch(1), outcome }).await;
         assert_eq!(router.delivered(7).await, 1);
-        let ToRouter::Restore { last, stanzas, .. } = router.next().await else { panic!("nothing is given back") };
+        let ToRouter::Restore { last, stanzas, .. } = router.next().await else { panic!("expected a Restore frame") };
         let contents: Vec<_> = stanzas.iter().map(|stanza| stanza.content.clone()).collect();
         assert_eq!((last, contents), (Sequence(3), vec![chat("two").content.clone(), chat("three").content.clone()]));
         is_detached(&mut router).await;

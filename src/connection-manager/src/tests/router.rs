@@ -55,7 +55,7 @@ impl AttachDialer for Dialer {
 /// The router's end of a link.
 pub(super) struct Router {
     link: RouterLink,
-    /// The term in which it binds sessions.
+    /// The term in which this router binds sessions.
     pub(super) term: Term,
 }
 
@@ -137,7 +137,7 @@ impl Router {
         self.deliver_in(1, number, term, sequence, stanza).await;
     }
 
-    /// As [`Router::deliver`], to the session in its epoch `epoch`.
+    /// Like [`Router::deliver`], but addresses the session in `epoch`.
     pub(super) async fn deliver_in(&self, epoch: u32, number: u64, term: u64, sequence: u64, stanza: Arc<Envelope>) {
         let target = Target { session: number, epoch: Epoch(epoch), sequence: Sequence(sequence) };
         self.send(ToManager::Deliver {

@@ -18,7 +18,7 @@ use crate::config::Rate;
 use crate::metrics::{ByLimit, LimitLabel};
 use crate::uplink::window::STANZAS_MAX;
 
-/// A second router, `padua`, known to the manager and linked; `verona` still leads.
+/// Announces a second router, `padua`, to the manager and accepts its link. `verona` still leads.
 async fn padua(world: &World, verona: &Router) -> Router {
     let info = RouterInfo { node: NodeId(2), name: "padua".into(), address: "padua".into() };
     verona
@@ -53,7 +53,7 @@ fn continues(term: u64, accepted: u64) -> Announced {
     Announced::Continues { term: Term(term), accepted: Sequence(accepted), lacks: false }
 }
 
-/// The frames of an unsupported version may have a different meaning.
+/// The manager must close the link, because an unsupported version may give frames a different meaning.
 #[test]
 fn link_to_a_router_with_an_unsupported_old_version_is_closed() {
     run(async {
@@ -125,7 +125,7 @@ fn sequence_gap_triggers_an_announcement_and_retransmission() {
     });
 }
 
-/// This also holds for a client without XEP-0198. Otherwise, retransmitted room messages would be wrongly treated as received.
+/// Clients without XEP-0198 are reported too. Otherwise, retransmitted room messages would be wrongly treated as received.
 #[test]
 fn p2_new_leader_is_told_which_messages_the_session_received() {
     run(async {
@@ -416,7 +416,7 @@ fn a_session_that_its_shard_does_not_know_ends_with_reset() {
         announcement(&mut router).await;
         answer(&router, Announced::Unknown).await;
         assert!(juliet.rest().await.contains("<reset "));
-        assert!(router.is_quiet(), "there is nobody to tell of the end");
+        assert!(router.is_quiet(), "the end of an unknown session is not reported");
     });
 }
 
@@ -547,7 +547,7 @@ fn plaintext_connection_works_when_tls_is_not_required() {
         let mut clear = Clear::connect(world.starttls()).await;
         let features = clear.open(HOSTS[0]).await;
         assert!(features.contains("<mechanism>SCRAM-SHA-256</mechanism>"), "{features}");
-        assert!(!features.contains("-PLUS"), "nothing to bind in clear: {features}");
+        assert!(!features.contains("-PLUS"), "no channel binding over plaintext: {features}");
         let stream = TcpStream::connect(world.direct_tls()).await.expect("a connection");
         let mut secure = Client::over(handshake(stream, tls_config(&world), HOSTS[0]).await.expect("a handshake"));
         tokio::join!(secure.log_in("balcony"), router.log_in(7));

@@ -1,4 +1,4 @@
-//! TLS as clients see it: the hybrid group, SNI, ALPN, reload, channel bindings.
+//! Tests of TLS from the client's side: the hybrid key exchange group, SNI, ALPN, certificate reload and channel bindings.
 
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ fn sni_selects_the_certificate_and_an_unknown_name_gets_the_default() {
     });
 }
 
-/// RFC 8446 §2.2. A ticket is also not valid at another virtual host.
+/// RFC 8446 §2.2: a session ticket allows resumption, but only at the virtual host that issued it.
 #[test]
 fn tls_session_resumes_only_at_the_same_virtual_host() {
     run(async {
@@ -55,7 +55,7 @@ fn tls_session_resumes_only_at_the_same_virtual_host() {
             let tcp = TcpStream::connect(world.direct_tls()).await.expect("a connection");
             let mut stream = handshake(tcp, config.clone(), host).await.expect("a handshake");
             stream.write_all(header(host).as_bytes()).await.expect("written");
-            // The ticket comes before the first answer.
+            // The server sends the ticket before its first response.
             stream.read_u8().await.expect("an answer");
             stream.get_ref().1.handshake_kind().expect("it is done")
         };

@@ -1,4 +1,4 @@
-//! Whitespace between negotiation steps, as real libraries send it.
+//! Tests of whitespace between negotiation steps, which real client libraries send.
 
 use tokio::io::AsyncWriteExt;
 

@@ -30,11 +30,11 @@ const EXPIRES_SOON: Duration = Duration::from_secs(14 * 24 * 3600);
 /// The TLS configuration of one virtual host.
 #[derive(Debug)]
 pub(crate) struct HostTls {
-    /// The host's certificate and our policy.
+    /// The rustls configuration for client streams, with the host's certificate.
     pub(crate) config: Arc<ServerConfig>,
-    /// The same, with a request for a client certificate.
+    /// Like `config`, but also requests a client certificate.
     pub(crate) mutual: Arc<ServerConfig>,
-    /// The same for HTTPS.
+    /// Like `config`, but with the ALPN protocols of HTTPS.
     pub(crate) web: Arc<ServerConfig>,
     /// The chain and key, for streams with other servers.
     pub(crate) identity: Arc<CertifiedKey>,
@@ -113,7 +113,7 @@ impl Certificates {
         self.hosts.read().values().cloned().collect()
     }
 
-    /// The host that a client named, or the default one.
+    /// Returns the TLS configuration of the host that a client named by SNI, or that of the default host.
     pub(crate) fn for_server_name(&self, name: Option<&str>) -> Arc<HostTls> {
         let hosts = self.hosts.read();
         name.and_then(|name| hosts.get(&name.to_ascii_lowercase())).unwrap_or(&self.default).loaded.load_full()
@@ -203,7 +203,7 @@ fn read(provider: &Arc<CryptoProvider>, files: &HostCertificate) -> Result<HostT
     parse(provider, files, &read_file(&files.certificate)?, &read_file(&files.key)?)
 }
 
-/// `files` only names the host, and the files in error messages.
+/// Builds a host's TLS configuration from PEM data. `files` only supplies the host name and the paths for error messages.
 fn parse(
     provider: &Arc<CryptoProvider>,
     files: &HostCertificate,
@@ -226,8 +226,8 @@ fn parse(
             .with_client_cert_verifier(verifier)
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.clone())));
         config.alpn_protocols = vec![ALPN.to_vec()];
-        // Stateless tickets (RFC 8446 §4.6.1) save a returning client half the handshake. It needs only one, because it gets the
-        // next one on that connection.
+        // Stateless tickets (RFC 8446 §4.6.1) save a returning client half the handshake. One ticket is enough, because each
+        // resumed connection issues a new one.
         config.ticketer = Ticketer::new()?;
         config.send_tls13_tickets = 1;
         Ok(config)
@@ -322,7 +322,7 @@ fn covers(name: &str, host: &str) -> bool {
     }
 }
 
-/// The virtual host as clients name it in a ClientHello: A-labels.
+/// Converts a virtual host to the ASCII form (A-labels) that clients send in a ClientHello.
 pub(crate) fn server_name(host: &str) -> String {
     idna::domain_to_ascii(host).unwrap_or_else(|_| host.to_ascii_lowercase())
 }

@@ -25,7 +25,7 @@ impl ClientCa {
     /// Reads a PEM file.
     ///
     /// # Errors
-    /// It is unreadable, or has no usable certificate.
+    /// The file is unreadable, or has no usable certificate.
     pub fn load(path: &Path) -> Result<Self, TlsError> {
         let pem = std::fs::read(path).map_err(|source| TlsError::File { path: path.into(), source })?;
         let mut roots = RootCertStore::empty();
@@ -39,7 +39,7 @@ impl ClientCa {
             .map_err(|_| TlsError::Content { path: path.into(), reason: "holds no PEM certificate".into() })
     }
 
-    /// The accounts at `host` that a valid chain names.
+    /// Returns the accounts at `host` that the client's certificate names. Empty if the chain is invalid.
     pub(crate) fn accounts(&self, chain: &[CertificateDer<'_>], host: &str) -> Vec<BareJid> {
         let Some((leaf, intermediates)) = chain.split_first() else { return Vec::new() };
         if let Err(error) = self.0.verify_client_cert(leaf, intermediates, UnixTime::now()) {

@@ -1,4 +1,4 @@
-//! Certificates for an HTTPS listener outside the connection manager, which is the console's.
+//! Certificates for the console's HTTPS listener, which runs outside the connection manager.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ impl HttpsCertificates {
     /// Replaces a host's self-signed certificate with a chain and a key in PEM.
     ///
     /// # Errors
-    /// They are invalid, or cannot be written.
+    /// The chain or the key is invalid, or cannot be written.
     pub fn install(&self, host: &str, chain: &str, key: &str) -> Result<(), TlsError> {
         self.0.install(host, chain, key)
     }

@@ -43,7 +43,7 @@ pub enum TlsError {
     Content {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The problem with the file's content.
         reason: String,
     },
     /// The certificate and key do not match, or the key type is unsupported.
@@ -53,7 +53,7 @@ pub enum TlsError {
         certificate: PathBuf,
         /// The key's file.
         key: PathBuf,
-        /// What is wrong with them.
+        /// Why the certificate and key cannot be used together.
         reason: String,
     },
     /// A self-signed certificate could not be made.

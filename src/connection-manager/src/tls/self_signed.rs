@@ -54,15 +54,15 @@ pub(super) fn replace(files: &HostCertificate, certificate: &str, key: &str) -> 
     })
 }
 
-/// In PEM.
+/// A generated certificate chain with its key and its CA certificate, all in PEM.
 pub(super) struct Issued {
-    /// The certificate and then the CA's, so that a program can also be given this as the certificates to trust.
+    /// The host's certificate followed by the CA's, so that the file also works as a client's trust store.
     pub(super) chain: String,
     pub(super) key: String,
     ca: String,
 }
 
-/// The keys are ECDSA P-256, and the host is the certificate's only name.
+/// Generates a CA and a certificate for `host`. The keys are ECDSA P-256, and the host is the certificate's only name.
 pub(super) fn generate(host: &str) -> Result<Issued, TlsError> {
     let failed =
         |error: &dyn std::fmt::Display| TlsError::SelfSigned { host: host.to_owned(), reason: error.to_string() };
@@ -92,7 +92,7 @@ fn issue(name: &str) -> Result<Issued, rcgen::Error> {
     Ok(Issued { chain: params.signed_by(&key, &ca)?.pem() + &ca.pem(), key: key.serialize_pem(), ca: ca.pem() })
 }
 
-/// A type of name without a constraint would be unrestricted (RFC 5280 §4.2.1.10).
+/// Restricts the CA to `name`. Both DNS names and IP addresses need a constraint, or they are unrestricted (RFC 5280 §4.2.1.10).
 fn constraints(name: &str) -> NameConstraints {
     let subnet = |address, prefix| GeneralSubtree::IpAddress(CidrSubnet::from_addr_prefix(address, prefix));
     match name.parse::<IpAddr>() {

@@ -93,7 +93,7 @@ impl Uplink {
         if let Announced::Continues { term, .. } = outcome
             && term < self.routes.read().term(id.shard)
         {
-            return; // Of an earlier leadership: the session is announced to the next one.
+            return; // The reply is from an earlier term. The session is announced to the new leader.
         }
         if session.announced(epoch, outcome, link, &self.metrics.ack) {
             self.sessions.remove(&session);

@@ -73,7 +73,7 @@ impl RouterLink {
         })
     }
 
-    /// The frames that wait to be sent.
+    /// The fill level of the link's send queue, for the metrics.
     pub(super) fn level(&self) -> vesta_telemetry::Level {
         vesta_wire::link::level(&self.sender)
     }
@@ -86,7 +86,7 @@ impl RouterLink {
         })
     }
 
-    /// Records the receipt for a stanza that was either taken (and retained as far as necessary) or refused.
+    /// Records the receipt number of a stanza from the router, and whether the manager took responsibility for it or refused it.
     pub(super) fn came(&self, receipt: u64, is_taken: bool) {
         if receipt == 0 {
             return;

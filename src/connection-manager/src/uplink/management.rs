@@ -1,7 +1,7 @@
 //! XEP-0198 state of one session's stream: acks owed to the client, ack requests sent to it, and its unacked stanzas.
 //!
 //! A client that cannot resume is asked for an ack immediately, so that few stanzas are delivered twice if its connection breaks. A client
-//! that can resume is asked when [`ASK_STANZAS`] stanzas are unacked, and for fewer at the sweep of idle sessions.
+//! that can resume is asked when [`ACK_REQUEST_STANZAS`] stanzas are unacked, and for fewer at the sweep of idle sessions.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,20 +12,20 @@ use vesta_xmpp::management::{Counters, Resumable, TooMany};
 
 /// A resumable client is asked for an ack when this many stanzas are unacked.
 const ASK_STANZAS: u64 = 8;
-/// A client is asked after this many bytes even while an earlier request is unanswered. So a slow one shows its progress through a backlog,
-/// and the router refuses a flood instead of ending its session.
+/// An ack is requested after this many bytes even while an earlier request is unanswered. A slow client thus reports its progress through
+/// a backlog, and the router rejects a flood of stanzas instead of ending that client's session.
 const ASK_BYTES: u32 = 32 * 1024;
-/// Unwritten or unacked bytes at which a client's burst is held back. With the answers in flight, the outbox stays below its 4 MiB.
+/// Unwritten or unacked bytes at which a client's burst is throttled. Even with the responses in flight, the outbox stays below 4 MiB.
 pub(crate) const BACKLOG_BYTES: usize = 1024 * 1024;
-/// The same in unacked stanzas, of the outbox's 2,000.
+/// Unacked stanzas at which a client's burst is throttled. The outbox holds 2,000.
 const BACKLOG_STANZAS: usize = 900;
-/// Sweeps without an ack after which a backlog no longer holds anything back.
+/// After this many sweeps without an ack, a backlog no longer throttles the client.
 const STALLED_SWEEPS: u8 = 2;
 /// Limits on one chunk of unacked stanzas restored to a router: the number of stanzas, and the approximate bytes.
 const PIECE_STANZAS: usize = 64;
 const PIECE_BYTES: usize = 256 * 1024;
 
-/// The XEP-0198 state of a stream. It does no I/O: the owner writes the elements that it asks for.
+/// The XEP-0198 state of a stream. It does no I/O: the session writes the acks and ack requests.
 #[derive(Debug)]
 pub(super) struct Management {
     counters: Counters,
@@ -35,7 +35,7 @@ pub(super) struct Management {
     awaits: bool,
     /// The last sequence number covered by an ack request.
     asked: u64,
-    /// The bytes that have come since.
+    /// The bytes queued for the client since the last ack request.
     unasked_bytes: u32,
     /// The unacked queue, oldest first, up to the last frame received. It mirrors the router's outbox, which bounds it.
     unacked_queue: VecDeque<Arc<Envelope>>,
@@ -86,7 +86,7 @@ impl Management {
         }
     }
 
-    /// Handles the client's ack request, and returns the count up to `accepted`. `is_behind` means that later stanzas are not accepted yet.
+    /// Handles the client's ack request, and returns the count up to `accepted`. `has_unaccepted`: later stanzas are not accepted yet.
     pub(super) fn requested(&mut self, accepted: Sequence, is_behind: bool) -> u32 {
         self.owes = is_behind;
         self.counters.handled(accepted.0)
@@ -116,7 +116,7 @@ impl Management {
         }
     }
 
-    /// For how long after the loss of its connection the client may resume, in seconds; `None`: it may not.
+    /// The resumption timeout in seconds, from the loss of the connection. `None` if the session is not resumable.
     pub(super) fn resumable_for(&self) -> Option<u32> {
         match self.resumption {
             Resumption::Granted(seconds) => Some(seconds),
@@ -142,7 +142,7 @@ impl Management {
         self.asks_for(sent, enough)
     }
 
-    /// Like [`Management::asks`], but a single unacked stanza is enough.
+    /// Like [`StreamManagement::should_request_ack`], but a single unacked stanza is enough.
     pub(super) fn asks_at_last(&mut self, sent: Sequence) -> bool {
         !matches!(self.resumption, Resumption::Asked(..)) && self.asks_for(sent, 1)
     }
@@ -155,7 +155,7 @@ impl Management {
         is_due
     }
 
-    /// Whether a request must follow the stanza `sent`, because of [`ASK_BYTES`].
+    /// Whether an ack request must directly follow the stanza `sent`, because [`ACK_REQUEST_BYTES`] is reached.
     pub(super) fn asks_in_between(&mut self, sent: Sequence) -> bool {
         let is_due = self.unasked_bytes >= ASK_BYTES && !matches!(self.resumption, Resumption::Asked(..));
         if is_due {
@@ -207,12 +207,12 @@ impl Management {
             && self.stalled_sweeps < STALLED_SWEEPS
     }
 
-    /// Whether `<enabled/>` is still held back, and with it everything else for the client.
+    /// Whether `<enabled/>` still waits for the router's confirmation. All later output to the client waits with it.
     pub(super) fn is_enabling(&self) -> bool {
         matches!(self.resumption, Resumption::Asked(..))
     }
 
-    /// Called at each sweep. A client that never acknowledges is not slowed for ever: its outbox overflows instead.
+    /// Counts a sweep that found a backlog. A client that never acks is not throttled forever: its outbox overflows instead.
     pub(super) fn sweep(&mut self) {
         self.stalled_sweeps += u8::from(self.has_backlog());
     }
@@ -293,7 +293,7 @@ mod tests {
         let mut management = Management::counting(Counters::new(0, 0), Resumption::Granted(300));
         assert!(!management.asks(Sequence(ASK_STANZAS - 1)));
         assert!(management.asks_at_last(Sequence(ASK_STANZAS - 1)));
-        assert!(!management.asks(Sequence(2 * ASK_STANZAS)), "one question at a time");
+        assert!(!management.asks(Sequence(2 * ASK_STANZAS)), "one ack request at a time");
         management.answered(7, Sequence(2 * ASK_STANZAS)).expect("not too many");
         assert!(management.asks(Sequence(2 * ASK_STANZAS)));
         assert!(!management.asks_at_last(Sequence(2 * ASK_STANZAS)));
@@ -307,11 +307,11 @@ mod tests {
         let received = Sequence(100 + count as u64);
         management.answered(3, received).expect("not too many");
         management.restore(Some(received));
-        let (last, newest) = management.next_piece().expect("a piece");
+        let (last, newest) = management.next_piece().expect("a chunk");
         assert_eq!((last, newest.len(), newest.last()), (received, PIECE_STANZAS, Some(&message(count))));
         management.answered(5, received).expect("not too many");
         management.keep(message(count + 1));
-        let (last, oldest) = management.next_piece().expect("a piece");
+        let (last, oldest) = management.next_piece().expect("a chunk");
         assert_eq!(last, Sequence(110));
         assert_eq!(oldest, (6..=10).map(message).collect::<Vec<_>>());
         assert!(!management.restores() && management.next_piece().is_none());
@@ -351,6 +351,6 @@ mod tests {
         assert_eq!(management.acknowledged(), Sequence(5));
         assert!(management.asks(Sequence(7)));
         management.answered(1, Sequence(7)).expect("not too many");
-        assert!(!management.asks(Sequence(7)), "whoever answers less than it was sent is asked with the next stanza");
+        assert!(!management.asks(Sequence(7)), "after a partial ack, the next request waits for a new stanza");
     }
 }

@@ -70,7 +70,7 @@ pub(crate) struct Uplink {
     changes: watch::Sender<u64>,
     sessions: Registry,
     relays: relay::Relays,
-    /// Takes the routers' requests to open streams to other servers.
+    /// Receives the routers' requests to open streams to other servers.
     dials: std::sync::OnceLock<tokio::sync::mpsc::Sender<vesta_xmpp::BareJid>>,
     /// Shards whose presumed leader denied being the leader. Their sessions are announced again when it reports that it leads, or after a
     /// short delay.
@@ -149,7 +149,7 @@ impl Uplink {
         *self.given_up.write() = shards;
     }
 
-    /// Waits until [`Uplink::is_complete`].
+    /// Waits until [`Uplink::reaches_all_leaders`].
     pub(crate) async fn complete(&self) {
         let mut changes = self.changes.subscribe();
         while !self.is_complete() && changes.changed().await.is_ok() {}

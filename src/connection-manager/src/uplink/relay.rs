@@ -13,7 +13,7 @@ use vesta_xmpp::hash::HashMap;
 use super::Uplink;
 use super::link::RouterLink;
 
-/// How often a pending request checks that its recipient and its router are still there.
+/// How often a pending request probes that its recipient and its router are still reachable.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 /// Requests from other managers that wait to be dispatched. Further ones are dropped, and time out.
 const INCOMING_MAX: usize = 4096;
@@ -39,7 +39,7 @@ impl Incoming {
         self.request.payload.clone()
     }
 
-    /// If the link is lost, the requester notices that by itself.
+    /// Sends the response. A lost link is ignored, because the requester detects the loss itself.
     pub(crate) async fn respond(self, payload: Bytes) {
         self.link.send(ToRouter::Relay(Relay { kind: RelayKind::Response, payload, ..self.request })).await;
     }
@@ -82,7 +82,7 @@ impl Uplink {
         self.manager.incarnation
     }
 
-    /// The requests from other managers. Only the first call's receiver gets them.
+    /// Returns the queue of requests from other managers. Only the receiver from the first call gets requests.
     pub(crate) fn relayed_requests(&self) -> mpsc::Receiver<Incoming> {
         let (sender, receiver) = mpsc::channel(INCOMING_MAX);
         self.relays.incoming.get_or_init(|| sender);

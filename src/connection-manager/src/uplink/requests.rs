@@ -28,8 +28,9 @@ const RETRY_MAX: Duration = Duration::from_secs(1);
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Uplink {
-    /// Has an attempt verified. If no router answers in time, the verdict is `temporary-auth-failure` (RFC 6120 §6.5.11).
-    /// `is_internal` says that the host's passwords are all stored ones. A grant comes with its credential generation.
+    /// Asks the account's leader to verify a login attempt, and returns the verdict with the credential generation if it is accepted.
+    /// If no router answers in time, the verdict is `temporary-auth-failure` (RFC 6120 §6.5.11). `is_internal` means that the host uses
+    /// only stored passwords.
     pub(crate) async fn verify(
         &self,
         mut attempt: Box<Attempt>,
@@ -75,7 +76,7 @@ impl Uplink {
         }
     }
 
-    /// `false` during a rolling upgrade from release 0.1.0.
+    /// Whether all linked routers understand `Login` frames. `false` during a rolling upgrade from release 0.1.0.
     pub(crate) fn supports_login_frames(&self) -> bool {
         self.routes.read().links().iter().all(|link| link.version >= LOGIN_VERSION)
     }
@@ -166,7 +167,7 @@ impl Uplink {
     /// Sends this manager's own request to the entity `local` of the service `subdomain.host`, and returns the response's payload.
     ///
     /// # Errors
-    /// The service's, or `resource-constraint` if no router answers in time.
+    /// The service's error, or `resource-constraint` if no router answers in time.
     pub(crate) async fn call(
         &self,
         (local, subdomain, host): (Option<&str>, &str, &str),
@@ -177,7 +178,7 @@ impl Uplink {
         self.call_at(entity, request).await
     }
 
-    /// The same for any address.
+    /// Like [`Uplink::call_service`], but for any bare JID.
     pub(crate) async fn call_at(&self, entity: BareJid, request: &Element) -> Result<Option<Element>, StanzaError> {
         let response = self.register(entity, Envelope::iq(IqType::Set, "call", Some(request))).await;
         let response = response.and_then(|it| it.to_element().ok()).ok_or(Condition::InternalServerError)?;
@@ -209,7 +210,7 @@ impl Uplink {
         }
     }
 
-    /// The queues that routers want streams for. Only the first call's receiver gets them.
+    /// Returns the routers' requests to open a stream for a peer's queue. Only the receiver from the first call gets requests.
     pub(crate) fn dial_requests(&self) -> tokio::sync::mpsc::Receiver<BareJid> {
         let (sender, receiver) = tokio::sync::mpsc::channel(4096);
         self.dials.get_or_init(|| sender);

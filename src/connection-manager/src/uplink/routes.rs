@@ -78,7 +78,7 @@ impl Routes {
         true
     }
 
-    /// The frames that wait on all links.
+    /// The combined fill level of all links' send queues, for the metrics.
     pub(super) fn level(&self) -> vesta_telemetry::Level {
         self.links.values().map(|link| link.level()).collect()
     }

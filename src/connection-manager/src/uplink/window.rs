@@ -1,5 +1,5 @@
 //! The events from a session's client that no router has accepted yet. They are kept for retransmission, and released to the router
-//! slowly enough that their answers fit into the session's outbox.
+//! slowly enough that their responses fit into the session's outbox.
 
 use std::collections::VecDeque;
 
@@ -9,21 +9,21 @@ use vesta_wire::attach::Inbound;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
 
-/// The most events in flight to the router. With that many unaccepted, the client's socket is read no further.
+/// The maximum number of events in flight to the router. At this many unaccepted events, reads from the client's socket pause.
 pub(crate) const STANZAS_MAX: usize = 256;
 // The whole window may be retransmitted, so it must fit in the recipients' deduplication window.
 const _: () = assert!(STANZAS_MAX as u64 <= vesta_wire::postmarks::SPAN);
-/// The same limit in bytes.
+/// The maximum bytes in flight to the router.
 pub(crate) const BYTES_MAX: usize = 1024 * 1024;
-/// The most requests in flight whose answers may be large: an archive page has up to 512 KiB, and an outbox 4 MiB.
+/// The maximum number of in-flight requests whose responses may be large: an archive page has up to 512 KiB, and an outbox 4 MiB.
 pub(crate) const REQUESTS_MAX: usize = 4;
-/// How far the socket is read to find the client's acks, which are behind its other stanzas: events and bytes.
+/// Limits, in events and in bytes, on reading ahead to reach the client's acks, which follow its other stanzas on the socket.
 const READ_AHEAD_STANZAS: usize = 16_384;
 const READ_AHEAD_BYTES: usize = 4 * 1024 * 1024;
 /// The capacity that an empty window may keep, in events.
 const IDLE_CAPACITY: usize = 4;
 
-/// The events behind the last accepted one, in order.
+/// The events after the last accepted one, in order.
 #[derive(Debug, Default)]
 pub(super) struct Window {
     accepted: Sequence,
@@ -90,12 +90,12 @@ impl Window {
         usize::from(self.sent) < self.events.len()
     }
 
-    /// Whether the next event was sent to an earlier leader. The new leader waits for those, so they are never held back.
+    /// Whether the next event was sent to an earlier leader. The new leader waits for such events, so they are never throttled.
     pub(super) fn has_retransmission(&self) -> bool {
         self.sent < self.released
     }
 
-    /// Whether there is a next event, and the limits on events in flight let it go.
+    /// Whether there is an unsent event that the limits on in-flight events allow to be sent.
     pub(super) fn may_release(&self) -> bool {
         let sent = usize::from(self.sent);
         let Some(next) = self.events.get(sent) else { return false };
@@ -168,7 +168,7 @@ fn weight(event: &Inbound) -> u32 {
     }
 }
 
-/// Whether the server itself answers the event, possibly with far more bytes than it has.
+/// Whether the server itself answers the event, possibly with a response far larger than the request.
 fn is_request(event: &Inbound) -> bool {
     let Inbound::Stanza(stanza, _) = event else { return false };
     let has_payload = |namespace| stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == namespace);

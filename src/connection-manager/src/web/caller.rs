@@ -1,4 +1,4 @@
-//! Who has sent a request: the client's address behind proxies, and the origin of its page (T42).
+//! Identifies a request's sender: the client's address behind proxies, and the origin of its page (T42).
 
 use std::net::IpAddr;
 
@@ -10,7 +10,7 @@ use vesta_common::client_address::behind_proxies;
 use super::{Request, Web};
 use crate::tls::certificates::server_name;
 
-/// The last address in `X-Forwarded-For` that is not a trusted proxy's. The client itself may have written those before it.
+/// The last address in `X-Forwarded-For` that is not a trusted proxy's. The client can forge the addresses before it.
 pub(super) fn address(peer: IpAddr, headers: &HeaderMap, is_trusted: impl Fn(IpAddr) -> bool) -> IpAddr {
     behind_proxies(peer, headers.get_all("x-forwarded-for").iter().map(HeaderValue::as_bytes), is_trusted)
 }

@@ -14,9 +14,9 @@ pub struct WebConfig {
     pub http: Vec<SocketAddr>,
     /// Listen addresses for HTTPS.
     pub https: Vec<SocketAddr>,
-    /// Those addresses that are skipped with a warning if they are taken.
+    /// The listen addresses that are skipped with a warning if their port is in use.
     pub optional: Vec<SocketAddr>,
-    /// The URL at which clients reach the listener. `None`: the one that each request has used.
+    /// The URL at which clients reach the listener. `None`: derive it from each request.
     pub public_url: Option<Url>,
     /// The addresses of that URL's host, for XEP-0487.
     pub public_ips: Vec<IpAddr>,
@@ -33,14 +33,14 @@ pub struct WebConfig {
 pub struct ChatConfig {
     /// The directory with the files of Converse.js.
     pub directory: PathBuf,
-    /// The command that installs them, shown while they are missing.
+    /// The command that installs Converse.js. The page shows it while the files are missing.
     pub install_command: String,
 }
 
-/// Uploaded files.
+/// The settings for uploaded files.
 #[derive(Clone, Debug)]
 pub struct FilesConfig {
-    /// Where their bytes are.
+    /// Where the files' contents are stored.
     pub storage: Storage,
     /// How often the bytes of expired files are deleted.
     pub sweep_interval: Duration,
@@ -55,7 +55,7 @@ pub enum Storage {
     S3(S3Config),
 }
 
-/// An S3 bucket. The `AWS_*` environment variables supply what is not set here.
+/// An S3 bucket. Unset fields are taken from the `AWS_*` environment variables.
 #[derive(Clone, Debug)]
 pub struct S3Config {
     /// The bucket's name.

@@ -45,7 +45,7 @@ const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
 type Request = http::Request<hyper::body::Incoming>;
 
-/// An error response, with a sentence for the person who sees it.
+/// An HTTP error response: a status code and a human-readable message.
 #[derive(Debug)]
 struct Failure(StatusCode, String);
 
@@ -59,7 +59,7 @@ impl Failure {
     }
 }
 
-/// The error of a request to a router.
+/// Maps a router's stanza error to an HTTP status.
 impl From<StanzaError> for Failure {
     fn from(error: StanzaError) -> Self {
         let status = match error.condition {
@@ -115,7 +115,7 @@ impl Web {
         }
     }
 
-    /// Serves other managers' requests for this one's BOSH sessions and bytestreams.
+    /// Serves the requests that other managers relay for this manager's BOSH sessions and bytestreams.
     async fn serve_relayed(self: Arc<Self>) {
         let mut requests = self.shared.uplink.relayed_requests();
         while let Some(request) = requests.recv().await {
@@ -139,7 +139,7 @@ impl Web {
         });
     }
 
-    /// The refusal of a request whose address or account is over its share of a pool.
+    /// Counts and returns the 429 response for an address or account that has exceeded its share of a resource pool.
     fn over_share(&self, text: impl Into<String>) -> Failure {
         self.shared.metrics.limit(crate::metrics::LimitLabel::Share);
         Failure::new(StatusCode::TOO_MANY_REQUESTS, text)
@@ -160,7 +160,7 @@ impl Web {
     pub(crate) async fn stop(&self) {
         self.connections.close();
         self.tasks.close();
-        // Connections that take longer are cut below.
+        // Connections that take longer are cancelled below.
         let _ = timeout(STOP_TIMEOUT, self.connections.wait()).await;
         self.stop.cancel();
         self.connections.wait().await;

@@ -13,7 +13,7 @@ pub(super) const PREFIX: &str = "/modules/";
 const NAMESPACE: &str = "urn:vesta:http";
 const BODY_BYTES_MAX: usize = 16 * 1024;
 const TARGET_BYTES_MAX: usize = 4 * 1024;
-/// The responses have the chat page's origin.
+/// Forbids scripts, because module responses share their origin with the chat page.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; sandbox allow-forms";
 
 pub(super) async fn respond(web: &Web, request: Request) -> Result<Response, Failure> {

@@ -48,7 +48,7 @@ impl Route {
         }
     }
 
-    /// Its metric label, and the methods that it allows.
+    /// The route's metric label and its allowed methods.
     fn describe(self) -> (&'static str, &'static str) {
         match self {
             Route::WebSocket => ("websocket", "GET"),

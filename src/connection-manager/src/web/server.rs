@@ -22,7 +22,7 @@ use crate::tls;
 
 /// A connection without a new request for this long is closed. Proxies commonly close theirs after 60 s.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
-/// How long the requests in progress may then take.
+/// How long requests in progress may continue after a connection's graceful shutdown begins.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
 /// The largest request head, and the buffer size for bodies.
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -38,7 +38,7 @@ pub(crate) enum Scheme {
     AcmeOnly,
 }
 
-/// What the requests of one connection share.
+/// The state shared by the requests of one HTTP connection.
 pub(super) struct Connection {
     pub(super) peer: IpAddr,
     pub(super) scheme: Scheme,
@@ -139,7 +139,7 @@ impl Web {
         timeout(TRANSFER_TIMEOUT, server).await.ok()
     }
 
-    /// Waits in the same queue as the handshakes of other clients.
+    /// Performs the TLS handshake. It waits in the same admission queue as the handshakes of XMPP clients.
     async fn handshake(
         &self,
         stream: TcpStream,

@@ -27,11 +27,11 @@ pub struct Account {
     pub(crate) log: AccountLog,
     /// The filters' rules, once they are loaded.
     pub(crate) rules: Option<RuleSet>,
-    /// Whether a [watcher](crate::hooks::Watcher) has selected it. Loaded with the rules.
+    /// Whether a [watcher](crate::hooks::Watcher) has selected the account. Loaded with the rules.
     pub(crate) is_watched: bool,
-    /// Cached only while it has sessions, because only then is it told of changes.
+    /// The account's shared groups. Cached only while the account has sessions, because only then is it notified of changes.
     pub(crate) groups: Option<Groups>,
-    /// A Bloom filter of the keys of its values. Most accounts lack most values, and one query then serves all modules.
+    /// A Bloom filter of the keys of the account's stored values. Most values are absent, so one query then serves all modules.
     keys: Option<AtomicU64>,
     lingers: bool,
     pub(crate) timers: Timers,
@@ -90,7 +90,7 @@ impl Account {
         Ok(self.keys.as_ref().is_some_and(|bits| bits.load(Ordering::Relaxed) & key_bit(key) != 0))
     }
 
-    /// Must be called before the changes are written.
+    /// Adds the changes' keys to the Bloom filter. Must be called before the changes are written.
     pub(crate) fn note_keys(&self, changes: &[Change]) {
         for change in changes {
             if let (Change::DataPut { key, .. }, Some(bits)) = (change, &self.keys) {
@@ -147,7 +147,7 @@ impl Account {
         }
     }
 
-    /// Whether the account is known not to exist, without asking the store. Its sessions outlive it by a moment.
+    /// Whether the account is known not to exist, without asking the store. A removed account's sessions briefly remain.
     pub(crate) fn is_known_missing(&self) -> bool {
         self.exists == Some(false)
     }

@@ -10,7 +10,7 @@ use super::hooks::Context;
 use crate::data::roster::Roster;
 use crate::data::store::StoreError;
 
-/// See [`Context::contacts`].
+/// An account's roster combined with its shared groups. Returned by [`Context::contacts`].
 pub struct Contacts<'a> {
     account: BareJid,
     roster: Cow<'a, Roster>,
@@ -40,7 +40,7 @@ impl Contacts<'_> {
         personal.chain(self.groups.mates(&self.account)).collect()
     }
 
-    /// Those whose presence the account is subscribed to: by its roster, and only through its groups.
+    /// The contacts whose presence the account is subscribed to, in two lists: through the roster, and only through shared groups.
     pub fn subscriptions(&self) -> (Vec<Jid>, Vec<Jid>) {
         let mut mates = self.groups.mates(&self.account);
         mates.retain(|mate| !self.roster.we_see(mate));

@@ -1,4 +1,4 @@
-//! What a handler is given: the account that the event belongs to, and everything that a module can do.
+//! The context that handlers receive: the event's account, and the operations available to modules.
 
 use std::collections::BTreeMap;
 use std::hash::Hash;
@@ -30,7 +30,7 @@ use crate::data::time::Timestamp;
 pub struct Context<'a> {
     pub(crate) ports: &'a dyn Ports,
     pub(crate) deployment: &'a Deployment,
-    /// The account that the event belongs to, and what is cached of it. See [`Scope`](super::hooks::Scope) for whose it is.
+    /// The account that the event belongs to, with its caches. [`Scope`](super::hooks::Scope) says which account that is for an IQ.
     pub account: &'a mut Account,
     /// The virtual host.
     pub host: &'a Host,
@@ -56,7 +56,7 @@ impl<'a> Context<'a> {
         self.ports.now()
     }
 
-    /// A random 128-bit identifier that can stand in an attribute.
+    /// A random 128-bit identifier that is safe to use in an XML attribute.
     pub fn random_id(&self) -> String {
         self.ports.random_id()
     }
@@ -71,7 +71,7 @@ impl<'a> Context<'a> {
         self.ports.recent().name(value)
     }
 
-    /// Who owns a domain, if there is a route to it.
+    /// The kind of a domain. `None` if there is no route to it.
     pub fn domain_kind(&self, domain: &str) -> Option<DomainKind> {
         self.ports.domain_kind(domain)
     }
@@ -101,7 +101,7 @@ impl<'a> Context<'a> {
         self.ports.store()
     }
 
-    /// One of the account's values. An absent one usually costs no query.
+    /// Reads one of the account's stored values. A missing value usually costs no query.
     pub async fn data(&mut self, key: &str) -> Result<Option<Bytes>, StoreError> {
         match self.account.may_have(self.ports, key).await? {
             true => self.store().data(&self.account.jid, key).await,
@@ -109,7 +109,7 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Waits until no write of an earlier leader can still arrive. Call it before caching what [`Context::store`] returns.
+    /// Waits until no write of an earlier leader can still arrive. Call it before caching data read from [`Context::store`].
     pub async fn fence_off(&self) -> Result<(), StoreError> {
         self.ports.heed(self.ports.fence_off(&self.account.jid).await)
     }
@@ -164,7 +164,7 @@ impl<'a> Context<'a> {
         self.account.waiting_messages(self.ports).await
     }
 
-    /// How many of them are from this sender. It costs a query, and one that is just being stored may count twice.
+    /// How many offline messages are from `sender`. This costs a query, and a message that is being stored may count twice.
     pub async fn offline_messages_from(&self, sender: &BareJid) -> Result<u64, StoreError> {
         let (pending, peer) = (self.account.log.offline_writes_from(sender) as u64, Some(sender.clone().into()));
         let query =

@@ -1,4 +1,4 @@
-//! The virtual hosts with their hooks and services: all that an event can know beyond its own account.
+//! The configuration shared by all events: the virtual hosts with their hooks, services and routes.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -69,7 +69,7 @@ impl Deployment {
         }
     }
 
-    /// See [`Engine::data_owners`](crate::Engine::data_owners).
+    /// Maps each host and service domain to the virtual host that owns its data ([`Engine::data_owners`](crate::Engine::data_owners)).
     pub(crate) fn data_owners(&self) -> BTreeMap<String, String> {
         let claims = self.hosts.iter().flat_map(|(host, hooks)| {
             let domains = hooks.services.iter().map(|(domain, _)| domain).chain(&hooks.reserved_domains);
@@ -95,7 +95,7 @@ impl Deployment {
         self.hosts.get(domain).or_else(of_service)
     }
 
-    /// As [`Deployment::governing`], but also for the domain of a disabled service.
+    /// Like [`Deployment::hooks_for`], but also for the domain of a disabled service.
     pub(crate) fn owning(&self, domain: &str) -> Option<&Hooks> {
         self.governing(domain).or_else(|| self.hosts.get(self.data_owners().get(domain)?))
     }

@@ -96,7 +96,7 @@ pub trait DiscoNodes: Send + Sync {
     /// Answers a disco#info or disco#items `query` that names a node. `Ok(None)`: it is not this module's node.
     async fn node(&self, context: &mut Context<'_>, request: &IqRequest<'_>, query: &Element) -> IqAnswer;
 
-    /// The items to add to the list without a node.
+    /// The items to add to a disco#items response for a query without a node.
     async fn items(&self, _: &mut Context<'_>, _: &IqRequest<'_>) -> Result<Vec<DiscoItem>, StanzaError> {
         Ok(Vec::new())
     }

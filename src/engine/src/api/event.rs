@@ -78,9 +78,9 @@ pub struct Signal {
     pub name: &'static str,
     /// The account or entity that sends it.
     pub from: BareJid,
-    /// What it is about.
+    /// The subject of the signal, as defined by the sending module.
     pub topic: Box<str>,
-    /// XML, or nothing.
+    /// The payload as XML. May be empty.
     pub body: Bytes,
 }
 
@@ -123,16 +123,16 @@ pub struct SessionEnded {
     pub session: Arc<Session>,
 }
 
-/// See [`Hooks::session_activity`](super::hooks::Hooks::session_activity).
+/// A session was detached or resumed, or its client became inactive or active.
 #[derive(Debug)]
 pub struct SessionActivity {
     /// The session's current state.
     pub session: Arc<Session>,
-    /// What has changed.
+    /// The session's new activity state.
     pub activity: Activity,
 }
 
-/// The delay of [`Context::after`](super::hooks::Context::after) is over.
+/// A timer set with [`Context::after`](super::hooks::Context::after) has expired.
 #[derive(Debug)]
 pub struct Timer;
 
@@ -147,7 +147,7 @@ pub struct IqResponse {
 #[derive(Debug)]
 pub struct AccountRemoved;
 
-/// See [`Hooks::access_ended`](super::hooks::Hooks::access_ended).
+/// The account's earlier logins, or those of one device, are revoked ([`Hooks::access_ended`](super::hooks::Hooks::access_ended)).
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct AccessEnded {
@@ -155,7 +155,7 @@ pub struct AccessEnded {
     pub device: Option<String>,
 }
 
-/// See [`Hooks::grantee_removed`](super::hooks::Hooks::grantee_removed).
+/// An account that held a grant has been removed ([`Hooks::grantee_removed`](super::hooks::Hooks::grantee_removed)).
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct GranteeRemoved {
@@ -170,7 +170,7 @@ pub struct IqRequest<'a> {
     pub stanza: &'a Envelope,
     /// The requester, usually a full JID.
     pub from: &'a Jid,
-    /// Whom.
+    /// The request's addressee: the server, the sender's own account or another account.
     pub scope: Scope,
 }
 

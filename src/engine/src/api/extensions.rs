@@ -1,4 +1,4 @@
-//! What a module can ask of rules, plug-ins and webhooks.
+//! A module's access to the operator's rules, plug-ins and webhooks.
 
 use std::sync::Arc;
 

@@ -22,20 +22,20 @@ pub enum Direction {
     Outbound,
 }
 
-/// What happens to a stanza.
+/// A filter's decision on a stanza.
 #[derive(Debug)]
 pub enum Ruling {
-    /// It goes on.
+    /// The stanza is allowed.
     Pass,
-    /// It is dropped silently.
+    /// The stanza is dropped silently.
     Drop,
-    /// It is dropped, and its sender gets this error stanza. The error is not sent for stanzas that the server made or stored.
+    /// The stanza is dropped, and its sender gets this error. The error is not sent for stanzas that the server made or stored.
     Refuse(Box<Envelope>),
 }
 
 /// One account's rules.
 pub trait Rules: Debug + Send + Sync {
-    /// Rules on a stanza from or to `peer`. A broadcast has no `to`.
+    /// Decides on a stanza from or to `peer`. A broadcast has no `to`.
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> Ruling;
 }
 
@@ -64,12 +64,12 @@ impl RuleSet {
     }
 }
 
-/// Sees the messages of the accounts that it selects. Other accounts cost nothing.
+/// Observes the messages of the accounts that it selects. It adds no overhead for other accounts.
 #[async_trait]
 pub trait Watcher: Send + Sync {
     /// Whether to watch the context's account. Asked when its filters are loaded.
     async fn watches(&self, context: &mut Context<'_>) -> Result<bool, StoreError>;
 
-    /// A message has been delivered or stored offline. Broadcasts to an active session are left out.
+    /// Called after a message has been delivered or stored offline. Not called for broadcasts to an active session.
     async fn message(&self, context: &mut Context<'_>, stanza: &Envelope);
 }

@@ -13,18 +13,18 @@ use vesta_xmpp::{BareJid, Jid};
 use super::hooks::Context;
 use crate::data::store::StoreError;
 
-/// A group.
+/// A shared roster group.
 #[derive(Debug)]
 pub struct Group {
     /// The roster group that its members are shown in.
     pub name: String,
     /// Changes whenever the name or the members change.
     pub version: String,
-    /// Bare JIDs.
+    /// The members' bare JIDs.
     pub members: BTreeSet<Jid>,
-    /// What rosters call some of the members, unless the user has chosen a name.
+    /// Default roster names for some members. A name that the user has chosen takes precedence.
     pub names: BTreeMap<Jid, String>,
-    /// Whether it is left out of rosters.
+    /// Whether the group is left out of rosters.
     pub is_hidden: bool,
 }
 
@@ -49,7 +49,7 @@ impl Groups {
         self.0.iter().filter(move |group| group.members.contains(entity.bare_str())).map(|group| &group.name)
     }
 
-    /// The other members, each once.
+    /// The members of all the groups except `account`, without duplicates.
     pub(crate) fn mates(&self, account: &BareJid) -> Vec<Jid> {
         let mut mates: Vec<_> = self
             .0

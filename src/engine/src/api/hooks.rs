@@ -97,9 +97,9 @@ pub trait IqResponder: Send + Sync {
     async fn respond(&self, context: &mut Context<'_>, request: &IqRequest<'_>);
 }
 
-/// Takes IQ requests to the server whose work involves other accounts, and so must not run in the requester's event.
+/// Handles IQ requests to the server that involve other accounts, and so must not run in the requester's event.
 pub trait DeferredIq: Send + Sync {
-    /// Whether it takes the request. It must then send the response later, through [`crate::admin_requests`].
+    /// Returns whether the handler takes the request. If so, it must send the response later, through [`crate::admin_requests`].
     fn take(&self, request: &IqRequest<'_>) -> bool;
 }
 
@@ -109,11 +109,11 @@ pub trait Interceptor: Send + Sync {
     /// Whether to call [`Interceptor::take`]. It runs for every such stanza, so it must be fast.
     fn applies(&self, context: &Context<'_>, stanza: &vesta_xmpp::Envelope) -> bool;
 
-    /// `true`: the stanza is handled, and nothing else happens.
+    /// Intercepts the stanza. Returns `true` if it is handled, in which case the engine does not process it.
     async fn take(&self, context: &mut Context<'_>, stanza: &vesta_xmpp::Envelope) -> bool;
 }
 
-/// Answers `forbidden`, whether or not the account exists.
+/// An IQ handler that answers `forbidden`, whether or not the account exists.
 pub struct Forbidden;
 
 #[async_trait]
@@ -134,7 +134,7 @@ pub trait RegistrationHandler: Send + Sync {
     /// Answers the request (an IQ of type `get` or `set` in the namespace `jabber:iq:register`).
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer;
 
-    /// Whether it also answers `<preauth/>` (XEP-0445). An accepted one is then added to the stream's registration request.
+    /// Whether the handler also answers `<preauth/>` (XEP-0445). An accepted token is added to the stream's registration request.
     fn takes_invitations(&self) -> bool {
         false
     }
@@ -155,15 +155,15 @@ pub enum Scope {
     OtherAccount,
 }
 
-/// The rights that a module's configuration gives an account at its host, by the administrative role that has as many.
+/// The rights that a module's configuration gives an account at its host, named after the equivalent administrative role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Privilege {
-    /// It can create accounts, or read reports of abuse.
+    /// The account can create accounts, or read abuse reports.
     UserManager,
-    /// It can read or change other users' rooms and nodes.
+    /// The account can read or change other users' rooms and nodes.
     Operator,
-    /// It can do more than that.
+    /// The account has rights beyond those of an operator.
     Administrator,
 }
 
@@ -221,13 +221,13 @@ pub struct Hooks {
     pub server: Disco,
     /// The service discovery data of every account.
     pub account: Disco,
-    /// What disco says of nodes.
+    /// The handlers of disco requests for nodes.
     pub nodes: Vec<Arc<dyn DiscoNodes>>,
-    /// In the order of the modules.
+    /// The stanza interceptors, in module order.
     pub interceptors: Vec<Arc<dyn Interceptor>>,
-    /// Get a copy of each roster push.
+    /// The addresses that get a copy of each roster push.
     pub roster_observers: Vec<vesta_xmpp::Jid>,
-    /// Offered each IQ request to the server before the handlers.
+    /// The handlers that are offered each IQ request to the server before the ordinary IQ handlers.
     pub deferred: Vec<Arc<dyn DeferredIq>>,
     /// The namespaces whose `<enable/>` sets a session's slot when a client sends it with Bind 2 (XEP-0386).
     pub bind_features: Vec<(&'static str, crate::data::session::Slot)>,
@@ -288,7 +288,7 @@ impl Hooks {
     /// Registers a handler for IQs of type `set` whose payload is `name` in `namespace`.
     ///
     /// # Panics
-    /// As [`Hooks::iq_get`].
+    /// Another handler is registered for the same request.
     pub fn iq_set(&mut self, namespace: &'static str, name: &'static str, scope: Scope, handler: Arc<dyn IqHandler>) {
         self.add_iq(namespace, IqEntry { kind: IqType::Set, name, scope, handler });
     }
@@ -352,14 +352,14 @@ impl Hooks {
         self.registration = Some(handler);
     }
 
-    /// Serves a domain beside the virtual host's own: stanzas to it and to what lives there ([`crate::service`]). A domain that has
-    /// another owner is a [collision](crate::host::Collision).
+    /// Registers a [service](crate::service) that handles stanzas to `domain` and its entities. A domain that already has another
+    /// owner is a [collision](crate::host::Collision).
     pub fn service(&mut self, domain: String, service: Arc<dyn Service>) {
         self.services.push((domain, service));
     }
 
-    /// Serves `/modules/HOST` and then `path` on the public web listener, for `GET` or `POST`. A path that ends with a slash also covers
-    /// those below it.
+    /// Serves `GET` or `POST` at `/modules/HOST` followed by `path` on the public web listener. A path that ends with a slash also
+    /// matches the paths below it.
     pub fn http_route(&mut self, method: &'static str, path: &'static str, handler: Arc<dyn HttpHandler>) {
         self.http_routes.push((method, path, handler));
     }
@@ -435,19 +435,19 @@ impl Hooks {
         self.account_removed.add(order, handler);
     }
 
-    /// The account's credential generation has risen, or one of its devices is revoked. A module ends what it has issued to earlier
-    /// logins. The event's own session, if it has one, stays. [`Flow::Reject`] reports a failure to whoever asked.
+    /// Fires when the account's credential generation rises or one of its devices is revoked. A module must revoke the credentials that
+    /// it issued to earlier logins. The event's own session, if any, stays open. [`Flow::Reject`] reports a failure to the requester.
     pub fn access_ended(&mut self, order: Order, handler: Arc<dyn Hook<AccessEnded>>) {
         self.access_ended.add(order, handler);
     }
 
-    /// An account was removed to which the context's account or entity has [granted](crate::grants) something. The engine deletes
-    /// those values afterwards, so only a module with more to update needs this. [`Flow::Reject`] has the event repeated later.
+    /// Fires after the removal of an account that holds a [grant](crate::grants) from the context's account or entity. The engine then
+    /// deletes the grants, so only a module with other state to update needs this. After [`Flow::Reject`] the event is retried later.
     pub fn grantee_removed(&mut self, order: Order, handler: Arc<dyn Hook<GranteeRemoved>>) {
         self.grantee_removed.add(order, handler);
     }
 
-    /// Of the values whose keys begin with `prefix`, those that `is_ban` selects grant nothing, and outlive the account that they name.
+    /// Declares the values under the key `prefix` for which `is_ban` holds as bans. Unlike grants, they outlive the account that they name.
     pub fn bans(&mut self, prefix: &'static str, is_ban: fn(&[u8]) -> bool) {
         self.bans.push((prefix, is_ban));
     }
@@ -458,8 +458,8 @@ impl Hooks {
         self.privileges.push((account, privilege));
     }
 
-    /// Keeps what must hold while a module is disabled, because it may be enabled again: its privileges, its bans, and the owner of its
-    /// services' data. None of its handlers runs.
+    /// Registers a disabled module. Its privileges, its bans and the ownership of its services' data stay in force, because it may be
+    /// enabled again. None of its handlers runs.
     pub fn disabled(&mut self, module: Arc<dyn crate::api::module::Module>) {
         let mut declared = Self::new(self.host.clone());
         declared.add(module);
@@ -484,7 +484,7 @@ impl Hooks {
         self.modules.iter().any(|(its, is_enabled, _)| *its == name && *is_enabled)
     }
 
-    /// The domains that a module asks for, also if it is disabled or if they have another owner.
+    /// The service domains that a module claims, even if the module is disabled or the domains have another owner.
     pub fn claimed_domains(&self, module: &str) -> impl Iterator<Item = &str> {
         self.modules
             .iter()

@@ -16,7 +16,7 @@ const NAMESPACE: &str = "urn:vesta:http";
 /// The largest body of a response.
 pub const RESPONSE_BYTES_MAX: usize = 128 * 1024;
 
-/// A request.
+/// An HTTP request to a module's route.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct HttpRequest {
@@ -24,11 +24,11 @@ pub struct HttpRequest {
     pub path: String,
     /// The query without its `?`, as it was sent.
     pub query: String,
-    /// At most 16 KiB.
+    /// The request body, at most 16 KiB.
     pub body: Vec<u8>,
 }
 
-/// A response. A browser runs no scripts in it, because it has the chat page's origin.
+/// A module's HTTP response. Scripts in it are blocked, because it shares its origin with the chat page.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct HttpResponse {
@@ -36,12 +36,12 @@ pub struct HttpResponse {
     pub status: u16,
     /// The media type.
     pub content_type: &'static str,
-    /// At most [`RESPONSE_BYTES_MAX`].
+    /// The response body, at most [`RESPONSE_BYTES_MAX`] bytes.
     pub body: Vec<u8>,
 }
 
 impl HttpResponse {
-    /// With the status 200.
+    /// Creates a response with status 200.
     pub fn new(content_type: &'static str, body: impl Into<Vec<u8>>) -> Self {
         Self { status: 200, content_type, body: body.into() }
     }
@@ -50,8 +50,8 @@ impl HttpResponse {
 /// Answers the requests of a route.
 #[async_trait]
 pub trait HttpHandler: Send + Sync {
-    /// The context's account is the virtual host's. `item-not-found` becomes 404, `bad-request` 400, `conflict` 409, and most other
-    /// errors 503.
+    /// Answers a request. The context's account is the virtual host's bare JID. `item-not-found` becomes 404, `bad-request` 400,
+    /// `conflict` 409, and most other errors 503.
     async fn respond(&self, context: &mut Context<'_>, request: HttpRequest) -> Result<HttpResponse, StanzaError>;
 }
 

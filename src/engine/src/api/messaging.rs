@@ -1,4 +1,4 @@
-//! The ways in which a module sends: stanzas to sessions and to other addresses, and signals to itself in other accounts.
+//! The methods by which a module sends stanzas to sessions and other addresses, and signals to its own handlers in other accounts.
 
 use std::sync::Arc;
 
@@ -31,8 +31,8 @@ impl Context<'_> {
         self.ports.send(class, &Arc::new(stanza), to);
     }
 
-    /// Has a service's entity process an administrator's IQ set, and waits for it. Only an account's event may call this, so that no
-    /// two events wait for each other. An entity that does not exist answers `None`.
+    /// Sends an administrator's IQ set to a service's entity and awaits the result. Only an account's event may call this, so that no
+    /// two events wait for each other. Returns `None` if the entity does not exist.
     pub async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, Undecided> {
         self.ports.administer(entity, payload).await
     }
@@ -64,7 +64,7 @@ impl Context<'_> {
         self.send(DeliveryClass::StateUpdate, signal, &to);
     }
 
-    /// Sends a [`Signal`] to those of many local accounts that have a session, as [`Context::fan_out`] does.
+    /// Sends a [`Signal`] by [fan-out](Context::fan_out), which skips the local accounts that have no session.
     pub fn signal_online(&self, name: &'static str, topic: &str, body: Bytes, to: &[Jid]) {
         let (signal, to) = self.signal_stanza(name, topic, body, to);
         self.fan_out(signal, &to);

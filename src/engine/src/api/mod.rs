@@ -2,8 +2,8 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `module`, `hooks`, `event`, `filter`, `disco` | a module, and the points at which the engine asks it |
-//! | `context`, `messaging`, `timers`, `extensions` | what it can do during an event |
+//! | `module`, `hooks`, `event`, `filter`, `disco` | a module, and the extension points at which the engine calls it |
+//! | `context`, `messaging`, `timers`, `extensions` | the operations available to a module during an event |
 //! | `account`, `groups`, `contacts` | the caches of the event's account |
 //! | `service` | domains with entities, such as rooms |
 //! | `http` | routes on the web listener |

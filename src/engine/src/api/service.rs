@@ -33,14 +33,14 @@ pub trait Service: Send + Sync + 'static {
     /// Handles an administrator's IQ to an entity or to the service. The request is made in the service's name and has full privileges.
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer;
 
-    /// A connection manager's own request to an entity or to the service. No client can send one. It may be repeated when the
-    /// shard's leader changes.
+    /// Handles a connection manager's own request to an entity or to the service. No client can send one. The request may be repeated
+    /// when the shard's leader changes.
     async fn call(&self, _context: &mut Context<'_>, _request: &Element) -> IqAnswer {
         Err(Condition::ServiceUnavailable.into())
     }
 
-    /// The localpart of the entity that processes a stanza to the service's domain, if it is not the service itself. This spreads
-    /// things without an address of their own over the shards. The result must depend on nothing but the stanza.
+    /// The localpart of the entity that processes a stanza to the service's domain, or `None` for the service itself. This distributes
+    /// objects that have no JID of their own across the shards. The result must depend only on the stanza.
     fn locate(&self, _stanza: &Envelope) -> Option<String> {
         None
     }

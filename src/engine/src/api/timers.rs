@@ -1,4 +1,4 @@
-//! Timers and IQ requests of modules. Both live in the memory of the account's leader, and end without a call if it changes.
+//! Timers and outgoing IQ requests of modules. Both live in the leader's memory: after a leader change, their handlers are never called.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -61,7 +61,7 @@ impl Context<'_> {
     /// account. Only a response from `to` counts.
     ///
     /// # Errors
-    /// As [`Context::after`].
+    /// `resource-constraint` if the account has too many timers.
     pub fn request(
         &mut self,
         kind: IqType,

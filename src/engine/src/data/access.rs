@@ -1,4 +1,4 @@
-//! Whether an account may be used, and whether a credential that was derived from an earlier login still counts (T20).
+//! Decides whether an account may be used, and whether a credential derived from an earlier login is still valid (T20).
 //!
 //! Streams, FAST tokens, push registrations, console sessions and API tokens record the account's [`Generation`]. Everything that
 //! accepts one of them calls [`Access::check`] at that moment.
@@ -23,7 +23,7 @@ pub const SELF_REGISTERED: &str = "identity:self-registered";
 pub struct Generation(pub u64);
 
 impl Generation {
-    /// An account that was imported or created by an earlier release, and has not changed since.
+    /// The generation of an account that was imported or created by an earlier release, and has not changed since.
     const INITIAL: Self = Self(0);
 
     /// The generation of a new account.
@@ -31,7 +31,7 @@ impl Generation {
         Self(now.0.saturating_mul(1_000))
     }
 
-    /// Reads the attribute in which a stored credential records it. Those of earlier releases have none.
+    /// Parses the generation attribute of a stored credential. Credentials from earlier releases have none.
     pub fn parse(attribute: Option<&str>) -> Option<Self> {
         attribute?.parse().ok().map(Self)
     }
@@ -43,10 +43,10 @@ pub enum Denial {
     /// The account does not exist.
     #[error("the account has been removed")]
     Removed,
-    /// An administrator has locked it.
+    /// An administrator has locked the account.
     #[error("the account is locked")]
     Locked,
-    /// Its owner has disabled or removed the user.
+    /// The identity provider that owns the account has disabled or removed the user.
     #[error("the account has been disabled")]
     Disabled,
     /// The credential is from an earlier generation, or its device was revoked.
@@ -66,21 +66,21 @@ impl From<Denial> for StanzaError {
 pub struct Access {
     /// The current generation.
     pub generation: Generation,
-    /// Whether an administrator has locked it.
+    /// Whether an administrator has locked the account.
     pub is_locked: bool,
-    /// Whether it has stored verifiers. They count only while no other provider owns it.
+    /// Whether the account has stored SCRAM verifiers. They are used only while no external provider owns the account.
     pub has_password: bool,
-    /// Whether it has a stored role. The configuration can give further [privileges](crate::hooks::Privilege).
+    /// Whether the account has a stored role. The configuration can give further [privileges](crate::hooks::Privilege).
     pub has_role: bool,
-    /// Its values whose keys begin with `identity:`.
+    /// The account's links to identity providers: its stored values whose keys begin with `identity:`.
     pub links: Vec<(String, Bytes)>,
 }
 
 impl Access {
-    /// The provider that owns the account. `None` until one has vouched for it: a stored password alone leaves that open.
+    /// The provider that owns the account. `None` until a provider is linked: a stored password alone does not set an owner.
     ///
-    /// An owner's account can also be linked to single sign-on, and one from an earlier release to any provider. The order here
-    /// decides between several links.
+    /// An account can have several links: one to single sign-on besides its owner's or, from an earlier release, to any provider.
+    /// Then `internal` wins, `oidc` comes last, and the others rank by name.
     pub fn owner(&self) -> Option<&str> {
         let providers = self.links.iter().filter(|(key, _)| key != SELF_REGISTERED);
         let providers =
@@ -88,23 +88,23 @@ impl Access {
         providers.min_by_key(|name| (*name != INTERNAL, *name == "oidc", *name))
     }
 
-    /// Whether a provider other than the stored passwords owns it.
+    /// Whether an external identity provider owns the account.
     pub fn is_external(&self) -> bool {
         self.owner().is_some_and(|owner| owner != INTERNAL)
     }
 
-    /// Its link to a provider, as [`Identity::record`] has it.
+    /// The account's link to a provider, in the format of [`Identity::record`].
     pub fn link(&self, provider: &str) -> Option<&Bytes> {
         let key = identity_key(provider);
         self.links.iter().find(|(its, _)| *its == key).map(|(_, link)| link)
     }
 
-    /// Whether its user has chosen its name, so that nobody has vouched for that name.
+    /// Whether the user chose the account's name at registration, so that no provider has verified the name.
     pub fn is_self_registered(&self) -> bool {
         self.links.iter().any(|(key, _)| key == SELF_REGISTERED)
     }
 
-    /// Whether its owner has disabled or removed the user.
+    /// Whether the provider that owns the account has disabled or removed the user.
     pub fn is_disabled(&self) -> bool {
         self.owner().and_then(|owner| self.link(owner)).is_some_and(|link| Identity::is_disabled(link))
     }
@@ -113,7 +113,7 @@ impl Access {
     /// for a credential of an earlier release.
     ///
     /// # Errors
-    /// It may not.
+    /// The account is locked or disabled, or the credential is revoked.
     pub fn check(&self, issued: Option<Generation>) -> Result<(), Denial> {
         if self.is_locked {
             return Err(Denial::Locked);

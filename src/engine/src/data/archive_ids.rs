@@ -1,9 +1,9 @@
-//! The ids by which clients know archived messages. XEP-0313 §3 requires them to be unpredictable, while a [`LogId`] is a timestamp.
+//! The ids by which clients know archived messages. XEP-0313 §3 requires them to be unpredictable, while a [`StoredId`] is a timestamp.
 //!
-//! An opaque id is the [`LogId`] encrypted with a key of the deployment, so no second id is stored or indexed. It has 32 hexadecimal
-//! digits: a 64-bit MAC of owner and [`LogId`], then the [`LogId`] masked with a keyed hash of that MAC. Both use SipHash-2-4.
+//! An opaque id is the [`StoredId`] encrypted with a key of the deployment, so no second id is stored or indexed. It has 32 hexadecimal
+//! digits: a 64-bit MAC of owner and [`StoredId`], then the [`StoredId`] masked with a keyed hash of that MAC. Both use SipHash-2-4.
 //!
-//! Entries without [`LogId::is_opaque`] were stored before feature level 6. Clients hold their plain ids, so those never change.
+//! Entries without [`StoredId::is_opaque`] were stored before feature level 6. Clients hold their plain ids, so those never change.
 
 use std::fmt;
 use std::hash::Hasher;
@@ -16,7 +16,7 @@ use super::ports::Ports;
 use super::secrets::deployment_secret;
 use super::store::StoreError;
 
-/// Converts between [`LogId`]s and the ids that clients see.
+/// Converts between [`StoredId`]s and the ids that clients see.
 #[derive(Clone, Copy)]
 pub struct ArchiveIds {
     key: [u8; 16],
@@ -46,7 +46,7 @@ impl ArchiveIds {
         (self.format(owner, id) == text).then_some(id)
     }
 
-    /// No JID is empty, so a mask is never a MAC.
+    /// Derives the mask from a MAC. It hashes the empty string, which is no valid JID, so a mask is never itself a MAC.
     fn mask(self, tag: u64) -> u64 {
         self.hash(tag, "")
     }
@@ -82,9 +82,9 @@ impl dyn Ports + '_ {
         Ok(*self.archive_ids_cache().get_or_init(|| ArchiveIds::new(*key)))
     }
 
-    /// The codec, for an account whose log has been loaded ([`Account::load_log`](crate::Account::load_log)).
+    /// The cached codec. The caller must have called [`Account::load_message_store`](crate::Account::load_message_store).
     pub(crate) fn archive_ids(&self) -> ArchiveIds {
-        *self.archive_ids_cache().get().expect("loading a log loads the archive id key")
+        *self.archive_ids_cache().get().expect("loading a message store loads the archive id key")
     }
 }
 

@@ -1,4 +1,4 @@
-//! What the cluster guarantees for a stanza. Its sender chooses a class, so that no feature needs failover logic of its own.
+//! The delivery guarantees for stanzas. The sender chooses a class, so that no feature needs failover logic of its own.
 
 use vesta_xmpp::{Envelope, MessageType, PresenceType, StanzaType};
 
@@ -13,7 +13,7 @@ pub enum DeliveryClass {
     /// Not lost, but it may be repeated, or replaced by its sender's next one. For presence and other notifications of a state that
     /// the client can also fetch.
     StateUpdate,
-    /// Nothing waits for it. It may be lost, and is dropped and counted under load.
+    /// Sent without waiting for an ack. The stanza may be lost, and is dropped and counted under load.
     BestEffort,
 }
 

@@ -1,4 +1,4 @@
-//! What an [entity](crate::service) changes and sends.
+//! The record changes and outgoing stanzas of an [entity](crate::service).
 
 use std::sync::Arc;
 

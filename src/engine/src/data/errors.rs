@@ -1,4 +1,4 @@
-//! The errors of changes to accounts, and which stanza error the sender sees when something of ours failed. The detail goes to the log, once, here.
+//! Errors of account changes, and the conversion of internal errors to stanza errors. The conversion logs the details, once.
 
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};

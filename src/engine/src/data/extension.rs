@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use vesta_xmpp::{Envelope, Jid};
 
-/// What happens to a stanza.
+/// An inspector's decision on a stanza.
 #[derive(Debug)]
 pub enum Decision {
-    /// This goes on in its place.
+    /// Processing continues with this stanza, which may be a modified copy.
     Pass(Arc<Envelope>),
-    /// It ends here, and its sender gets this response, if there is one.
+    /// The stanza is dropped, and its sender gets this response, if there is one.
     Stop(Option<Arc<Envelope>>),
 }
 
@@ -21,7 +21,7 @@ pub type PendingDecision = Pin<Box<dyn Future<Output = Decision> + Send>>;
 /// Sees each stanza from a client, another server or a component once, where it enters the cluster. It runs outside the accounts'
 /// events, so a wait delays only the sender's later stanzas to the same recipient.
 pub trait Inspector: Debug + Send + Sync {
-    /// `None`: the stanza is not selected, and goes on at once.
+    /// Starts inspecting a stanza. `None` if no rule or plug-in applies to it, so that it continues without a delay.
     fn inspect(self: Arc<Self>, stanza: &Arc<Envelope>) -> Option<PendingDecision>;
 
     /// Sees a stanza again when a service is about to pass it on to `recipient`, as a room does with a private message. It runs in the
@@ -66,9 +66,9 @@ impl EventKind {
 /// An event's fields.
 pub type EventData = Vec<(&'static str, String)>;
 
-/// Receives events. It must not wait.
+/// Receives events for webhooks and plug-ins. It must not block.
 pub trait Observer: Debug + Send + Sync {
-    /// Takes an event. It calls `data` only if it wants this kind.
+    /// Handles an event. Calls `data` only if this kind of event has a subscriber.
     fn observe(&self, kind: EventKind, data: &dyn Fn() -> EventData);
 }
 
@@ -81,10 +81,10 @@ impl crate::data::settings::Settings {
     }
 }
 
-/// The single users to whom a room would pass a stanza on: the occupant JID of a private message or request, or the invitees.
+/// The individual users to whom a room would forward a stanza: the occupant JID of a private message or request, or the invitees.
 pub fn relay_targets(stanza: &Envelope) -> Vec<Jid> {
     use vesta_xmpp::{MessageType, StanzaType};
-    /// A room refuses a message with fewer invitations already.
+    /// Bounds the work. Rooms have a lower limit on the invitations in one message.
     const INVITEES_MAX: usize = 256;
     match (stanza.kind, &stanza.to) {
         (StanzaType::Presence(_) | StanzaType::Message(MessageType::Groupchat | MessageType::Error), _) => Vec::new(),
@@ -104,7 +104,7 @@ pub fn body_of(message: &Envelope) -> Option<String> {
     element.child(vesta_xmpp::ns::CLIENT, "body").map(vesta_xmpp::Element::text)
 }
 
-/// An optional address as an event's field.
+/// Formats an optional JID for an event field. `None` becomes the empty string.
 pub fn address(jid: &Option<vesta_xmpp::Jid>) -> String {
     jid.as_ref().map(ToString::to_string).unwrap_or_default()
 }

@@ -9,7 +9,7 @@ pub struct Host {
     pub domain: String,
 }
 
-/// Who owns a domain.
+/// The kind of owner that a domain has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DomainKind {
     /// A virtual host, which has accounts and sessions.
@@ -40,14 +40,14 @@ pub struct RouteTable {
 /// Allow and deny lists. An entry covers a domain and its subdomains.
 #[derive(Clone, Debug, Default)]
 pub struct DomainFilter {
-    /// If not empty, only these pass.
+    /// If not empty, only these domains are allowed.
     pub allow: Vec<String>,
-    /// These never pass.
+    /// These domains are always denied.
     pub deny: Vec<String>,
 }
 
 impl DomainFilter {
-    /// Whether the domain passes.
+    /// Whether the lists allow the domain.
     pub fn admits(&self, domain: &str) -> bool {
         let is_in = |list: &[String]| list.iter().any(|entry| is_within(domain, entry));
         !is_in(&self.deny) && (self.allow.is_empty() || is_in(&self.allow))
@@ -73,7 +73,7 @@ pub struct Collision {
     pub domain: String,
     /// The virtual host whose service has claimed it.
     pub host: String,
-    /// Who owns it instead.
+    /// The domain's actual owner.
     pub owner: Owner,
 }
 
@@ -84,13 +84,13 @@ pub enum Owner {
     /// The domain is a virtual host.
     #[error("is a virtual host")]
     Host,
-    /// It is an external component or a bridge.
+    /// The domain is an external component or a bridge.
     #[error("is a component")]
     Component,
-    /// It lies within this other virtual host, whether or not that has a service there now.
+    /// The domain is below this other virtual host, whether or not that host has a service there now.
     #[error("belongs to the virtual host {0}")]
     OtherHost(String),
-    /// Another service has it.
+    /// Another service already has the domain.
     #[error("is another service already")]
     Service,
 }
@@ -122,7 +122,7 @@ pub(crate) fn assign_domains<'a, S>(
 }
 
 impl RouteTable {
-    /// A table in which the domains that pass `remote` are other servers, unless they are added.
+    /// Creates an empty table. Domains that are not added count as remote servers if `remote` allows them.
     pub fn new(remote: Option<DomainFilter>) -> Self {
         Self { owners: BTreeMap::new(), remote }
     }
@@ -153,7 +153,7 @@ impl RouteTable {
         self.kind(domain).is_some_and(DomainKind::is_local)
     }
 
-    /// Who a sender's stanzas count against: its bare JID, or all of its domain if that is another server's.
+    /// The key to which a sender's stanzas are charged in limits: its bare JID, or its domain if it is on a remote server.
     pub fn party<'a>(&self, sender: &'a vesta_xmpp::Jid) -> &'a str {
         match self.kind(sender.domain()) {
             Some(DomainKind::Remote) => sender.domain(),

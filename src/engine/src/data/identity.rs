@@ -8,7 +8,7 @@ use super::access::{Access, CERTIFICATE, INTERNAL};
 use super::ports::Undecided;
 use super::provider::Outcome;
 
-/// The namespace of the requests.
+/// The namespace of administrators' account requests, such as `<provision/>`.
 pub const NAMESPACE: &str = "urn:vesta:account";
 pub(crate) const LINK_PREFIX: &str = "identity:";
 
@@ -21,7 +21,7 @@ pub struct Identity {
     pub account: BareJid,
     /// The provider's permanent id of the user. The account refuses any other from then on. May be empty.
     pub subject: String,
-    /// Changes with the user's password, which ends their sessions and tokens. May be empty.
+    /// A value that changes with the user's password. A change ends the user's sessions and tokens. May be empty.
     pub password_stamp: String,
     /// vCard fields by their path, such as `FN` or `EMAIL/USERID`.
     pub profile: Vec<(String, String)>,
@@ -33,13 +33,13 @@ pub fn identity_key(provider: &str) -> String {
 }
 
 impl Identity {
-    /// A user of whom only the account is known.
+    /// Creates an identity with only the provider and the account set.
     pub fn new(provider: &str, account: BareJid) -> Self {
         let (subject, password_stamp, profile) = Default::default();
         Self { provider: provider.into(), account, subject, password_stamp, profile }
     }
 
-    /// The stored link. While it is equal to this, the account is up to date.
+    /// Serializes the link that is stored with the account. If the stored link equals the result, the account is up to date.
     pub fn record(&self) -> Bytes {
         self.record_element().to_bytes("")
     }
@@ -79,17 +79,17 @@ impl Identity {
     }
 }
 
-/// What a host's directory has said about a user who logs in without its password.
+/// A directory's answer about a user who logs in by other means than the directory's password.
 #[derive(Clone, Debug)]
 pub struct Lookup {
     /// The directory's name.
     pub provider: String,
-    /// `Rejected` stands for a disabled user.
+    /// The directory's answer. `Rejected` means that the user is disabled.
     pub outcome: Outcome,
 }
 
 impl Lookup {
-    /// Adds the answer to a request from [`Identity::to_request`]. An accepted user needs a request of their own before it.
+    /// Adds the answer to a request from [`Identity::to_request`]. An accepted user must first be provisioned by a separate request.
     pub fn add_to(&self, request: Element) -> Element {
         let status = match self.outcome {
             Outcome::Accepted(_) => "enabled",
@@ -110,14 +110,14 @@ impl Lookup {
         Some(Self { provider: request.attribute("directory")?.into(), outcome })
     }
 
-    /// Whether the directory lets `provider` open the account.
+    /// Whether the directory's answer allows a login to the account through `provider`.
     pub(crate) fn allows(&self, provider: &str, access: Option<&Access>) -> Result<bool, Undecided> {
         let owner = access.and_then(Access::owner);
         Ok(match self.outcome {
             Outcome::Accepted(_) => true,
             Outcome::Rejected => owner == Some(INTERNAL),
             Outcome::Unknown => owner != Some(&self.provider),
-            // The last synchronization decides for an account that has an owner. Otherwise it may be the directory's.
+            // If the account has an owner, the last synchronization decides. An account without one may belong to the directory.
             Outcome::Unavailable if owner.is_some() || (access.is_some() && provider == CERTIFICATE) => true,
             Outcome::Unavailable => return Err(Undecided),
         })

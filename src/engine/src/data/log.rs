@@ -70,7 +70,7 @@ impl LogId {
 }
 
 impl fmt::Display for LogId {
-    /// The plain form.
+    /// Writes the plain (non-opaque) form of the id, in hexadecimal.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{:x}", self.0)
     }
@@ -81,8 +81,8 @@ impl fmt::Display for LogId {
 pub struct Mark(pub u128);
 
 impl Mark {
-    /// The deduplication key of the `part`th stanza that resulted from frame `sequence` of a client's session. `life` distinguishes the
-    /// cluster's incarnations, because each one numbers its sessions from the start.
+    /// The deduplication key of the `part`th stanza that resulted from frame `sequence` of a client's session. The cluster's
+    /// `incarnation` is included, because each incarnation numbers its sessions from the start.
     pub fn ingress(life: u64, shard: u32, session: u64, sequence: u64, part: u32) -> Self {
         let numbers = [life, u64::from(shard), session, sequence, u64::from(part)].map(u64::to_be_bytes);
         Self(digest128(&[b"ingress", numbers.as_flattened()]))
@@ -114,13 +114,13 @@ impl Mark {
 /// A message in an account's message store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogEntry {
-    /// Its id.
+    /// The entry's id.
     pub id: LogId,
     /// The other party of the conversation, as given in the stanza: a bare or a full JID.
     pub peer: Jid,
     /// The deduplication key derived from the message's ingress id.
     pub ingress: Option<Mark>,
-    /// Likewise: see [`Mark::origin`].
+    /// The deduplication key derived from the message's origin id ([`DedupHash::origin`]).
     pub origin: Option<Mark>,
     /// Whether the entry is in the archive. An entry that is not is deleted once it stops being an offline message.
     pub archived: bool,
@@ -163,7 +163,7 @@ pub struct LogQuery {
     pub before: Option<LogId>,
     /// Only entries with these ids.
     pub ids: Option<Vec<LogId>>,
-    /// The maximum number of entries: the first matches, or the last with [`LogQuery::backwards`]. Results are always in id order.
+    /// The maximum number of entries: the first matches, or the last with [`StoredQuery::backwards`]. Results are always in id order.
     pub limit: u32,
     /// Whether to return the last matches instead of the first.
     pub backwards: bool,
@@ -172,7 +172,7 @@ pub struct LogQuery {
 /// An entry as a query returns it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoggedMessage {
-    /// Its id.
+    /// The entry's id.
     pub id: LogId,
     /// Whether the entry is in the archive.
     pub archived: bool,
@@ -189,12 +189,12 @@ impl LoggedMessage {
         Some(stanza)
     }
 
-    /// [`LoggedMessage::read`] for a client. A message that is too large to deliver becomes a notice, because it would end every
+    /// Like [`StoredMessage::read`], but replaces a message that is too large to deliver with a notice, because it would end every
     /// session that gets it. Earlier releases have stored such messages.
     pub fn read_within(&self, owner: &BareJid, ids: ArchiveIds, limits: Limits) -> Option<Envelope> {
         const ID_BYTES_MAX: usize = 256;
         let stanza = self.read(owner, ids)?;
-        // The stored form has the addresses too, and what the server has added since it checked the size.
+        // Allow 32 KiB for the addresses, and for the elements that the server added after its size check.
         if self.stanza.len() <= limits.message_bytes() + (32 << 10) {
             return Some(stanza);
         }

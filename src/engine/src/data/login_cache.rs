@@ -44,7 +44,7 @@ pub(crate) struct Logins {
 struct State {
     young: HashMap<Key, (Fence, Found)>,
     old: HashMap<Key, (Fence, Found)>,
-    /// Both halves, the younger one first.
+    /// The generations of accepted logins: the current half of the cache, then the previous half.
     accepted: [HashMap<BareJid, (Fence, Generation)>; 2],
     changes: u64,
 }
@@ -56,12 +56,12 @@ type Key = (BareJid, Hash);
 pub(crate) struct Moment(u64);
 
 impl Logins {
-    /// Now.
+    /// Returns the current value of the change counter.
     pub(crate) fn moment(&self) -> Moment {
         Moment(self.state().changes)
     }
 
-    /// Caches `found`, unless a change has occurred since `moment`.
+    /// Caches a verifier, unless an account has changed since `change_count` was taken.
     pub(crate) fn keep(&self, moment: Moment, fence: Fence, account: &BareJid, hash: Hash, found: Found) {
         let mut state = self.state();
         if state.changes != moment.0 {
@@ -82,7 +82,7 @@ impl Logins {
         (kept_for == fence).then_some(found)
     }
 
-    /// Keeps the generation of a login that was verified after `moment`.
+    /// Caches the generation of an accepted login, unless an account has changed since `change_count` was taken.
     pub(crate) fn accept(&self, moment: Moment, fence: Fence, account: &BareJid, generation: Generation) {
         let mut state = self.state();
         if state.changes != moment.0 {
@@ -100,7 +100,7 @@ impl Logins {
         (kept_for == fence).then_some(generation)
     }
 
-    /// The verifiers or the access of an account have changed, or may have.
+    /// Drops an account's entries and invalidates reads in flight. Call it when the account's verifiers or access may have changed.
     pub(crate) fn forget(&self, account: &BareJid) {
         let mut state = self.state();
         state.changes += 1;

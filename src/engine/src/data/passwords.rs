@@ -50,7 +50,7 @@ impl PasswordRules {
     /// Checks a new password against the rules, and that clients can log in with it.
     ///
     /// # Errors
-    /// Why it is refused.
+    /// A message that says why the password is refused.
     pub fn check_usable(&self, password: &Secret) -> Result<(), String> {
         forms(password)?;
         self.check(password)

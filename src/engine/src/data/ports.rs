@@ -1,5 +1,5 @@
-//! What the engine needs from its surroundings during an event. The router implements it on the cluster, and tests in
-//! memory.
+//! The traits through which the engine does all I/O during an event. The router implements them on the cluster, and tests implement
+//! them in memory.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -34,7 +34,7 @@ pub trait ClockPorts {
     /// The current time.
     fn now(&self) -> Timestamp;
 
-    /// A random 128-bit identifier that can stand in an attribute.
+    /// A random 128-bit identifier that is safe to use in an XML attribute.
     fn random_id(&self) -> String;
 
     /// Calls [`Engine::timer`](crate::Engine::timer) with `id` after `delay`, unless the leadership ends first.
@@ -73,13 +73,13 @@ pub trait SessionPorts {
     /// Delivers the response to the event's own session, once all the work that the event caused is done.
     fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>);
 
-    /// [`Activity::Detached`], [`Activity::Inactive`] or [`Activity::Active`].
+    /// The session's state: [`Activity::Detached`], [`Activity::Inactive`] or [`Activity::Active`].
     fn activity(&self, session: SessionKey) -> Activity;
 
     /// The stanzas that a session's client has not acknowledged, oldest first.
     fn unacked(&self, session: SessionKey) -> Vec<Arc<Envelope>>;
 
-    /// Ends a session with a stream error. Its end comes back as an event.
+    /// Ends a session with a stream error. The engine later gets an event for the session's end.
     async fn close(&self, account: &BareJid, key: SessionKey, error: StreamError);
 
     /// An [entity's](crate::service) records, in the order of their names.
@@ -92,7 +92,7 @@ pub trait SessionPorts {
     async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), Undecided>;
 }
 
-/// The way to other accounts, and the deduplication of what comes from them.
+/// Routing to other accounts, and deduplication of incoming stanzas.
 #[async_trait]
 pub trait RoutingPorts {
     /// The domain's owner in the route table. Without one, a stanza's sender gets `remote-server-not-found`.
@@ -107,7 +107,7 @@ pub trait RoutingPorts {
     /// Sends a state update without `to` once per shard. Local accounts without a session are skipped.
     fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]);
 
-    /// Has an entity process an administrator's IQ set with this payload, on whichever router leads its shard, and waits for it. An
+    /// Sends an administrator's IQ set with this payload to an entity, on whichever router leads its shard, and awaits the result. An
     /// entity that does not exist is no error. Only accounts' events may call this, so that no two events wait for each other.
     ///
     /// # Errors
@@ -117,11 +117,11 @@ pub trait RoutingPorts {
     /// The deduplication key of the event's stanza. `None` for stanzas that the server generates.
     fn ingress(&self) -> Option<Mark>;
 
-    /// The event's stanza is a duplicate of a stored message. Its sender waits until the sessions' managers have that
-    /// one.
+    /// Marks the event's stanza as a duplicate of the stored message `entry`. The sender's ack is delayed until the original has
+    /// reached the managers of the account's sessions.
     fn await_entry(&self, account: &BareJid, entry: LogId);
 
-    /// The same for a message that is not stored.
+    /// Like [`RoutingPorts::await_entry`], but for a duplicate of a message that is not stored.
     fn await_unlogged(&self, account: &BareJid, postmark: Postmark);
 
     /// The start of the [deduplication window](crate::recent).
@@ -134,19 +134,19 @@ pub trait RoutingPorts {
 /// Flow control for offline messages.
 #[async_trait]
 pub trait OfflinePorts {
-    /// The messages to the bare JID that only detached sessions hold, in order. From now on they count as sent to one
-    /// more session.
+    /// Returns, in order, the messages to the bare JID that only detached sessions hold, so that another session can receive them.
+    /// From now on each counts as sent to one more session.
     fn share(&self, account: &BareJid) -> Vec<Arc<Envelope>>;
 
-    /// Whether one of these sessions is connected and keeps up.
+    /// Whether one of these sessions is connected and has capacity for more messages.
     fn has_capacity(&self, takers: &[SessionKey]) -> bool;
 
-    /// Whether each message has reached the manager of a session that it was `handed` to. If those are abandoned, one
-    /// of the `takers` must be connected instead.
+    /// Whether each message has reached the manager of one of its sessions in `delivered_to`. If those sessions are abandoned, one
+    /// of the `recipients` must be connected instead.
     async fn have_taken(&self, takers: &[SessionKey], handed: &[Vec<SessionKey>]) -> bool;
 
-    /// Calls [`Engine::flush_offline`](crate::Engine::flush_offline) when the sessions have received what was `handed`
-    /// to them and have capacity, or when the set of available sessions changes.
+    /// Calls [`Engine::flush_offline`](crate::Engine::flush_offline) when the sessions in `delivered_to` have received their messages
+    /// and have capacity, or when the set of available sessions changes.
     fn flush_offline_later(&self, account: &BareJid, handed: Vec<Vec<SessionKey>>);
 }
 
@@ -167,7 +167,7 @@ pub trait StorePorts {
     /// Waits until no write of an earlier leader can still arrive, so that reads may be cached.
     async fn fence_off(&self, account: &BareJid) -> Result<(), StoreError>;
 
-    /// The store has seen a newer leader. The event goes to that one, and sends nothing more.
+    /// Leaves the event to a newer leader that the store has seen. This leader sends nothing more for the event.
     fn yield_to_next(&self);
 
     /// The process's cache of the deployment's archive id codec.

@@ -1,4 +1,4 @@
-//! Who vouches for a virtual host's users.
+//! The identity providers that authenticate a virtual host's users, and the host's login policy.
 
 use std::collections::HashSet;
 use std::fmt::Debug;
@@ -14,10 +14,10 @@ use super::identity::{Identity, Lookup};
 /// An external provider, such as a directory. It logs the cause when it is unavailable.
 #[async_trait]
 pub trait Authenticator: Debug + Send + Sync {
-    /// Its name in the configuration.
+    /// The provider's name in the configuration.
     fn name(&self) -> &'static str;
 
-    /// Whether it checks passwords. The host then offers no SCRAM, which needs stored verifiers.
+    /// Whether the provider checks passwords. The host then offers no SCRAM, which needs stored verifiers.
     fn checks_passwords(&self) -> bool {
         false
     }
@@ -27,7 +27,7 @@ pub trait Authenticator: Debug + Send + Sync {
         Outcome::Unknown
     }
 
-    /// Whether it admits a user who has logged in by other means. `None`: it cannot tell without their credential.
+    /// Checks the status of a user who has logged in by other means. `None` if the provider cannot tell without the user's credential.
     async fn look_up(&self, _account: &BareJid) -> Option<Outcome> {
         None
     }
@@ -45,27 +45,27 @@ pub enum Outcome {
     Accepted(Option<Identity>),
     /// The provider knows the user and refuses them. Later providers are not asked.
     Rejected,
-    /// It does not know the user.
+    /// The provider does not know the user.
     Unknown,
-    /// It cannot tell now.
+    /// The provider cannot answer now.
     Unavailable,
 }
 
-/// One entry of a host's list.
+/// An entry in a host's list of identity providers.
 #[derive(Clone, Debug)]
 pub enum Provider {
-    /// The stored verifiers.
+    /// Passwords that Vesta stores as SCRAM verifiers.
     Internal,
     /// Client certificates, which connection managers verify.
     Certificate,
-    /// Guests.
+    /// Anonymous logins of guests.
     Anonymous,
-    /// Another system.
+    /// An external system, such as a directory.
     External(Arc<dyn Authenticator>),
 }
 
 impl Provider {
-    /// Its name in the configuration.
+    /// The provider's name in the configuration.
     pub fn name(&self) -> &'static str {
         match self {
             Provider::Internal => INTERNAL,
@@ -80,10 +80,10 @@ impl Provider {
     }
 }
 
-/// What a new password must satisfy.
+/// The requirements for new passwords.
 #[derive(Clone, Debug, Default)]
 pub struct PasswordRules {
-    /// The fewest characters.
+    /// The minimum length in characters.
     pub length_min: usize,
     /// Refused passwords, in lower case.
     pub denied: Arc<HashSet<String>>,
@@ -105,7 +105,7 @@ impl PasswordRules {
 /// A virtual host's rules for logins.
 #[derive(Clone, Debug)]
 pub struct Policy {
-    /// In the order in which they are asked.
+    /// The identity providers, in the order in which they are asked.
     pub providers: Vec<Provider>,
     /// The rules for internal passwords.
     pub passwords: PasswordRules,
@@ -151,7 +151,7 @@ impl Policy {
         self.providers.iter().map(Provider::name).find(|name| [first, second].contains(name)) == Some(first)
     }
 
-    /// The only provider whose password opens an account. `None`: the first one that knows the user decides.
+    /// The only provider whose password is accepted for an account. `None`: the first provider that knows the user decides.
     pub fn password_owner<'a>(&self, access: &'a Access, is_privileged: bool) -> Option<&'a str> {
         access.owner().or((access.has_role || is_privileged).then_some(INTERNAL))
     }
@@ -161,8 +161,8 @@ impl Policy {
         self.check_owned_password(None, account, password, internal).await.0
     }
 
-    /// Asks the providers in order, and heeds only the [`Policy::password_owner`] if there is one. The others are still asked, and the
-    /// caller always computes the stored verifiers' answer `internal`, so that the time does not show who has decided (T14).
+    /// Asks the providers in order. If the account has a [`Policy::password_owner`], only its answer counts. The others are still asked,
+    /// and the caller always computes the stored verifiers' answer `internal`, so that timing does not reveal who decided (T14).
     ///
     /// Also returns whether every provider that was asked has answered.
     pub async fn check_owned_password(
@@ -172,7 +172,7 @@ impl Policy {
         password: &Secret,
         internal: Outcome,
     ) -> (Outcome, bool) {
-        // A directory takes an empty password for an anonymous bind (T52).
+        // A directory treats an empty password as an anonymous bind (T52).
         if password.expose().is_empty() {
             return (Outcome::Rejected, true);
         }
@@ -211,7 +211,7 @@ impl Policy {
         self.first_decision(ask).await.0
     }
 
-    /// After an unavailable provider, a later one can still accept, but its refusal is not final.
+    /// Asks the providers in order until one decides. After an unavailable provider, a later one can accept, but its refusal is not final.
     async fn first_decision<F: Future<Output = Outcome>>(&self, ask: impl Fn(Provider) -> F) -> (Outcome, bool) {
         let mut is_complete = true;
         for provider in self.providers.clone() {

@@ -9,8 +9,9 @@
 //! | all other stanzas | the account and the ingress id | the router, before it passes them to the engine |
 //! | messages that an earlier leader may have sent to a session | the session and the message store entry | the router, before it sends them |
 //!
-//! **The deduplication window** covers at least the last [`TURN_EVERY`], and at most twice that. More than [`YOUNG_MAX`] keys in that time
-//! (a few hundred messages per second and shard) shorten it. The window does not depend on an account's own traffic.
+//! **The deduplication window** covers at least the last [`ROTATION_INTERVAL`], and at most twice that. More than
+//! [`KEYS_PER_PERIOD_MAX`] keys in that time (a few hundred messages per second and shard) shorten it. The window does not depend on an
+//! account's own traffic.
 //!
 //! Keys that a new leader loads from the message store are *inherited*: the message was stored, but only the previous leader knew whether
 //! it was delivered. The first retransmission of such a message is delivered to the sessions that lack it ([`vesta_xmpp::Flags::AGAIN`]).
@@ -27,8 +28,8 @@ use vesta_xmpp::hash::{HashMap, RandomState};
 use super::log::{LogId, Mark};
 use super::time::Timestamp;
 
-/// The interval at which to call [`Recent::turn`]. It equals the default resumption timeout, after which a client resends its unacked
-/// stanzas.
+/// The interval at which to call [`DedupTable::rotate`]. It equals the default resumption timeout, after which a client resends its
+/// unacked stanzas.
 pub const TURN_EVERY: Duration = Duration::from_secs(300);
 /// The maximum number of keys kept since the last rotation (P7), at 17 bytes each. The previous period holds as many again.
 pub const YOUNG_MAX: usize = 114_688;
@@ -223,7 +224,7 @@ mod tests {
         assert_eq!(messages.find(marks(0, 0)), None);
         assert_eq!(recent.messages(&nurse).find(marks(1, 2)), None);
         messages.forget(LogId(8), marks(1, 2));
-        assert_eq!(messages.find(marks(1, 2)), Some(LogId(7)), "that was another one");
+        assert_eq!(messages.find(marks(1, 2)), Some(LogId(7)), "forgetting another id keeps the key");
         messages.forget(LogId(7), marks(1, 2));
         assert_eq!(messages.find(marks(1, 2)), None);
     }
@@ -236,7 +237,7 @@ mod tests {
         messages.insert(young, marks(8, 0));
         let logged = [(young, Some(Mark(8)), None), (young, Some(Mark(7)), Some(Mark(6))), (old, Some(Mark(5)), None)];
         messages.inherit(&logged, before_a_turn(NOW));
-        assert!(!messages.claim(marks(8, 0)), "it came to this leader");
+        assert!(!messages.claim(marks(8, 0)), "a key that this leader recorded is not inherited");
         assert!(messages.claim(marks(7, 6)) && !messages.claim(marks(7, 6)));
         assert_eq!(messages.find(marks(7, 0)), Some(young));
         assert_eq!(messages.find(marks(5, 0)), None, "too long ago");
@@ -249,7 +250,7 @@ mod tests {
         let name = |number: usize| recent.name(number);
         recent.insert(name(0));
         recent.turn();
-        assert!(recent.contains(name(0)), "it came less than a turn ago");
+        assert!(recent.contains(name(0)), "a key survives one rotation");
         recent.turn();
         assert!(!recent.contains(name(0)));
         (0..=YOUNG_MAX).for_each(|number| recent.insert(name(number)));

@@ -12,14 +12,14 @@ use super::subscription_state::State;
 /// The direction of a presence subscription (RFC 6121 §2.1.2.5).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Subscription {
-    /// Neither.
+    /// No subscription in either direction.
     #[default]
     None,
     /// The user is subscribed to the contact's presence.
     To,
     /// The contact is subscribed to the user's presence.
     From,
-    /// Both.
+    /// The user and the contact are subscribed to each other's presence.
     Both,
 }
 

@@ -1,12 +1,12 @@
-//! Slows a client whose own stanzas would overflow its outbox with their answers.
+//! Throttles a client whose requests would overflow its outbox with their responses.
 //!
-//! While much is unwritten or unacked, a burst from the client stays in the [window](crate::uplink::window). With stream management the
-//! socket is read on meanwhile, because the acks that end the backlog are behind that burst.
+//! While the client has a backlog of unwritten or unacked output, a burst of its stanzas stays in the [window](crate::uplink::window).
+//! With stream management the manager keeps reading the socket, because the acks that clear the backlog come after that burst.
 
 use super::{Phase, State};
 use crate::uplink::management::BACKLOG_BYTES;
 
-/// So few unaccepted events are no burst. They pass in spite of a backlog, which others may have caused.
+/// Up to this many unaccepted events do not count as a burst. They are sent despite a backlog, which other senders may have caused.
 const NO_BURST: usize = 2;
 
 impl State {
@@ -17,8 +17,8 @@ impl State {
         self.window.has_retransmission() || (self.window.may_release() && !self.holds_burst() && !is_parked)
     }
 
-    /// Whether the router is to be told that the connection is lost. That follows the client's events, except those that wait for
-    /// an ack that can no longer come.
+    /// Whether to send `Detached` to the router now. It is sent after the client's remaining events, unless those are throttled:
+    /// they would wait for an ack that the disconnected client cannot send.
     pub(super) fn may_send_detached(&self) -> bool {
         self.phase == (Phase::Detached { is_told: false }) && (!self.window.has_unsent() || self.holds_burst())
     }

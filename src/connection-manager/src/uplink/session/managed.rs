@@ -23,7 +23,7 @@ pub(crate) struct ResumptionConfig {
 }
 
 impl ResumptionConfig {
-    /// For how many seconds a client with this request may resume.
+    /// The resumption timeout in seconds to grant for an `<enable/>` with these attributes. `None` if resumption is not granted.
     fn grant(&self, resume: bool, max: Option<u32>) -> Option<u32> {
         Some(max.map_or(self.seconds, |max| max.min(self.seconds))).filter(|seconds| resume && *seconds > 0)
     }

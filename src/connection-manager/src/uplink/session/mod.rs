@@ -67,7 +67,7 @@ struct State {
     phase: Phase,
     /// When the last whitespace keepalive was sent, in seconds of the manager's clock.
     pinged_s: u32,
-    /// XEP-0198, once the client has asked for it.
+    /// The XEP-0198 state, once the client has enabled stream management.
     management: Option<Box<Management>>,
     activity: Activity,
 }
@@ -79,7 +79,7 @@ enum Activity {
     Active,
     /// Active, and not yet reported to the router.
     BecameActive,
-    /// Inactive, and not yet reported to the router. `since_before` means that the state is repeated after an announcement.
+    /// Inactive, and not yet reported to the router. `is_repeated` means that the state is sent again after an announcement.
     BecameInactive {
         since_before: bool,
     },
@@ -124,7 +124,7 @@ impl Attachment {
 enum Phase {
     #[default]
     Live,
-    /// The connection is lost; the session waits for its client, here or anywhere.
+    /// The connection is lost. The client can resume the session at this or any other manager.
     Detached {
         /// Whether the router that leads its shard has been told.
         is_told: bool,
@@ -343,7 +343,7 @@ impl Session {
         }
     }
 
-    /// The router has ended the session.
+    /// Handles a `Close` frame: the router has ended the session.
     pub(super) fn closed(&self, error: StreamError) {
         self.state.lock().gone(EndReason::Failed, error);
     }

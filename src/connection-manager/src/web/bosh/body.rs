@@ -4,18 +4,18 @@ use bytes::Bytes;
 use vesta_xmpp::framing::{element_length, tag_length, without_declaration, write_attribute};
 use vesta_xmpp::{Element, ns};
 
-/// The longest start tag of a request.
+/// The maximum length of a request's `<body>` start tag.
 const START_TAG_BYTES_MAX: usize = 4096;
-/// XEP-0124 §14.1.
+/// The largest request id (XEP-0124 §14.1).
 const RID_MAX: u64 = (1 << 53) - 1;
 
-/// A request.
+/// A parsed BOSH request.
 #[derive(Debug)]
 pub(super) struct Body {
     /// The element without its children.
     pub(super) start: Element,
     pub(super) rid: u64,
-    /// The children. The stream's scanner checks them.
+    /// The children as raw XML. The stream's scanner validates them.
     pub(super) payload: Bytes,
 }
 
@@ -32,7 +32,7 @@ impl Body {
         Some(Self { start, rid, payload: request.slice_ref(payload) })
     }
 
-    /// The session id of a request of which only the beginning has arrived.
+    /// Extracts the session id from the first bytes of an incomplete request.
     pub(super) fn session_id(beginning: &[u8]) -> Option<String> {
         let bytes = without_declaration(beginning.trim_ascii_start());
         let tag = bytes[..tag_length(bytes).filter(|length| *length <= START_TAG_BYTES_MAX)?].strip_suffix(b">")?;
@@ -48,7 +48,7 @@ impl Body {
         self.attribute(name)?.parse().ok()
     }
 
-    /// XEP-0206 §5.
+    /// Whether the request asks for a stream restart (XEP-0206 §5).
     pub(super) fn is_restart(&self) -> bool {
         matches!(self.start.attribute_namespaced(ns::XBOSH, "restart"), Some("true" | "1"))
     }
@@ -86,7 +86,7 @@ impl Condition {
 
 const END: &[u8] = b"</body>";
 
-/// The payload of a [`response`], by its length.
+/// Returns the payload of a body built by [`response`], given the payload's length.
 pub(super) fn payload_of(response: &Bytes, length: usize) -> Bytes {
     let end = response.len() - END.len();
     response.slice(end - length..end)
@@ -97,7 +97,7 @@ pub(super) fn response<'a>(attributes: impl IntoIterator<Item = (&'a str, &'a st
     out.extend_from_slice(b"<body");
     write_attribute("xmlns", ns::HTTP_BIND, &mut out);
     attributes.into_iter().for_each(|(name, value)| write_attribute(name, value, &mut out));
-    // XEP-0206 §4, §7: for stream features and stream errors.
+    // XEP-0206 §4, §7: stream features and stream errors need the `stream` prefix declared.
     if str::from_utf8(payload).is_ok_and(|payload| payload.contains("<stream:")) {
         write_attribute("xmlns:stream", ns::STREAM, &mut out);
     }

@@ -32,17 +32,17 @@ use crate::metrics::TransportLabel;
 use crate::random;
 use crate::uplink::relay::RelayError;
 
-/// The digits of a session id that name its manager.
+/// The number of leading hex digits of a session id that identify its manager.
 const MANAGER_DIGITS: usize = 16;
 /// The capacity of the pipe to the stream, in each direction.
 const PIPE_BYTES: usize = 64 * 1024;
-/// Requests that wait for a session's task.
+/// The capacity of a session's request queue.
 const QUEUE_LENGTH: usize = 8;
-/// A relayed request of this byte and a session id asks for the session's account. No XML begins like this, and neither do the
-/// requests of bytestreams. The response is this byte and the account, if it has one. It is empty if there is no such session.
+/// The first byte of a relayed request that asks for a session's account. The session id follows. Neither XML nor a bytestream request
+/// starts with this byte. The response is this byte followed by the account, if any, and is empty if the session does not exist.
 const ASK_LOGIN: u8 = 2;
-/// A relayed request of this byte, a request id in 8 bytes and a session id says that the request's connection has gone. A manager of
-/// release 0.1.1 ignores it.
+/// The first byte of a relayed notice that a request's HTTP connection has closed. An 8-byte request id and the session id follow.
+/// A manager of release 0.1.1 ignores the notice.
 const ABANDON: u8 = 3;
 /// The longest time from a request to its response.
 const RESPONSE_TIMEOUT: Duration = WAIT_MAX.saturating_add(Duration::from_secs(5));
@@ -60,18 +60,18 @@ struct Handle {
 #[derive(Debug)]
 enum Event {
     Request(Body, Reply),
-    /// The connection of the request with this id has gone.
+    /// The HTTP connection of the request with this id has closed.
     Abandoned(u64),
 }
 
-/// A request's extension, which is cancelled when its connection closes.
+/// A request extension whose token is cancelled when the request's HTTP connection closes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Closed(pub(super) CancellationToken);
 
 /// Tells the session if a request is dropped before it has its response.
 struct Unanswered<'a> {
     web: &'a Arc<Web>,
-    /// `None` once it is answered.
+    /// The session id. `None` once the request is answered.
     sid: Option<String>,
     rid: u64,
 }
@@ -101,7 +101,7 @@ enum Login {
     Account(String),
     Pending,
     NoSession,
-    /// Its manager is of an earlier release, or out of reach.
+    /// The session's manager runs an earlier release, or is unreachable.
     Unknown,
 }
 
@@ -111,7 +111,7 @@ pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) ->
         timeout(web.shared.limits.authentication_timeout, reading::read(web, client, request.into_body())).await;
     let response = match bytes.map_err(|_| reading::incomplete())? {
         Ok(bytes) => tokio::select! {
-            // The first poll submits the request, also if its connection has closed already.
+            // The first poll submits the request, even if its connection has already closed.
             biased;
             response = timeout(RESPONSE_TIMEOUT, route(web, client, bytes)) => response.ok().flatten(),
             () = closed.cancelled() => Some(Bytes::new()),
@@ -171,7 +171,7 @@ fn answer_login(web: &Web, sid: &str) -> Bytes {
     web.bosh.0.lock().get(sid).map(account).unwrap_or_default().into()
 }
 
-/// Answers a request that another manager has received for one of this one's sessions.
+/// Answers a request that another manager has relayed for a session of this manager.
 pub(super) async fn answer_relayed(web: &Arc<Web>, request: &Bytes) -> Bytes {
     if let [ASK_LOGIN, sid @ ..] = &request[..] {
         return answer_login(web, &String::from_utf8_lossy(sid));
@@ -186,7 +186,7 @@ pub(super) async fn answer_relayed(web: &Arc<Web>, request: &Bytes) -> Bytes {
     }
 }
 
-/// `None`: the session has too many requests, or this one was superseded by its own retransmission.
+/// Passes a request to its session and awaits the response. `None` if the session's queue is full, or a retransmission replaced it.
 async fn submit(web: &Web, body: Body) -> Option<Bytes> {
     let session = body.attribute("sid").and_then(|sid| web.bosh.0.lock().get(sid).cloned());
     let Some(session) = session else { return Some(Condition::ItemNotFound.response()) };
@@ -221,7 +221,7 @@ async fn create(web: &Arc<Web>, client: IpAddr, body: Body) -> Option<Bytes> {
     response.await.ok()
 }
 
-/// Dropping the pipe is a lost connection to the stream, so a session with stream management can be resumed.
+/// Runs a session until it ends. The stream sees the dropped pipe as a lost connection, so it stays resumable with XEP-0198.
 async fn run(mut session: Session, mut requests: mpsc::Receiver<Event>, pipe: DuplexStream) {
     let (mut reader, mut writer) = tokio::io::split(pipe);
     let mut output = BytesMut::new();

@@ -11,7 +11,7 @@ use super::body::{Body, Condition};
 use super::{Login, login_of};
 use crate::web::{Failure, Web};
 
-/// A request may be this much larger than the largest element, before and after login.
+/// Allowance for the `<body/>` wrapper on top of the stanza size limit, before and after login.
 const WRAPPER_BYTES_BEFORE: usize = 4 * 1024;
 const WRAPPER_BYTES_AFTER: usize = 16 * 1024;
 
@@ -46,7 +46,7 @@ pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Resul
             return Err(Refusal::Terminal(Condition::PolicyViolation));
         }
         if bytes.len() > small && of_account.is_none() {
-            // While another manager is asked.
+            // Charge the bytes to the client's address during the login lookup, which may have to ask another manager.
             let permit = admission.budgets.small_requests.try_take(admission.party(client), bytes.len() as u64);
             let _asking = permit.ok_or_else(|| over_share("address"))?;
             let sid = Body::session_id(&bytes).ok_or(Refusal::Terminal(Condition::PolicyViolation))?;
@@ -59,7 +59,7 @@ pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Resul
             let permit = admission.budgets.large_requests.try_take(Some(party), length.unwrap_or(large as u64));
             (of_address, of_account) = (None, Some(permit.ok_or_else(|| over_share("account"))?));
         }
-        // A request that comes in one piece waits for nothing, and is never refused.
+        // A request that arrives in one piece is not buffered, so it needs no permit and is never refused.
         if of_address.is_none() && of_account.is_none() && !body.is_end_stream() {
             let amount = length.map_or(small as u64, |length| length.min(small as u64));
             let permit = admission.budgets.small_requests.try_take(admission.party(client), amount);

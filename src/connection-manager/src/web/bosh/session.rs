@@ -1,7 +1,7 @@
 //! One BOSH session: the order of requests, held requests, retransmission and timeouts (XEP-0124 §7 to §14). No I/O and no clock.
 //!
-//! A browser that loads another page closes its held request, and continues with the next id. So a request whose connection has gone
-//! gets no payload, and one that has got it in the meantime gives it back.
+//! A browser that loads another page closes its held request, and continues with the next id. So a request whose connection has closed
+//! gets no payload. If its response already had a payload, that payload is queued again for the next request.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -20,11 +20,11 @@ pub(super) const WAIT_MAX: Duration = Duration::from_secs(50);
 const INACTIVITY: Duration = Duration::from_secs(60);
 /// The longest inactivity that a client may ask for (§10).
 const PAUSE_MAX: Duration = Duration::from_secs(300);
-/// The responses that are kept for a client that acknowledges them (§9.2), and their bytes.
+/// Limits on the unacked responses kept for a client that sends acks (§9.2): their number and their total bytes.
 const UNACKED_MAX: (usize, usize) = (16, 1 << 20);
-/// Simultaneous requests. At most one of them is held.
+/// The maximum number of simultaneous requests. At most one of them is held.
 const REQUESTS: usize = 2;
-/// No more is read from the stream while this much waits for a request.
+/// Reads from the stream pause while this many bytes of output wait for a request.
 const OUTPUT_BYTES_MAX: usize = 256 * 1024;
 
 pub(super) type Reply = oneshot::Sender<Bytes>;
@@ -34,7 +34,7 @@ pub(super) type Reply = oneshot::Sender<Bytes>;
 struct Request {
     rid: u64,
     reply: Reply,
-    /// How many of them have arrived and were not abandoned.
+    /// How many copies of the request have arrived and were not abandoned.
     attempts: u32,
 }
 
@@ -52,29 +52,29 @@ impl Request {
 struct Sent {
     rid: u64,
     response: Bytes,
-    /// The elements in it.
+    /// The XML elements inside the response.
     payload: Bytes,
-    /// As [`Request::attempts`].
+    /// The number of live copies of the request, as in [`Request::attempts`].
     attempts: u32,
     at: Instant,
 }
 
 #[derive(Debug)]
 pub(super) struct Session {
-    /// Bytes for the stream.
+    /// Client input that is yet to be written to the XMPP stream.
     pub(super) input: BytesMut,
     stream_start: Vec<u8>,
     /// The attributes of the session creation response, until it is sent.
     creation: Vec<(&'static str, String)>,
     wait: Duration,
     next_rid: u64,
-    /// With the end of its wait.
+    /// The held request, and the deadline for answering it.
     held: Option<(Request, Instant)>,
     /// A request that arrived before its predecessor.
     early: Option<(Body, Request)>,
     /// The last responses, for retransmission.
     sent: VecDeque<Sent>,
-    /// The last response that the client has acknowledged, if it does that.
+    /// The id of the last response that the client has acked. `None` if the client does not send acks.
     acked: Option<u64>,
     inactivity: Duration,
     /// Elements for the client.
@@ -152,7 +152,7 @@ impl Session {
         }
     }
 
-    /// §14.2, §14.3.
+    /// Handles a request by its id: in order, early, retransmitted or outside the window (§14.2, §14.3).
     pub(super) fn request(&mut self, body: Body, reply: Reply, now: Instant) {
         self.inactivity = INACTIVITY;
         if let Some(sent) = self.sent.iter_mut().find(|sent| sent.rid == body.rid) {
@@ -180,7 +180,7 @@ impl Session {
         held.into_iter().chain(self.early.as_mut().map(|(_, request)| request)).find(|request| request.rid == rid)
     }
 
-    /// A request's connection has gone before its response was written.
+    /// Handles a request whose connection closed before its response was written. Any undelivered payload is queued again.
     pub(super) fn abandon(&mut self, rid: u64, now: Instant) {
         if let Some(request) = self.pending(rid) {
             request.attempts = request.attempts.saturating_sub(1);
@@ -207,7 +207,7 @@ impl Session {
         let kept = if pause.is_some() { std::mem::take(&mut self.output) } else { Vec::new() };
         self.respond(Vec::new(), now);
         self.held = Some((request, now + self.wait));
-        // The space makes an empty request count as a sign of life.
+        // The space makes an empty request reset the stream's idle timeout.
         self.input.extend_from_slice(b" ");
         self.input.extend_from_slice(if body.is_restart() { &self.stream_start } else { &body.payload });
         if body.attribute("type") == Some("terminate") {
@@ -223,7 +223,7 @@ impl Session {
         }
     }
 
-    /// Takes the complete parts at the start of `bytes`, and returns their length.
+    /// Consumes the complete XML parts at the start of the stream's output `bytes`, and returns their length.
     pub(super) fn stream_wrote(&mut self, bytes: &[u8], now: Instant) -> usize {
         let mut rest = bytes;
         while let Some(part) = framing::next_part(&mut rest) {
@@ -248,7 +248,7 @@ impl Session {
         bytes.len() - rest.len()
     }
 
-    /// The stream has ended without its end tag.
+    /// Handles a stream that ended without its end tag.
     pub(super) fn stream_ended(&mut self, now: Instant) {
         self.has_stream_ended = true;
         self.condition.get_or_insert(Condition::RemoteConnectionFailed);
@@ -267,7 +267,7 @@ impl Session {
         let Some((request, _)) = self.held.take() else { return };
         let payload = if request.is_connected() { std::mem::take(&mut self.output) } else { Vec::new() };
         attributes.append(&mut self.creation);
-        // §9.1.
+        // §9.1: acknowledge the later requests that have already arrived.
         attributes.extend((self.next_rid - 1 > request.rid).then(|| ("ack", (self.next_rid - 1).to_string())));
         if request.is_connected() && (self.has_stream_ended || self.condition.is_some()) {
             attributes.push(("type", "terminate".into()));
@@ -283,7 +283,7 @@ impl Session {
         send(reply, response);
     }
 
-    /// Keeps one response per simultaneous request, and some more that are not acknowledged.
+    /// Drops old responses. Keeps one per simultaneous request, plus unacked ones up to [`UNACKED_MAX`].
     fn forget_responses(&mut self) {
         while self.sent.len() > REQUESTS {
             let bytes: usize = self.sent.iter().map(|sent| sent.response.len()).sum();

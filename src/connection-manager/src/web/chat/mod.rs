@@ -22,7 +22,7 @@ pub fn is_installed(directory: &Path) -> bool {
 pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response, Failure> {
     let chat = web.config.chat.as_ref().ok_or_else(Failure::not_found)?;
     match request.uri().path() {
-        // Relative, so that they also work under a proxy's path prefix.
+        // The redirect is relative, so that it also works under a proxy's path prefix.
         "/" | "/chat" => {
             let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
             Ok(Redirect::temporary(&format!("chat/{query}")).into_response())
@@ -49,7 +49,7 @@ pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response,
     }
 }
 
-/// The virtual host that the page's own host name is, or is below. Otherwise the first one.
+/// The most specific virtual host that equals the requested host name or is a parent of it. Defaults to the first host.
 fn domain(web: &Web, request: &Request) -> String {
     let requested = caller::authority(request).map(|it| format!(".{}", it.host().to_ascii_lowercase()));
     let hosts = &web.shared.offer().hosts;

@@ -1,4 +1,4 @@
-//! The bytes of uploaded files (XEP-0363). The routers' module `upload` has their records, and decides every request.
+//! Stores and serves uploaded files (XEP-0363). The `upload` module on the routers keeps their metadata and authorizes every request.
 //!
 //! An object is named `HOST/OWNER/ID`, all of which come from the configuration or from a router. No part of a URL becomes a path.
 
@@ -39,10 +39,10 @@ pub(crate) struct Files {
 }
 
 impl Storage {
-    /// Opens it, and creates its directory.
+    /// Opens the object store, and creates its directory if needed.
     ///
     /// # Errors
-    /// Why it is unusable.
+    /// A message that says why the storage is unusable.
     pub fn open(&self) -> Result<Arc<dyn ObjectStore>, String> {
         Ok(match self {
             Storage::Directory(path) => {
@@ -82,7 +82,7 @@ fn s3_builder(config: &S3Config) -> AmazonS3Builder {
     builder
 }
 
-/// A file whose URL is authentic.
+/// An uploaded file whose URL a router has verified.
 struct File {
     host: String,
     owner: String,
@@ -91,7 +91,7 @@ struct File {
 }
 
 impl File {
-    /// Has a router verify `/upload/HOST/TOKEN/NAME`, and the signature of an upload.
+    /// Asks a router to verify the URL `/upload/HOST/TOKEN/NAME` and, for an upload, its signature.
     async fn resolve(web: &Web, uri: &Uri, signature: Option<&str>) -> Result<Self, Failure> {
         let decode = |segment| percent_decode_str(segment).decode_utf8().ok().filter(|it| is_xml_text(it));
         let segments: Option<Vec<_>> = uri.path()[PREFIX.len()..].split('/').map(decode).collect();
@@ -113,7 +113,7 @@ impl File {
         web.shared.uplink.call((Some(&self.owner), SUBDOMAIN, &self.host), &request).await
     }
 
-    /// Its owner, as a party in a pool.
+    /// The owner's bare JID, to which the upload's resource use is charged.
     fn party(&self) -> String {
         format!("{}@{}", self.owner, self.host)
     }

@@ -42,7 +42,7 @@ pub(in crate::web) async fn sweep(web: Arc<Web>) {
 async fn sweep_host(web: &Web, files: &Files, host: &str) -> Result<usize, Error> {
     let mut deleted = 0;
     for owner in files.store.list_with_delimiter(Some(&Path::from_iter([host]))).await?.common_prefixes {
-        // Objects first: a record is older than its object, so the records then cover every object that must stay.
+        // List the objects first. A record is created before its object, so the records listed next cover every object that must stay.
         let objects = files.store.list_with_delimiter(Some(&owner)).await?.objects;
         let list = Element::new(NAMESPACE, "list");
         let list = web.shared.uplink.call((owner.filename(), SUBDOMAIN, host), &list).await?;

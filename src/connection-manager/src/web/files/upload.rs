@@ -16,7 +16,7 @@ use crate::budgets::UPLOADS_PER_ACCOUNT;
 use crate::random;
 use crate::web::{Failure, Request, Web};
 
-/// An upload may wait for the account's earlier ones, which can be large.
+/// How long an upload may wait for buffer space. The account's earlier uploads, which can be large, may be using it.
 const BUFFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30 * 60);
 
 pub(in crate::web) async fn upload(web: &Arc<Web>, request: Request) -> Result<Response, Failure> {
