@@ -5,7 +5,7 @@
 //! account's cached state, and acts through [`ports::Ports`]. The events of one account are processed sequentially, and accounts are
 //! independent of each other.
 //!
-//! The source has four layers, and each uses only those below it. The public modules are views of them.
+//! The source has four layers, and each uses only those below it. The public modules re-export parts of them.
 //!
 //! | folder | contents | public modules |
 //! |---|---|---|

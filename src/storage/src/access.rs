@@ -1,4 +1,4 @@
-//! Who may use an account: its credential generation, its lock, its links to providers and its roles.
+//! The SQL for an account's access: its credential generation, its lock, its links to providers and its roles.
 
 use vesta_engine::StoreError;
 use vesta_engine::login::{Access, Generation};
@@ -11,7 +11,7 @@ use crate::fault::Fault;
 use crate::reader::Reader;
 use crate::store::read_owner;
 
-/// One row for each link of the accounts `a`, or one without a link.
+/// Selects one row for each provider link of the accounts `a`, and one row for each account without a link.
 macro_rules! select_access {
     ($accounts:literal, $end:literal) => {
         concat!(
@@ -53,7 +53,8 @@ pub(crate) async fn of(reader: &Reader, account: &BareJid) -> Result<Option<Acce
     Ok(read_all(&rows)?.pop().map(|(_, access)| access))
 }
 
-/// The part of an [`AccessChange`] that is neither verifiers nor values. `false`: there is no such account.
+/// Increments the credential generation, deletes the account's tokens, and writes the change's audit entry. The caller stores the verifiers
+/// and values. Returns `false` if the account does not exist.
 pub(crate) async fn raise(
     connection: &mut Connection,
     account: &BareJid,

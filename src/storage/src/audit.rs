@@ -8,7 +8,7 @@ use crate::database::{Row, Value};
 use crate::fault::Fault;
 use crate::sql::Record;
 
-/// Entries that one statement of a search looks at.
+/// The number of entries that one statement of a search scans.
 const SEARCH_STEP: u64 = 500;
 
 /// An entry of the audit log, without its id, time and front end.
@@ -18,9 +18,9 @@ pub struct Entry {
     pub actor: String,
     /// The command's name.
     pub command: String,
-    /// The virtual host that it concerned, or empty for the whole deployment.
+    /// The virtual host that the command concerned, or empty for the whole deployment.
     pub domain: String,
-    /// Its input, as a JSON object.
+    /// The command's input, as a JSON object.
     pub input: String,
     /// The outcome of the audited action.
     pub outcome: String,
@@ -28,16 +28,16 @@ pub struct Entry {
     pub subjects: Option<String>,
 }
 
-/// An entry as it is listed.
+/// An audit log entry as [`SqlStore::audit_page`] returns it.
 #[derive(Clone, Debug)]
 pub struct Listed {
-    /// Its number. Later entries have higher ones.
+    /// The entry's id. Later entries have higher ids.
     pub id: u64,
     /// The entry's time, in milliseconds since the Unix epoch.
     pub at: u64,
     /// As [`Entry::actor`].
     pub actor: String,
-    /// The front end.
+    /// The front end through which the command was run.
     pub via: String,
     /// As [`Entry::command`].
     pub command: String,
@@ -111,7 +111,7 @@ impl SqlStore {
         Ok(row.ok_or_else(|| StoreError::Broken("an audit entry got no id".into()))?.number("id")?)
     }
 
-    /// Sets an entry's outcome, or `if_erased` if an erasure has changed its `subjects` since it was appended.
+    /// Sets an entry's outcome to `outcome`, or to `if_erased` if an erasure has changed its `subjects` since it was appended.
     pub async fn set_audit_outcome(
         &self,
         id: u64,
@@ -125,8 +125,8 @@ impl SqlStore {
         Ok(())
     }
 
-    /// One step through the log: the entries after the id `after` whose subjects include the account or were not recorded, and where
-    /// the next step begins.
+    /// Scans one batch of the audit log after the id `after`. Returns the entries whose subjects include the account or were not recorded,
+    /// and the `after` of the next batch if there is one.
     pub async fn audit_entries_about(
         &self,
         account: &BareJid,
@@ -166,14 +166,14 @@ impl SqlStore {
         let values = [Value::number(before), Value::number(limit)];
         let deleted = self.reader.rows(sql, &values).await?.len() as u64;
         if deleted < limit {
-            // The entries that these erasures had to leave are gone.
+            // The entries that these incomplete erasures could not rewrite have now expired.
             let sql = "DELETE FROM pending_erasures WHERE account IN (SELECT account FROM pending_erasures WHERE tried_at < $1 LIMIT $2)";
             self.reader.rows(sql, &values).await?;
         }
         Ok(deleted)
     }
 
-    /// Records that an erasure has begun, and returns its pseudonym: that of an incomplete earlier attempt, or else `fresh`.
+    /// Records that an erasure has begun, and returns its pseudonym: that of an incomplete earlier attempt, or else `new_pseudonym`.
     pub async fn begin_erasure(&self, account: &BareJid, fresh: &str, now: u64) -> Result<String, StoreError> {
         let sql = "INSERT INTO pending_erasures (account, pseudonym, tried_at) VALUES ($1, $2, $3) \
                    ON CONFLICT (account) DO UPDATE SET tried_at = excluded.tried_at RETURNING pseudonym";

@@ -1,4 +1,4 @@
-//! Snapshots of an SQLite database, and its copy into PostgreSQL.
+//! Takes snapshots of an SQLite database, and copies them into PostgreSQL.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -11,7 +11,7 @@ use crate::database::Database;
 use crate::fault::Fault;
 use crate::{OpenError, SqlStore};
 
-/// In an order that their foreign keys allow. `fences` is left out, because it belongs to one cluster's leaders.
+/// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because it belongs to one cluster's leaders.
 const TABLES: [&str; 24] = [
     "accounts",
     "credentials",
@@ -54,7 +54,7 @@ pub enum CopyError {
     /// The target is not PostgreSQL.
     #[error("the target must be PostgreSQL: set storage.url")]
     NotPostgres,
-    /// The target is in use.
+    /// The target database already has accounts.
     #[error(
         "the PostgreSQL database has accounts already; use an empty database, or --overwrite to delete all that is in it"
     )]
@@ -95,7 +95,7 @@ impl SqliteCopy {
         Ok(Self { source, tables })
     }
 
-    /// Copies everything in one transaction. `progress` is told the number of rows that were sent since its last call.
+    /// Copies all tables in one transaction. `progress` is called with the number of rows sent since its previous call.
     pub async fn run(
         mut self,
         target: &SqlStore,
@@ -118,7 +118,7 @@ impl SqliteCopy {
             for table in TABLES {
                 copy_table(&mut self.source, &mut target, table, progress).await?;
             }
-            // Temporary rooms name their generation, so the cluster's must be a new one.
+            // Temporary rooms record the generation that they were created in, so the cluster must continue with a higher one.
             let generation: i64 =
                 self.source.fetch_one("SELECT COALESCE(MAX(value), 0) FROM deployment_counters").await?.try_get(0)?;
             let sql = "INSERT INTO deployment_counters VALUES ('generation', $1) \

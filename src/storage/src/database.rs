@@ -132,7 +132,7 @@ impl Database {
             .pragma("cache_size", SQLITE_WRITER_CACHE)
             .pragma("wal_autocheckpoint", SQLITE_CHECKPOINT_PAGES)
             // A statement that changes many rows journals the original pages in case it fails. By default, that journal spills to a file
-            // above 64 KiB, which costs a quarter of a busy writer's CPU. See also `Bulk::new`.
+            // above 64 KiB, which costs a quarter of a busy writer's CPU. See also `BulkStatement::new`.
             .pragma("temp_store", "MEMORY");
         let pool = SqlitePoolOptions::new().max_connections(SQLITE_READERS).connect_lazy_with(readers);
         Database::Sqlite { options: Box::new(options), pool, file: KeptOpen::default() }

@@ -1,4 +1,4 @@
-//! Keys that all routers share, and key derivation.
+//! Derives keys, loads the secrets that all routers share, and runs CPU-heavy work off the event threads.
 
 use super::ports::{Ports, Undecided};
 use super::store::StoreError;

@@ -11,13 +11,13 @@ use super::time::Timestamp;
 /// A change in how a session's client can be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Activity {
-    /// Its connection is lost, and it awaits resumption (XEP-0198).
+    /// The session's connection is lost, and it awaits resumption (XEP-0198).
     Detached,
-    /// It was resumed, and is active.
+    /// The session was resumed, and is active.
     Resumed,
-    /// Its client is in the background (XEP-0352).
+    /// The client is in the background (XEP-0352).
     Inactive,
-    /// Its client is in use again.
+    /// The client is in the foreground again.
     Active,
 }
 
@@ -44,10 +44,10 @@ pub struct Session {
     pub available: Option<Available>,
     /// Whether the session has requested the roster and therefore gets roster pushes (RFC 6121 §2.2).
     pub interested: bool,
-    /// What modules keep with the session.
+    /// The values that modules keep with the session.
     pub slots: Slots,
-    /// The newest entry at the time the client read the archive, if it has. Offline messages (XEP-0160) that it can find there are not
-    /// sent to it.
+    /// The id of the newest stored message when the client last read the archive, if it has. Offline messages (XEP-0160) that the client
+    /// can find in the archive are not sent to it.
     pub reads_archive: Option<LogId>,
     /// The entities outside the roster that got directed presence (RFC 6121 §4.6). They get unavailable presence when the session ends.
     /// Bounded by [`DIRECTED_MAX`].
@@ -90,11 +90,11 @@ pub enum SessionChange {
 pub struct Slot(pub u16);
 
 impl Slot {
-    /// How the session has logged in: see [`SessionLogin`](crate::login::SessionLogin).
+    /// The slot that records how the session logged in: see [`SessionLogin`](crate::login::SessionLogin).
     pub const LOGIN: Slot = Slot(388);
     /// Set, with any value, if the session's client can be woken. The session then stays resumable for days.
     pub const HIBERNATES: Slot = Slot(198);
-    /// The largest value. Every router of the shard holds it for as long as the session lasts.
+    /// The maximum size of a slot's value. Every router of the shard holds the value for as long as the session lasts.
     pub const BYTES_MAX: usize = 256;
 }
 

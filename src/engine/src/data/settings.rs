@@ -18,13 +18,13 @@ pub struct Settings {
     /// The SCRAM iteration count for new passwords. The client pays this cost at each login, and with PLAIN the server does (about 5 ms
     /// for 10,000). At least [`SCRAM_ITERATIONS_MIN`], which is the default.
     pub scram_iterations: u32,
-    /// Other servers and components.
+    /// The settings for federation and external components.
     pub peers: PeerSettings,
-    /// The rules for logins, by virtual host. A host without an entry has the default ones.
+    /// The login policy of each virtual host. A host without an entry has the default policy.
     pub logins: BTreeMap<String, Policy>,
-    /// Rules and plug-ins that select stanzas.
+    /// The filter rules and plug-ins that inspect stanzas.
     pub inspector: Option<Arc<dyn crate::data::extension::Inspector>>,
-    /// Webhooks and plug-ins that want events.
+    /// The webhooks and plug-ins that subscribe to events.
     pub observer: Option<Arc<dyn crate::data::extension::Observer>>,
 }
 
@@ -35,16 +35,16 @@ impl Settings {
     }
 }
 
-/// Where stanzas may go outside the cluster.
+/// The settings for federation and external components.
 #[derive(Clone, Debug, Default)]
 pub struct PeerSettings {
-    /// The remote domains. `None` disables federation.
+    /// The remote domains that federation is allowed with. `None` disables federation.
     pub federation: Option<crate::data::host::DomainFilter>,
     /// Each external component's domain, with its secret.
     pub components: BTreeMap<String, Secret>,
     /// How long a message waits for an unreachable peer.
     pub queue_timeout: std::time::Duration,
-    /// The most messages in one queue.
+    /// The maximum number of messages in one peer's queue.
     pub queue_messages: u64,
 }
 
@@ -64,13 +64,13 @@ impl Default for Settings {
     }
 }
 
-/// Limits in bytes.
+/// Size limits for stanzas and queues, in bytes.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Limits {
     /// The largest stanza that a client or a peer may send.
     pub stanza_bytes: usize,
-    /// The messages in one peer's queue.
+    /// The maximum total size of the messages in one peer's queue.
     pub queue_bytes: u64,
 }
 
@@ -81,13 +81,15 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// The largest message that is stored or delivered, after modules have changed it. It is never less than what fits under the 1 MiB
-    /// that `vesta-client` reads, so that lowering a limit hides no message of an ordinary size.
+    /// The maximum size of a message that is stored or delivered, after modules have changed it. It is at least 960 KiB, just under the 1
+    /// MiB that `vesta-client` reads, so that lowering the stanza limit does not hide stored messages of an ordinary size.
     pub fn message_bytes(&self) -> usize {
         const SERVER_ADDITIONS: usize = 64 << 10;
         (self.stanza_bytes + SERVER_ADDITIONS).max((1 << 20) - SERVER_ADDITIONS)
     }
 
+    /// Checks a message's size.
+    ///
     /// # Errors
     /// `policy-violation` if the message is larger than [`Limits::message_bytes`].
     pub fn check_message(&self, message: &Envelope) -> Result<(), StanzaError> {

@@ -15,7 +15,7 @@ use super::roster::RosterItem;
 use super::time::Timestamp;
 
 /// The fencing token that accompanies every write of a shard's leader. A write fails if a newer generation or term has written for the
-/// shard (`reliability`: a paused leader must do no harm when it resumes).
+/// shard, so a paused leader can do no harm when it resumes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fence {
     /// The shard.
@@ -70,23 +70,24 @@ impl Verifier {
     }
 }
 
-/// What is stored together with an account's next [`Generation`].
+/// The changes that are stored atomically with an account's next credential [`Generation`].
 #[derive(Clone, Debug, Default)]
 pub struct AccessChange {
     /// Replaces the verifiers.
     pub credentials: Option<Credentials>,
-    /// Changes to its links.
+    /// Changes to the values that link the account to identity providers.
     pub values: Vec<Change>,
-    /// The provider that takes the account over without a command, and when. The store records that in the audit log.
+    /// The provider's name and the time, if a provider takes the account over without an administrator's command. The store records the
+    /// takeover in the audit log.
     pub audit: Option<(String, Timestamp)>,
 }
 
 /// A row of [`Store::grants_to`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
-    /// The account or entity that has it.
+    /// The account or entity whose data contains the grant.
     pub holder: BareJid,
-    /// The value with its key, or `None` for a roster item.
+    /// The key and value of the grant, or `None` if the grant is a roster item.
     pub value: Option<(String, Bytes)>,
 }
 
@@ -162,16 +163,16 @@ pub enum Change {
         collection: String,
         /// The item's key within the collection.
         key: String,
-        /// Its place in the collection's order. Must be unique there.
+        /// The item's sort position, which must be unique within the collection.
         position: u64,
-        /// Opaque to the store.
+        /// The value, opaque to the store.
         value: Bytes,
     },
     /// Removes the items of a collection whose positions are in a range.
     ItemsRemove {
         /// As in [`Change::ItemPut`].
         collection: String,
-        /// The positions.
+        /// The range of positions to remove.
         positions: RangeInclusive<u64>,
     },
 }
@@ -179,11 +180,11 @@ pub enum Change {
 /// An item of an ordered collection, without its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ItemEntry {
-    /// Its key.
+    /// The item's key within the collection.
     pub key: String,
-    /// Its place in the order.
+    /// The item's sort position.
     pub position: u64,
-    /// The size of its value.
+    /// The size of the item's value.
     pub bytes: u64,
 }
 
@@ -208,19 +209,19 @@ pub trait Store: Send + Sync + 'static {
         Ok(self.verifier(account, hash).await?.zip(access.map(|access| access.generation)))
     }
 
-    /// The facts that decide who may use the account. `None`: there is no such account.
+    /// The account's credential generation, lock, roles and provider links. `None` if the account does not exist.
     async fn access(&self, _account: &BareJid) -> Result<Option<Access>, StoreError> {
         Err(StoreError::Broken("this store keeps no credential generations".into()))
     }
 
-    /// Stores a change and the account's next generation, and deletes its console sessions and API tokens, all or none. `false`: there
-    /// is no such account.
+    /// Atomically stores a change, increments the account's credential generation, and deletes its console sessions and API tokens. Returns
+    /// `false` if the account does not exist.
     async fn raise_generation(&self, _: Fence, _account: &BareJid, _: AccessChange) -> Result<bool, StoreError> {
         Err(StoreError::Broken("this store keeps no credential generations".into()))
     }
 
-    /// The [grants](crate::grants) to an account in the order of their holders, for at most `limit` holders after `after`. A roster
-    /// item counts unless it has nothing but a name.
+    /// The [grants](crate::grants) to an account, sorted by holder, for at most `limit` holders after `after`. A roster item that has only
+    /// a name is not a grant.
     async fn grants_to(&self, _: &BareJid, _after: Option<&BareJid>, _limit: u32) -> Result<Vec<Grant>, StoreError> {
         Err(StoreError::Broken("this store has no index of grants".into()))
     }
@@ -360,6 +361,6 @@ pub trait Store: Send + Sync + 'static {
     /// log is in memory.
     async fn next_generation(&self) -> Result<u64, StoreError>;
 
-    /// The deployment's 32-byte random secret under `name`, which is the same on all nodes. The first call stores `fresh` as its value.
+    /// The deployment's 32-byte random secret under `name`, which is the same on all nodes. The first call stores `initial_value`.
     async fn deployment_secret(&self, name: &str, fresh: [u8; 32]) -> Result<Secret, StoreError>;
 }

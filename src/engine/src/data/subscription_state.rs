@@ -1,7 +1,7 @@
 //! The subscription states of RFC 6121 appendix A, and their transitions for each subscription stanza, as tables.
 //!
 //! The tables follow the appendix row by row. The side effects (pre-approval, sending or withdrawing presence, roster pushes) are in
-//! [`super::subscribing`].
+//! `rfc6121::roster::subscribing`.
 
 use super::roster::{RosterItem, Subscription};
 
@@ -160,7 +160,7 @@ const UNSUBSCRIBED_IN: Table = [
 ];
 
 impl State {
-    /// The state that an item is in.
+    /// The subscription state of a roster item.
     pub(crate) fn of(item: &RosterItem) -> Self {
         match (item.subscription, item.pending_out, item.pending_in.is_some()) {
             (Subscription::None, false, false) => None,
@@ -227,7 +227,7 @@ impl State {
     }
 }
 
-/// Relies on each table's rows being in the order of the `State` variants.
+/// Looks up a transition. Relies on each table's rows being in the order of the `State` variants.
 fn look_up(state: State, table: &Table) -> (Pass, State) {
     let (_, pass, next) = table[state as usize];
     (pass, next)

@@ -1,9 +1,9 @@
-//! An account's pending writes to the message store, and what follows each.
+//! Tracks an account's pending writes to the message store, and the step that follows each write.
 //!
-//! A stored message is delivered and acknowledged once it is durable, but its account does not wait. The engine submits
-//! the entry with a continuation, a [`Logged`], which comes back as an event of its own. Only then are the recipients
-//! chosen. Writes and their events keep their order. A stanza from the same full JID that needs no entry queues as an
-//! empty write, so that it does not overtake (P3).
+//! A stored message is delivered and acknowledged once it is durable, but the account's other events do not wait for that. The engine
+//! submits the entry with a [`WriteContinuation`], which comes back as a separate event. Only then are the recipients chosen. Writes and
+//! their events keep their order. A stanza from the same full JID that needs no entry is queued as an empty write, so that it is not
+//! reordered (P3).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,42 +16,42 @@ use super::log::{LogId, LogState};
 use super::recent::{Marks, Name};
 use super::time::Timestamp;
 
-/// The limit of one sender's pending writes to an account (P7). All senders have twice as many. Further messages are refused with
-/// `resource-constraint`, and stanzas that only queue behind them at four times as many.
+/// The maximum number of one sender's pending writes to an account (P7). The limit for all senders together is twice that. Further messages
+/// are refused with `resource-constraint`. For stanzas that are only queued behind the writes, both limits are four times higher.
 pub const WRITES_MAX: usize = 1_024;
 
-/// How many offline messages are sent before they are settled in the store. A leader change may repeat this many, so
+/// The maximum number of offline messages that are sent before the store marks them as delivered. A leader change may repeat this many, so
 /// managers must remember them (P2).
 pub const FLUSH_PAGE_MAX: u32 = 32;
 
-/// How many entries' deduplication keys a leader loads at first.
+/// The number of newest entries whose deduplication keys a leader loads first.
 pub(crate) const NEWEST: u32 = 64;
-/// How many it loads if those do not cover the [window](crate::recent).
+/// The number of entries that a leader loads if the first ones do not cover the [deduplication window](crate::recent).
 pub(crate) const NEWEST_MAX: u32 = 8_192;
 
-/// The continuation of a write, which comes back through [`Engine::logged`](crate::Engine::logged).
+/// The continuation of a write, which comes back through [`Engine::write_completed`](crate::Engine::write_completed).
 #[derive(Debug)]
 pub struct Logged {
-    /// The write's number from [`AccountLog::begin`].
+    /// The write's number from [`MessageStoreCache::begin_write`].
     pub(crate) number: u64,
     pub(crate) step: Step,
 }
 
 #[derive(Debug)]
 pub(crate) enum Step {
-    /// An inbound message is stored and can be delivered. `is_returned`: an ended session had it before.
+    /// An inbound message is stored and can be delivered. `is_returned`: it was first sent to a session that ended without acking it.
     Received { stanza: Arc<Envelope>, entry: Entry, is_returned: bool },
     /// An outbound message is stored. It was routed already.
     Sent { stanza: Arc<Envelope>, entry: Entry },
-    /// An inbound stanza has waited for earlier writes.
+    /// An inbound stanza was queued behind earlier writes, which have now completed.
     Behind { stanza: Arc<Envelope> },
-    /// The same for an outbound message, which was routed already.
+    /// An outbound message was routed already, and its copies were queued behind earlier writes.
     SentBehind { stanza: Arc<Envelope> },
-    /// A duplicate has waited for the first copy's write.
+    /// A duplicate was queued behind the write of the first copy.
     Again { stanza: Arc<Envelope>, marks: Marks },
     /// An entry was marked as offline.
     Waits { stanza: Arc<Envelope> },
-    /// An entity's stanzas have waited for earlier writes. `asked`: the stanza that caused them.
+    /// An entity's stanzas were queued behind earlier writes. `cause` is the stanza that triggered them.
     Say { outgoing: Vec<Outgoing>, asked: Arc<Envelope> },
     /// An entity's message is stored and can be sent.
     Posted { outgoing: Outgoing, asked: Arc<Envelope>, entry: LogId },
@@ -60,7 +60,7 @@ pub(crate) enum Step {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) id: LogId,
-    /// Whether it is in the archive.
+    /// Whether the entry is in the archive.
     pub(crate) archived: bool,
 }
 
@@ -72,7 +72,7 @@ impl Logged {
         Self { number: 0, step: Step::SentBehind { stanza } }
     }
 
-    /// The sender of an IQ that had to wait.
+    /// The sender, if the queued stanza is an IQ.
     pub(crate) fn asker(&self) -> Option<&Jid> {
         match &self.step {
             Step::Behind { stanza } if matches!(stanza.kind, StanzaType::Iq(_)) => stanza.from.as_ref(),
@@ -104,7 +104,7 @@ impl Logged {
 /// The cached state of an account's message store.
 #[derive(Debug, Default)]
 pub(crate) struct AccountLog {
-    /// `None` until it is loaded.
+    /// `None` until the state is loaded from the store.
     known: Option<Known>,
     under_way: VecDeque<UnderWay>,
     last_number: u64,
@@ -118,7 +118,7 @@ struct Known {
     waiting: u64,
     /// Whether there have been offline messages since the state was loaded.
     has_waited: bool,
-    /// A sender and a full JID between which no offline message is stored.
+    /// The hash of one pair of sender and recipient full JID that is known to have no offline messages.
     flushed: Option<Name>,
 }
 
@@ -150,7 +150,7 @@ impl UnderWay {
 pub(crate) enum Wait {
     No,
     Yes,
-    /// It was, and a flush has already sent it.
+    /// The entry was stored as an offline message, and a flush has already sent it.
     Flushed,
 }
 
@@ -173,7 +173,7 @@ impl AccountLog {
             Some(Known { last: state.last, waiting: state.waiting, has_waited: state.waiting > 0, flushed: None });
     }
 
-    /// The account was created or removed, so the state must be loaded again.
+    /// Drops the cached state, because the account was created or removed.
     pub(crate) fn forget(&mut self) {
         self.known = None;
     }
@@ -187,12 +187,12 @@ impl AccountLog {
         self.known.is_some_and(|known| known.has_waited)
     }
 
-    /// Whether no offline message is stored for this pair of sender and full JID, as far as is known without the store.
+    /// Whether the cache knows that this pair of sender and recipient full JID has no offline messages.
     pub(crate) fn is_flushed(&self, pair: Name) -> bool {
         self.known.is_some_and(|known| known.flushed == Some(pair))
     }
 
-    /// Sets the one pair that [`AccountLog::is_flushed`] knows, or forgets it.
+    /// Sets or clears the one pair that [`MessageStoreCache::is_flushed`] remembers.
     pub(crate) fn set_flushed(&mut self, pair: Option<Name>) {
         if let Some(known) = &mut self.known {
             known.flushed = pair;
@@ -204,17 +204,18 @@ impl AccountLog {
         !self.under_way.is_empty()
     }
 
-    /// Whether a [party](crate::RouteTable::party) may add a write.
+    /// Whether a sender's [party](crate::RouteTable::party), which is its account or its remote domain, may add a write.
     pub(crate) fn has_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
         self.is_within_share(WRITES_MAX, party)
     }
 
-    /// Whether it may queue another stanza behind the writes.
+    /// Whether a sender's party may queue another stanza behind the pending writes.
     pub(crate) fn has_capacity_behind(&self, party: impl FnOnce() -> Option<String>) -> bool {
         self.is_within_share(4 * WRITES_MAX, party)
     }
 
-    /// Of twice `share`, a party gets half of what the others leave.
+    /// Whether a party is within its fair share. The total capacity is twice `share`, and a party may use half of the capacity that the
+    /// other parties leave free.
     fn is_within_share(&self, share: usize, party: impl FnOnce() -> Option<String>) -> bool {
         let all = self.under_way.len();
         all < share
@@ -230,7 +231,7 @@ impl AccountLog {
         senders.filter(|(from, _)| from.bare_str() == sender.as_str()).count()
     }
 
-    /// Whether this sender has a pending write that must not be overtaken.
+    /// Whether this sender has a pending write in this direction, which its later stanzas must follow.
     pub(crate) fn is_under_way(&self, from: &Jid, way: Way) -> bool {
         self.under_way.iter().any(|it| it.from.as_ref().is_some_and(|(other, its)| *its == way && other == from))
     }
@@ -251,18 +252,18 @@ impl AccountLog {
         self.under_way.iter().any(|it| it.wait == Wait::Yes && it.from.as_ref().is_some_and(|(other, _)| other == from))
     }
 
-    /// The pending inbound entries that are to be delivered live.
+    /// The ids of the pending inbound entries that will be delivered live instead of stored offline.
     pub(crate) fn on_their_way_in(&self) -> Vec<LogId> {
         self.under_way.iter().filter(|it| it.is_on_its_way_in()).map(|it| it.id).collect()
     }
 
-    /// The first of those that comes from this sender.
+    /// The id of this sender's first pending inbound entry that will be delivered live.
     pub(crate) fn first_on_its_way_in(&self, from: &Jid) -> Option<LogId> {
         let is_of_sender = |it: &&UnderWay| it.from.as_ref().is_some_and(|(other, _)| other == from);
         self.under_way.iter().filter(is_of_sender).find(|it| it.is_on_its_way_in()).map(|it| it.id)
     }
 
-    /// These entries are stored offline instead.
+    /// Marks these pending entries as offline messages, so that they are not delivered live.
     pub(crate) fn let_wait(&mut self, ids: &[LogId]) {
         for entry in self.under_way.iter_mut().filter(|it| it.is_on_its_way_in() && ids.contains(&it.id)) {
             entry.wait = Wait::Yes;
@@ -273,22 +274,22 @@ impl AccountLog {
         }
     }
 
-    /// The next entry's id. The state must be loaded.
+    /// Assigns the next entry's id. The state must be loaded.
     pub(crate) fn next_id(&mut self, now: Timestamp, is_opaque: bool) -> LogId {
-        let known = self.known.as_mut().expect("an entry is made only when the log's state was loaded");
+        let known = self.known.as_mut().expect("the message store's state is loaded before an id is assigned");
         let next = LogId::next(known.last, now);
         known.last = if is_opaque { next.opaque() } else { next };
         known.last
     }
 
-    /// Registers a pending write. Returns the number for [`AccountLog::end`].
+    /// Registers a pending write. Returns the number for [`MessageStoreCache::end_write`].
     pub(crate) fn begin(&mut self, from: Option<(Jid, Way)>, id: LogId, wait: Wait) -> u64 {
         self.last_number += 1;
         self.under_way.push_back(UnderWay { number: self.last_number, from, id, wait });
         self.last_number
     }
 
-    /// The write has completed or failed.
+    /// Removes a write that has completed or failed, and returns its offline state.
     pub(crate) fn end(&mut self, number: u64) -> Wait {
         // The write that ends is almost always the first in the queue.
         let at = self.under_way.iter().position(|it| it.number == number);
@@ -299,7 +300,7 @@ impl AccountLog {
         self.is_flushing
     }
 
-    /// `false` if a flush was in progress already.
+    /// Marks a flush as started. Returns `false` if one was already in progress.
     pub(crate) fn begin_flush(&mut self) -> bool {
         !std::mem::replace(&mut self.is_flushing, true)
     }
@@ -308,7 +309,7 @@ impl AccountLog {
         self.is_flushing = false;
     }
 
-    /// Counts one more offline message, or one less.
+    /// Increments or decrements the number of offline messages.
     pub(crate) fn count_waiting(&mut self, one_more: bool) {
         match &mut self.known {
             Some(known) if one_more => known.wait(),
@@ -317,14 +318,15 @@ impl AccountLog {
         }
     }
 
-    /// The flush is complete. This also corrects the count for messages that were returned and counted twice.
+    /// Zeroes the number of offline messages after a complete flush. This also corrects it for undelivered messages that were counted
+    /// twice.
     pub(crate) fn none_waits(&mut self) {
         if let Some(known) = &mut self.known {
             known.waiting = 0;
         }
     }
 
-    /// These offline messages have been delivered.
+    /// Records that a flush has delivered these offline messages.
     pub(crate) fn settle(&mut self, ids: &[LogId]) {
         for entry in self.under_way.iter_mut().filter(|it| it.wait == Wait::Yes && ids.contains(&it.id)) {
             entry.wait = Wait::Flushed;

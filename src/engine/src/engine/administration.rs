@@ -1,4 +1,4 @@
-//! Administrators' commands, which run among an account's other events.
+//! Runs administrators' commands, in order with the account's other events.
 
 use std::sync::Arc;
 
@@ -36,7 +36,8 @@ pub enum AdminCommand {
         /// The resourcepart; `None` for all.
         resource: Option<String>,
     },
-    /// Asks something that a service keeps, a room for instance, in the service's own name ([`Service::administer`](crate::service::Service::administer)).
+    /// Sends an administrative IQ to an account, a host, or a service's entity such as a room. For an entity, the request has the service's
+    /// own authority ([`Service::administer`](crate::service::Service::administer)).
     Ask {
         /// Whether the request is a `set` rather than a `get`.
         is_set: bool,
@@ -45,7 +46,7 @@ pub enum AdminCommand {
     },
 }
 
-/// Why an [`AdminCommand`] was not carried out.
+/// Why an [`AdminCommand`] failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AdminError {
     /// The account exists.

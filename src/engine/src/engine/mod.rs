@@ -48,20 +48,20 @@ pub struct Undelivered {
 }
 
 impl Engine {
-    /// The engine of these virtual hosts, each with the modules that are switched on for it, in their order of running. The caller must
-    /// look at [`Engine::collisions`].
+    /// Creates an engine for these virtual hosts, each with its enabled modules in execution order. The caller must check
+    /// [`Engine::collisions`].
     pub fn new(settings: Settings, hosts: impl IntoIterator<Item = (Host, Vec<Arc<dyn Module>>)>) -> Self {
         let hooks = hosts.into_iter().map(|(host, modules)| hooks_of(host, modules));
         Self { deployment: Deployment::new(settings, hooks) }
     }
 
-    /// The engine with other limits than the default ones.
+    /// Replaces the default size limits.
     #[must_use]
     pub fn with_limits(self, limits: Limits) -> Self {
         Self { deployment: Deployment { limits, ..self.deployment } }
     }
 
-    /// Its limits in bytes.
+    /// The engine's size limits.
     pub fn limits(&self) -> Limits {
         self.deployment.limits
     }
@@ -71,12 +71,13 @@ impl Engine {
         self.deployment.hosts.get(domain)
     }
 
-    /// The services that are not served, because their domains have other owners.
+    /// The services that are disabled because another host or service already owns their domain.
     pub fn collisions(&self) -> &[Collision] {
         &self.deployment.collisions
     }
 
-    /// The virtual host that owns the data at each domain: its own, and those of its services, enabled or not.
+    /// Maps each domain to the virtual host that owns its data. It covers the hosts' own domains and those of their services, enabled or
+    /// not.
     pub fn data_owners(&self) -> BTreeMap<String, String> {
         self.deployment.data_owners()
     }
@@ -86,7 +87,7 @@ impl Engine {
         self.deployment.privileges.get(account).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether it has any.
+    /// Whether the configuration gives the account any privileges.
     pub fn is_privileged(&self, account: &BareJid) -> bool {
         self.deployment.is_privileged(account)
     }
@@ -103,7 +104,7 @@ impl Engine {
         hooks.into_iter().flat_map(move |hooks| hooks.claimed_domains(module)).filter(is_served)
     }
 
-    /// The virtual host that a domain is, or whose service it is.
+    /// The virtual host that a domain belongs to: the domain itself, or the host of the service at that domain.
     pub fn host_of(&self, domain: &str) -> Option<&str> {
         Some(&self.deployment.governing(domain)?.host().domain)
     }
@@ -128,7 +129,8 @@ impl Engine {
         self.hooks(domain).and_then(Hooks::registration_handler).is_some_and(|handler| handler.takes_invitations())
     }
 
-    /// The address whose shard processes a stanza: its `to`, the entity that a service [locates](crate::service::Service::locate), or a peer's queue.
+    /// The address whose shard processes a stanza: its `to`, the entity that a service [locates](crate::service::Service::locate), or a
+    /// peer's queue.
     /// `None` if there is no route.
     pub fn recipient(&self, stanza: &Envelope) -> Option<Jid> {
         let to = stanza.to.as_ref()?;
@@ -226,23 +228,25 @@ impl Engine {
         }
     }
 
-    /// Whether a broadcast may go straight to an account's session, without an event: its filters are known to let it pass.
+    /// Whether a broadcast may be delivered directly to an account's session, without an event, because the account's filters are known to
+    /// allow it.
     pub fn admits_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
         !self.deployment.has_filters
             || account.is_some_and(|it| it.rules.is_some() && it.passes(Direction::Inbound, stanza))
     }
 
-    /// Whether a broadcast must become an event of the account unless the recipient's session is active.
+    /// Whether a module watches this broadcast for the account. If so, it must be processed as an account event unless the recipient's
+    /// session is active.
     pub fn watches_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
         account.is_some_and(|it| it.is_watched) && stanza.kind == StanzaType::Message(MessageType::Groupchat)
     }
 
-    /// Whether any module wants [`Engine::activity`] to be called.
+    /// Whether any module has a hook for [`Engine::activity`].
     pub fn observes_activity(&self) -> bool {
         self.deployment.hosts.values().any(|hooks| !hooks.session_activity.is_empty())
     }
 
-    /// A session was detached or resumed, or its client's state has changed.
+    /// Notifies the modules that a session was detached or resumed, or that its client's state has changed.
     pub async fn activity(&self, account: &mut Account, session: Arc<Session>, activity: Activity, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         routing::filter::try_load(&mut context).await;
@@ -250,7 +254,7 @@ impl Engine {
         hooks.session_activity.run(&mut context, &mut SessionActivity { session, activity }).await;
     }
 
-    /// A timer that a module set has expired.
+    /// Runs a module's timer that has expired.
     pub async fn timer(&self, account: &mut Account, id: u64, ports: &dyn Ports) {
         if let Some(mut context) = self.deployment.context(account, None, ports) {
             timers::expire(&mut context, id).await;
@@ -298,17 +302,18 @@ impl Engine {
         }
     }
 
-    /// A step of SASL (T14: unknown accounts are answered like known ones).
+    /// Answers one SASL step. Unknown accounts are answered like known ones (T14).
     pub async fn authenticate(&self, question: Question, ports: &dyn Ports) -> Answer {
         self.authenticate_stream(question, ports).await.0
     }
 
-    /// As [`Engine::authenticate`]. An accepted answer comes with the generation that the stream must present for its session.
+    /// Like [`Engine::authenticate`], but on success also returns the credential generation, which the stream must present when it binds or
+    /// resumes.
     pub async fn authenticate_stream(&self, question: Question, ports: &dyn Ports) -> (Answer, Option<Generation>) {
         internal::answer(&self.deployment, question, ports).await
     }
 
-    /// The generation of the login that [`Engine::admit`] has just granted, in the same event.
+    /// The credential generation of the login that [`Engine::admit`] has just granted. Call it in the same event.
     pub fn admitted_generation(&self, account: &Account) -> Option<Generation> {
         account.cached::<Access>().map(|access| access.generation)
     }
@@ -328,7 +333,8 @@ impl Engine {
         access_checks::check_bind(&self.deployment, &mut context, issued, SessionLogin::parse(login).device).await
     }
 
-    /// Decides whether such a stream may resume a session. It needs no event, because a later revocation ends that session.
+    /// Decides whether an authenticated stream may resume a session. This needs no account event, because a later revocation ends that
+    /// session.
     ///
     /// # Errors
     /// As [`Engine::check_bind`].
@@ -341,12 +347,12 @@ impl Engine {
         access_checks::check_stream(&self.deployment, account, issued, ports).await
     }
 
-    /// The first step of a login with any credential. It may wait for a provider, so it must not run in an account's event.
+    /// The first step of a login: verifies any kind of credential. It may wait for a provider, so it must not run in an account's event.
     pub async fn verify(&self, attempt: Attempt, ports: &dyn Ports) -> Verification {
         verification::verify(&self.deployment, attempt, ports).await
     }
 
-    /// The second step of a login.
+    /// The second step of a login: checks the account's access, provisions the account if necessary, and records the device.
     pub async fn admit(&self, account: &mut Account, verified: Verified, ports: &dyn Ports) -> Verdict {
         match self.deployment.context(account, None, ports) {
             Some(mut context) => admission::admit(&self.deployment, &mut context, verified).await,
@@ -354,7 +360,7 @@ impl Engine {
         }
     }
 
-    /// A virtual host's rules for logins.
+    /// A virtual host's login policy.
     pub fn login_policy(&self, domain: &str) -> Option<&Policy> {
         self.deployment.login_policy(domain)
     }

@@ -1,4 +1,4 @@
-//! The server's own logic. Each folder uses only those below it.
+//! The core protocol logic: accounts, rosters, presence and routing. Each folder uses only those below it in the table.
 //!
 //! | folder | subject |
 //! |---|---|

@@ -80,7 +80,7 @@ struct Row {
 }
 
 impl MemoryStore {
-    /// While `away` is set, every call fails with [`StoreError::Unavailable`].
+    /// While `is_unavailable` is set, every call fails with [`StoreError::Unavailable`].
     pub fn set_away(&self, away: bool) {
         self.lock().away = away;
     }
@@ -95,12 +95,12 @@ impl MemoryStore {
         self.lock().is_full = full;
     }
 
-    /// Makes each [write](Store::write) wait for `way` before it is applied, and again before it returns.
+    /// Makes each [write](Store::write) await `latency` before it is applied, and again before it returns.
     ///
     /// # Panics
     /// If called twice.
     pub fn set_distant<F: Future<Output = ()> + Send + 'static>(&self, way: impl Fn() -> F + Send + Sync + 'static) {
-        assert!(self.way.set(Box::new(move || Box::pin(way()))).is_ok(), "the store is distant already");
+        assert!(self.way.set(Box::new(move || Box::pin(way()))).is_ok(), "the store's latency is already set");
     }
 
     async fn travel(&self) {
@@ -414,7 +414,7 @@ impl Store for MemoryStore {
         if data.away {
             return Err(StoreError::Unavailable("made to fail".into()));
         }
-        // Routers poll this, so it is not among the calls that `take_asked` returns.
+        // Routers poll this, so it is not among the calls that `take_calls` returns.
         let rest = data.pending_removals.iter().filter(|account| after.is_none_or(|after| *account > after));
         Ok(rest.take(limit as usize).cloned().collect())
     }

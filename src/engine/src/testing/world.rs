@@ -136,7 +136,7 @@ impl World {
         ready(self.ports.store.write(FENCE, &account, changes)).expect("the store works");
     }
 
-    /// Stores an archived offline message as it is, as an import or an earlier release may have.
+    /// Writes an archived offline message directly to the store, unchecked, as an import or an earlier release may have done.
     pub fn put_offline_message(&self, account: &str, xml: &str) {
         let (account, stanza) = (self.account(account), stanza(xml));
         let (mut alone, peer) = (Vec::new(), stanza.from.clone().expect("a sender"));
@@ -165,7 +165,7 @@ impl World {
         self.settle();
     }
 
-    /// The next stanza that went elsewhere, if there is one.
+    /// Takes the next stanza that was sent to a remote domain, if there is one.
     pub fn remote_takes(&self) -> Option<Envelope> {
         self.ports.state().remote.pop_front().map(|stanza| Envelope::clone(&stanza))
     }
@@ -259,7 +259,7 @@ impl World {
         self.forget_caches();
     }
 
-    /// See [`Store::is_removal_pending`].
+    /// Whether the store records the account's removal as pending.
     pub fn is_removal_pending(&self, account: &str) -> bool {
         ready(self.store().is_removal_pending(&BareJid::parse(account).expect("the test's JID")))
             .expect("the store works")
@@ -365,12 +365,12 @@ impl World {
                 }
             }
         }
-        panic!("the stanzas beget stanzas without end");
+        panic!("too many events: stanzas are routed in an endless loop");
     }
 }
 
 impl Actor<'_> {
-    /// The session is detached or resumed, or its client changes its state.
+    /// Reports that the session was detached or resumed, or that its client changed its state.
     pub fn becomes(&self, activity: Activity) {
         let session = self.session().expect("a bound session");
         let state = if activity == Activity::Resumed { Activity::Active } else { activity };
@@ -381,7 +381,7 @@ impl Actor<'_> {
         self.world.settle();
     }
 
-    /// Sends a stanza. `from` is stamped.
+    /// Sends a stanza, with `from` set to the session's full JID.
     ///
     /// # Panics
     /// The session has ended.
@@ -483,7 +483,7 @@ impl Actor<'_> {
         self.world.settle();
     }
 
-    /// Runs [`Engine::send_again`]: a new leader resends the stored messages that an earlier leader owed this session.
+    /// Runs [`Engine::send_again`]: a new leader resends stored messages that an earlier leader may not have delivered to this session.
     ///
     /// # Errors
     /// The store query failed.
@@ -527,6 +527,6 @@ fn assert_received(who: &str, received: Option<Envelope>, expected: &str) {
 fn ready<T>(future: impl Future<Output = T>) -> T {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(value) => value,
-        Poll::Pending => panic!("something in this world waits"),
+        Poll::Pending => panic!("a future in the test world is not ready immediately"),
     }
 }

@@ -29,7 +29,7 @@ pub(super) const FENCE: Fence = Fence { shard: 0, generation: 1, term: 1 };
 pub(super) struct Bound {
     /// The highest [`Envelope::logged`] that the session has received.
     pub(super) logged: u64,
-    /// The value of `logged` at the last leader change.
+    /// The value of `last_stored_id` at the last leader change.
     pub(super) announced: u64,
     /// The per-room high-water marks.
     pub(super) heard: BTreeMap<BareJid, u64>,
@@ -64,7 +64,7 @@ pub(super) struct State {
     pub(super) undecided: bool,
     /// The deduplication key of the current event's stanza.
     pub(super) ingress: Option<Mark>,
-    /// Whether the current event is a client's stanza. As on a router, only what those route has an ingress id.
+    /// Whether the current event is a client's stanza. As on a router, only stanzas that such an event routes have an ingress id.
     pub(super) is_client_frame: bool,
     /// The number of stanzas that clients have sent. A retransmission does not increase it.
     pub(super) frames: u64,
@@ -74,7 +74,7 @@ pub(super) struct State {
     pub(super) slow: bool,
     /// Whether new entries get opaque archive ids.
     pub(super) opaque_ids: bool,
-    /// Slow accounts that wait for room.
+    /// The accounts whose offline flush waits for their sessions to have capacity.
     pub(super) flushing: BTreeSet<BareJid>,
 }
 
@@ -248,7 +248,7 @@ impl RoutingPorts for WorldPorts {
 
     fn route(&self, _: DeliveryClass, stanza: Arc<Envelope>) {
         let domain = stanza.to.as_ref().expect("a routed stanza has an address").domain().to_owned();
-        assert!(stanza.from.is_some(), "a routed stanza says from whom it is");
+        assert!(stanza.from.is_some(), "a routed stanza has a sender");
         assert!(self.domain_kind(&domain).is_some(), "routed to nowhere: {domain}");
         let mut state = self.state();
         if state.routes.is_local(&domain) {

@@ -1,4 +1,4 @@
-//! The statements that modules' commands can use.
+//! Implements the [`Database`] trait, through which modules' admin commands query the store.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! The last known states of bridges and directories. Their format is their writer's.
+//! Stores the last known states of bridges and directories. The contents are opaque to the store.
 
 use vesta_engine::StoreError;
 
@@ -12,7 +12,7 @@ impl SqlStore {
         self.query(sql, &[domain.into(), report.into(), now.into()]).await.map(drop)
     }
 
-    /// Each bridge's domain, its report, and the time of that.
+    /// Each bridge's domain, its latest report, and the report's time.
     pub async fn bridge_reports(&self) -> Result<Vec<(String, String, u64)>, StoreError> {
         let rows = self.query("SELECT domain, report, reported_at FROM bridge_reports ORDER BY domain", &[]).await?;
         rows.iter().map(|row| Ok((row.text("domain")?, row.text("report")?, row.number("reported_at")?))).collect()
@@ -24,7 +24,7 @@ impl SqlStore {
         rows.first().map(|row| row.text("state")).transpose()
     }
 
-    /// Replaces it.
+    /// Replaces the state of a host's directory synchronization.
     pub async fn put_directory_state(&self, host: &str, state: &str) -> Result<(), StoreError> {
         let sql = "INSERT INTO directory_state (domain, state) VALUES ($1, $2) ON CONFLICT (domain) DO UPDATE SET state = excluded.state";
         self.query(sql, &[host.into(), state.into()]).await.map(drop)

@@ -1,25 +1,25 @@
-//! The run-time settings, domains and bans.
+//! The SQL for run-time settings, domains and bans.
 
 use vesta_engine::StoreError;
 
 use crate::SqlStore;
 use crate::sql::Record;
 
-/// One row.
+/// A row of the run-time settings table.
 #[derive(Clone, Debug)]
 pub struct StoredSetting {
-    /// The domain that it applies to, or empty for all.
+    /// The domain that the setting applies to, or empty for all domains.
     pub scope: String,
-    /// Its key.
+    /// The setting's key.
     pub key: String,
-    /// Its value, as text.
+    /// The setting's value, as text.
     pub value: String,
     /// The time of the last change, in milliseconds since the Unix epoch.
     pub changed_at: u64,
 }
 
 impl SqlStore {
-    /// All rows, by scope and key.
+    /// All run-time settings, sorted by scope and key.
     pub async fn settings(&self) -> Result<Vec<StoredSetting>, StoreError> {
         let setting = |row: &Record| {
             Ok(StoredSetting {
@@ -33,13 +33,13 @@ impl SqlStore {
         self.query(sql, &[]).await?.iter().map(setting).collect()
     }
 
-    /// Two numbers that change whenever a row does.
+    /// The number of settings and the sum of their change times. Callers compare the pair to detect changes.
     pub async fn settings_summary(&self) -> Result<(u64, u64), StoreError> {
         let sql = "SELECT COUNT(*) AS count, CAST(COALESCE(SUM(changed_at), 0) AS BIGINT) AS sum FROM runtime_settings";
         self.query(sql, &[]).await?.first().map_or(Ok((0, 0)), |row| Ok((row.number("count")?, row.number("sum")?)))
     }
 
-    /// Writes a row, or deletes it if there is no value.
+    /// Writes a setting, or deletes it if `value` is `None`.
     pub async fn put_setting(&self, scope: &str, key: &str, value: Option<&str>, now: u64) -> Result<(), StoreError> {
         let Some(value) = value else {
             let sql = "DELETE FROM runtime_settings WHERE scope = $1 AND key = $2";

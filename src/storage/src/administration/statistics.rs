@@ -1,4 +1,4 @@
-//! Daily figures per virtual host. A day is the number of days since 1970.
+//! The SQL for daily statistics per virtual host. A day is identified by the number of days since 1970.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ const DAY_MS: u64 = 86_400_000;
 const BATCH: usize = 500;
 
 impl SqlStore {
-    /// Adds to a day's figures. Each count has its host, metric and subject.
+    /// Adds to a day's statistics. Each tuple is a host, a metric, a subject and the amount to add.
     pub async fn add_counts(&self, day: u64, counts: &[(String, &str, String, u64)]) -> Result<(), StoreError> {
         let sql = self.dialect(
         "INSERT INTO statistics AS s (domain, metric, day, subject, value) SELECT e ->> 0, e ->> 1, $2, e ->> 2, (e ->> 3)::bigint \
@@ -44,7 +44,7 @@ impl SqlStore {
 
     /// Computes a host's totals of `today`.
     pub async fn roll_up_statistics(&self, host: &str, today: u64) -> Result<(), StoreError> {
-        // Yesterday's new accounts too, because the last ones came after its last roll-up.
+        // Recount yesterday's new accounts too, because some may have been created after yesterday's last roll-up.
         let sql = "INSERT INTO statistics (domain, metric, day, subject, value) SELECT * FROM ( \
         SELECT $1, 'accounts', $2, '', COUNT(*) FROM accounts WHERE domain = $1 \
         UNION ALL SELECT $1, 'new_accounts', $2, '', COUNT(*) FROM accounts WHERE domain = $1 AND created_at >= $3 \
@@ -68,7 +68,8 @@ impl SqlStore {
         Ok(())
     }
 
-    /// The last of a domain's next 100 accounts, and the size of their messages, values and items. `None`: no account follows `after`.
+    /// Measures the messages, values and items of a domain's next 100 accounts after `after`. Returns the last account's JID and the total
+    /// bytes, or `None` if no account follows.
     pub async fn stored_bytes_after(&self, domain: &str, after: &str) -> Result<Option<(String, u64)>, StoreError> {
         let sql = "SELECT a.account, CAST( \
         COALESCE((SELECT SUM(length(e.stanza)) FROM log_entries e WHERE e.owner = (SELECT number FROM logs WHERE account = a.account)), 0) \

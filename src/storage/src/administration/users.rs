@@ -1,4 +1,4 @@
-//! Accounts as administrators see them.
+//! The SQL that lists, searches and counts accounts for administrators.
 
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
@@ -11,24 +11,24 @@ use crate::sql::Record;
 pub struct StoredUser {
     /// The account's bare JID.
     pub account: String,
-    /// Whether an administrator has locked it.
+    /// Whether an administrator has locked the account.
     pub is_locked: bool,
-    /// When it was created.
+    /// When the account was created.
     pub created_at: u64,
-    /// When it was last active.
+    /// When the account was last active.
     pub seen_at: Option<u64>,
-    /// The client that it used then.
+    /// The client that the account used when it was last active.
     pub client: Option<String>,
 }
 
-/// Which accounts a list has.
+/// The filter for a list of accounts.
 #[derive(Clone, Copy, Debug)]
 pub struct UserQuery<'a> {
-    /// Their domain.
+    /// The accounts' domain.
     pub domain: &'a str,
-    /// A part of the user name in lower case, or with an `@` of the address.
+    /// A lower-case substring of the user name. If it contains `@`, it is matched against the whole JID.
     pub search: &'a str,
-    /// Only locked accounts.
+    /// Whether to list only locked accounts.
     pub only_locked: bool,
 }
 
@@ -83,12 +83,12 @@ fn read(row: &Record) -> Result<StoredUser, StoreError> {
 }
 
 impl SqlStore {
-    /// One account.
+    /// Looks up one account.
     pub async fn user(&self, account: &BareJid) -> Result<Option<StoredUser>, StoreError> {
         self.query(select_users!("a.account = $1"), &[account.as_str().into()]).await?.first().map(read).transpose()
     }
 
-    /// The first matching accounts from an address on.
+    /// At most `limit` matching accounts in JID order, starting at `start`.
     pub async fn users(&self, query: UserQuery<'_>, start: &str, limit: u64) -> Result<Vec<StoredUser>, StoreError> {
         let sql = select_users!(matching!(), " AND a.account >= $4 ORDER BY a.account LIMIT $5");
         let pattern = query.pattern();
@@ -102,7 +102,8 @@ impl SqlStore {
         self.query(sql, &params).await?.iter().map(read).collect()
     }
 
-    /// Matching accounts in the order of `account`, `status`, `created`, `last_seen` or `client`. It reads all of them.
+    /// A page of matching accounts, sorted by `field`: `account`, `status`, `created`, `last_seen` or `client`. The query scans all
+    /// matches.
     pub async fn sorted_users(
         &self,
         query: UserQuery<'_>,
@@ -159,7 +160,7 @@ impl SqlStore {
         self.query(sql, &[owner.as_str().into()]).await?.first().map(|row| row.text("properties")).transpose()
     }
 
-    /// Replaces them.
+    /// Replaces the properties of an account or a group.
     pub async fn put_properties(&self, owner: &BareJid, properties: &str) -> Result<(), StoreError> {
         let sql = "INSERT INTO account_properties (account, properties) VALUES ($1, $2) \
                ON CONFLICT (account) DO UPDATE SET properties = excluded.properties";

@@ -1,4 +1,4 @@
-//! Accounts' and entities' values, across their owners. The keys and formats are the modules'.
+//! Queries modules' values across many accounts and entities. The modules define the keys and formats.
 
 use std::ops::Range;
 
@@ -16,7 +16,7 @@ pub struct StoredItem {
     pub collection: String,
     /// The item's key.
     pub key: String,
-    /// Its place in the collection.
+    /// The item's sort position in the collection.
     pub position: u64,
     /// The stored bytes.
     pub value: Vec<u8>,
@@ -31,7 +31,7 @@ fn read(row: &Record) -> Result<AccountValue, StoreError> {
 }
 
 impl SqlStore {
-    /// A domain's first owners of a value, in a range of addresses.
+    /// The values under `key` of at most `limit` accounts of a domain whose JIDs are in `range`, in JID order.
     pub async fn values_at(
         &self,
         domain: &str,
@@ -45,14 +45,14 @@ impl SqlStore {
         self.query(sql, &params).await?.iter().map(read).collect()
     }
 
-    /// The next 10,000 accounts and entities of all domains. The value is empty for those that lack it.
+    /// The next 10,000 accounts and entities of all domains after `after`, each with its value under `key`, which is empty if it has none.
     pub async fn all_accounts_with(&self, key: &str, after: &str) -> Result<Vec<AccountValue>, StoreError> {
         let sql = "SELECT a.account, a.created_at, COALESCE((SELECT value FROM account_data d WHERE d.account = a.account AND d.key = $2), $3) AS value \
                FROM accounts a WHERE a.account > $1 ORDER BY a.account LIMIT 10000";
         self.query(sql, &[after.into(), key.into(), b""[..].into()]).await?.iter().map(read).collect()
     }
 
-    /// A domain's owners of a value that were created before a time.
+    /// The accounts of a domain that have a value under `key` and were created before `before`.
     pub async fn older_accounts_with(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError> {
         let sql = "SELECT a.account FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = $3 \
                    WHERE a.domain = $1 AND a.created_at < $2 ORDER BY a.account";
@@ -60,14 +60,15 @@ impl SqlStore {
         Ok(rows.iter().filter_map(|row| BareJid::parse(&row.text("account").ok()?).ok()).collect())
     }
 
-    /// The first owner of a value behind an address, with that value.
+    /// The first account after `after` that has a value under `key`, with that value.
     pub async fn next_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError> {
         let sql = "SELECT account, value FROM account_data WHERE key = $2 AND account > $1 ORDER BY account LIMIT 1";
         let rows = self.query(sql, &[after.into(), key.into()]).await?;
         rows.first().map(|row| Ok((row.text("account")?, row.bytes("value")?))).transpose()
     }
 
-    /// All owners of a value under `key`. Each comes with its value under `preferred`, or else with that one.
+    /// All accounts that have a value under `key`. Each comes with its value under `preferred` if it has one, or else its value under
+    /// `key`.
     pub async fn holders_of(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
         let sql = "SELECT d.account, COALESCE((SELECT value FROM account_data g WHERE g.account = d.account AND g.key = $2), d.value) AS head \
                    FROM account_data d WHERE d.key = $1 ORDER BY d.account";
@@ -90,7 +91,7 @@ impl SqlStore {
         self.query(sql, &[owner.as_str().into()]).await?.iter().map(item).collect()
     }
 
-    /// Writes or deletes a value past the account's leader, which keeps what it has cached. Only for imports.
+    /// Writes or deletes a value without going through the account's leader, whose cache is not updated. Only for imports.
     pub async fn put_value_unfenced(&self, owner: &BareJid, key: &str, value: Option<&[u8]>) -> Result<(), StoreError> {
         let Some(value) = value else {
             let sql = "DELETE FROM account_data WHERE account = $1 AND key = $2";

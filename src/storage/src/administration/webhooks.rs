@@ -6,20 +6,20 @@ use vesta_engine::StoreError;
 use crate::SqlStore;
 use crate::sql::Record;
 
-/// An event on its way to a webhook.
+/// A queued or finished delivery of an event to a webhook.
 #[derive(Clone, Debug)]
 pub struct StoredDelivery {
-    /// Its id. Later ones sort behind it.
+    /// The delivery's id. Later deliveries have greater ids.
     pub id: String,
     /// The event's kind.
     pub event: String,
-    /// Its status.
+    /// `pending`, `delivered` or `failed`.
     pub status: String,
-    /// How often it was tried.
+    /// The number of delivery attempts so far.
     pub attempts: u64,
     /// When the event happened.
     pub created_at: u64,
-    /// When it is tried next.
+    /// When the next attempt is due.
     pub due_at: u64,
     /// The last response, or error.
     pub response: String,
@@ -28,7 +28,7 @@ pub struct StoredDelivery {
 /// A delivery that this router must attempt.
 #[derive(Clone, Debug)]
 pub struct Claimed {
-    /// Its id.
+    /// The delivery's id.
     pub id: String,
     /// The request's body.
     pub body: String,
@@ -57,7 +57,7 @@ impl SqlStore {
         self.query(sql, &[webhook.into(), id.into(), event.into(), body.into(), time.into()]).await.map(drop)
     }
 
-    /// Takes up to 16 due deliveries. No other router takes them before `until`.
+    /// Claims up to 16 due deliveries. No other router can claim them before `until`.
     pub async fn claim_deliveries(&self, webhook: &str, now: u64, until: u64) -> Result<Vec<Claimed>, StoreError> {
         // The outer condition is checked again after a concurrent claim.
         let sql = "UPDATE webhook_deliveries SET due_at = $3, attempts = attempts + 1 WHERE webhook = $1 AND due_at <= $2 AND id IN \

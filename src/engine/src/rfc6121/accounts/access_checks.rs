@@ -9,7 +9,7 @@ use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{BareJid, StanzaError};
 
 impl Context<'_> {
-    /// The account's access. `None`: there is no such account.
+    /// The account's [`Access`], from the cache if possible. `None` if the account does not exist.
     pub async fn access(&mut self) -> Result<Option<Access>, StoreError> {
         match self.account.cached::<Access>() {
             Some(access) => Ok(Some(access.clone())),
@@ -17,7 +17,8 @@ impl Context<'_> {
         }
     }
 
-    /// Reads past the cache. Locks and roles are written by any router, which tells the account's leader afterwards.
+    /// Reads the account's access from the store, bypassing the cache. Any router may write locks and roles, and notifies the account's
+    /// leader only afterwards.
     pub(crate) async fn reload_access(&mut self) -> Result<Option<Access>, StoreError> {
         self.account.forget_cached::<Access>();
         let access = self.store().access(&self.account.jid).await?;
@@ -25,19 +26,19 @@ impl Context<'_> {
         Ok(access)
     }
 
-    /// Remembers the generation in which a login was just accepted, for its verdict and its stream's session.
+    /// Caches the credential generation of a login that was just accepted, for the login's verdict and the later bind.
     pub(super) fn note_login(&self, generation: Generation) {
         self.logins.accept(self.logins.moment(), self.ports.fence(), &self.account.jid, generation);
     }
 
-    /// Must be called when the account's access has changed, or may have.
+    /// Drops the cached access and login data. Call it whenever the account's access may have changed.
     pub(crate) fn forget_access(&mut self) {
         self.account.forget_cached::<Access>();
         self.logins.forget(&self.account.jid);
     }
 }
 
-/// Whether a stream that has authenticated in this generation may get a session. It usually costs no query.
+/// Checks that a stream that authenticated in this credential generation may still get a session. This usually needs no query.
 pub(crate) async fn check_stream(
     deployment: &Deployment,
     account: &BareJid,
@@ -51,7 +52,7 @@ pub(crate) async fn check_stream(
     Ok(access.ok_or(Denial::Removed)?.check(issued)?)
 }
 
-/// As [`check_stream`]. The stream's device, if it has named one, must not have been revoked either.
+/// Like [`check_stream`], and also checks that the stream's device, if it named one, has not been revoked.
 pub(crate) async fn check_bind(
     deployment: &Deployment,
     context: &mut Context<'_>,

@@ -1,4 +1,4 @@
-//! What an administrator can do inside an account or in a host's name, through [`AdminCommand::Ask`](crate::engine::AdminCommand).
+//! Handles administrators' requests to an account or a host, which arrive as [`AdminCommand::Ask`](crate::engine::AdminCommand).
 //!
 //! | request | effect |
 //! |---|---|
@@ -11,7 +11,7 @@
 //! | `<devices/>`, `<revoke id=''/>` | Lists the devices and counts the sessions; revokes one |
 //! | `<revoke cause=''/>` | Ends all sessions and tokens, after the caller has raised the generation |
 //! | `<finish-removal/>` | Completes the account's removal, if one is pending |
-//! | `<forget jid=''/>` | Revokes the [grants] to a removed account. Entities take it too |
+//! | `<forget jid=''/>` | Revokes the [grants] to a removed account. Entities accept it too |
 //! | `<respond>IQ</respond>` | Sends the response to a [deferred](crate::hooks::DeferredIq) request |
 
 use std::sync::Arc;
@@ -90,7 +90,7 @@ impl IqHandler for Requests {
     }
 }
 
-/// Whether the engine answers this request also for a service's entity.
+/// Whether the request is `<forget/>`, which the engine handles itself even for a service's entity.
 pub(crate) fn is_forget(request: &Element) -> bool {
     request.is(NAMESPACE, "forget")
 }

@@ -1,4 +1,4 @@
-//! The second step of a login, in the account's event.
+//! The second step of a login, in the account's event: checks access, provisions the account, upgrades verifiers and records the device.
 
 use std::collections::BTreeMap;
 
@@ -84,7 +84,7 @@ async fn open(
     if context.store().is_locked(&identity.account).await? {
         return Ok(Some(SaslCondition::AccountDisabled));
     }
-    // If the account is not the directory's, the login's own provider may still open it.
+    // A refusal is ignored: if the directory does not own the account, the login's own provider may still be allowed to use it.
     if let Some(Lookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
         provisioning::provision(context, listed, None).await?.ok();
     }
@@ -121,7 +121,7 @@ async fn stored_verifiers(context: &Context<'_>) -> Result<BTreeMap<Hash, Verifi
     Ok(verifiers)
 }
 
-/// Never replaces a verifier, so a password that was set meanwhile stays.
+/// Adds the verifier from a SCRAM upgrade task. An existing verifier is never replaced, so a concurrent password change is not undone.
 async fn add_verifier(context: &mut Context<'_>, task: &Upgrade, salted_password: &Secret) -> Result<(), AccountError> {
     let mut verifiers = stored_verifiers(context).await?;
     if verifiers.is_empty() || verifiers.contains_key(&task.hash) {

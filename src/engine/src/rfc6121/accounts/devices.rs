@@ -1,8 +1,8 @@
-//! The clients that have logged in with SASL2, and their FAST tokens (XEP-0484, T19). They are the value `devices`.
+//! Tracks the clients that have logged in with SASL2, and their FAST tokens (XEP-0484, T19). They are stored under the key `devices`.
 //!
-//! A token is derived from a stored seed and a key of the deployment. Each use replaces it with a new one, and the old one ends as
-//! soon as the new one is used. A token that is bound to the TLS exporter cannot be replayed, so it is replaced only once a day, and
-//! its other logins need no write.
+//! A token is derived from a stored seed and a deployment secret. Each use rotates the token, and the old one becomes invalid as soon as
+//! the new one is used. A token that is bound to the TLS exporter cannot be replayed, so it is rotated only once a day, and its other
+//! logins need no write.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ use crate::data::store::{Change, StoreError};
 use crate::data::time::Timestamp;
 
 const KEY: &str = "devices";
-/// Beyond this, the device that was seen longest ago is forgotten.
+/// The maximum number of devices per account. Beyond it, the least recently seen device is dropped.
 const DEVICES_MAX: usize = 32;
 const ROTATION_MS: u64 = 24 * 3600 * 1000;
 
@@ -45,7 +45,7 @@ impl<'a> SessionLogin<'a> {
         Self::parse(session.slots.get(Slot::LOGIN).map_or(&[], |value| value))
     }
 
-    /// Reads that slot's value.
+    /// Parses a value of [`Slot::LOGIN`].
     pub fn parse(value: &'a [u8]) -> Self {
         let mut fields = std::str::from_utf8(value).unwrap_or_default().split(' ');
         let [mechanism, tls, key_exchange, device] = std::array::from_fn(|_| fields.next().unwrap_or_default());
@@ -56,19 +56,19 @@ impl<'a> SessionLogin<'a> {
 /// An installation of a client.
 #[derive(Clone, Debug, Default)]
 pub struct Device {
-    /// Its public id.
+    /// The device's public id.
     pub id: String,
     /// The client's name.
     pub software: String,
     /// The device's name.
     pub name: String,
-    /// The provider of its last login without a token.
+    /// The identity provider of the device's last login without a token.
     pub provider: String,
-    /// Its first login.
+    /// The time of the device's first login.
     pub first_seen: Timestamp,
-    /// Its last login. After logins with a token, this can be a day behind.
+    /// The time of the device's last login. After logins with a token, it can be up to a day out of date.
     pub last_seen: Timestamp,
-    /// The token that it has last used, and the newer one that it was sent.
+    /// The token that the device used last, and the newer one that it was sent.
     tokens: Vec<StoredToken>,
 }
 
@@ -78,14 +78,14 @@ struct StoredToken {
     mechanism: HashedToken,
     issued: u64,
     expires: u64,
-    /// The highest count that it was used with, or 0.
+    /// The highest replay counter that the token was used with, or 0.
     count: u64,
-    /// The generation of the login that it descends from.
+    /// The credential generation of the login that the token descends from.
     generation: Option<Generation>,
 }
 
 impl Device {
-    /// Whether it can log in without a password.
+    /// Whether the device has an unexpired FAST token.
     pub fn has_token(&self, now: Timestamp) -> bool {
         self.tokens.iter().any(|token| token.expires > now.0)
     }
@@ -117,7 +117,7 @@ impl Device {
         }
     }
 
-    /// Without the tokens.
+    /// The device as an XML element, without its tokens.
     pub(crate) fn describe(&self, namespace: &str) -> Element {
         let names =
             [("id", &self.id), ("software", &self.software), ("name", &self.name), ("provider", &self.provider)];
@@ -139,7 +139,7 @@ impl Device {
     }
 }
 
-/// The cached value.
+/// The account's cached list of devices.
 struct Devices(Vec<Device>);
 
 impl Context<'_> {
@@ -155,13 +155,13 @@ impl Context<'_> {
         Ok(devices)
     }
 
-    /// Forgets a device with its tokens and push registrations, and ends its sessions. `false`: there is no such device.
+    /// Removes a device with its tokens and push registrations, and ends its sessions. Returns `false` if the device does not exist.
     pub async fn revoke_device(&mut self, id: &str) -> Result<bool, StoreError> {
         let mut devices = self.devices().await?;
         if devices.extract_if(.., |device| device.id == id).count() == 0 {
             return Ok(false);
         }
-        // First, because a second attempt would not find the device.
+        // Notify the modules before saving, because a retry after the save would not find the device.
         let notified = revocation::notify_modules(self, Some(id.into())).await;
         notified.map_err(|error| StoreError::Unavailable(error.to_string()))?;
         save(self, devices).await?;
@@ -185,7 +185,7 @@ async fn save(context: &mut Context<'_>, devices: Vec<Device>) -> Result<(), Sto
     Ok(())
 }
 
-/// Ends all tokens. The devices stay in the list.
+/// Revokes the tokens of all devices. The devices stay in the list.
 pub(crate) async fn revoke_all(context: &mut Context<'_>) -> Result<(), StoreError> {
     let mut devices = context.devices().await?;
     match devices.iter_mut().map(|device| device.tokens.drain(..).count()).sum() {
@@ -262,7 +262,7 @@ pub(super) async fn record(
     Ok(token)
 }
 
-/// A login with a token.
+/// Verifies a login with a FAST token, and rotates the token when that is due.
 pub(super) async fn log_in(
     context: &mut Context<'_>,
     attempt: &Attempt,

@@ -16,7 +16,7 @@ use crate::data::roster::RosterItem;
 use crate::data::store::{Change, Grant};
 use crate::rfc6121::roster::saving;
 
-/// Holders per query.
+/// The number of holders that one query reads.
 const PAGE: u32 = 256;
 
 /// Whether a key names this account as its grantee.
@@ -28,8 +28,8 @@ fn is_ban(hooks: Option<&Hooks>, key: &str, value: &[u8]) -> bool {
     hooks.is_some_and(|hooks| hooks.bans.iter().any(|(prefix, is_ban)| key.starts_with(prefix) && is_ban(value)))
 }
 
-/// Runs in the removed account's event. It waits only for holders, and a removed account holds nothing, so no two removals wait for
-/// each other.
+/// Revokes all grants to a removed account, in that account's event. It waits only for holders, and a removed account holds no grants, so
+/// two removals cannot deadlock.
 pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError> {
     let (store, account) = (context.store(), &context.account.jid);
     let mut after = None;
@@ -51,7 +51,8 @@ pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError
     }
 }
 
-/// A holder whose service is disabled or whose host is gone has no leader, but may be served again later.
+/// Revokes a grant directly in the store. A holder whose service is disabled or whose host was removed has no leader, but may be served
+/// again later.
 async fn revoke_unserved(context: &Context<'_>, holder: &BareJid, key: Option<&String>) -> Result<(), AccountError> {
     let (ports, contact) = (context.ports, Jid::from(context.account.jid.clone()));
     let change = match key {
@@ -61,9 +62,9 @@ async fn revoke_unserved(context: &Context<'_>, holder: &BareJid, key: Option<&S
     Ok(ports.heed(ports.store().write(ports.fence(), holder, vec![change]).await)?)
 }
 
-/// Runs in a holder's event.
+/// Revokes the grants of the event's account or entity to the removed `grantee`.
 pub(crate) async fn forget(context: &mut Context<'_>, grantee: &BareJid) -> Result<(), AccountError> {
-    // A delayed request may arrive after the name has a new account.
+    // A delayed request may arrive after the name has been registered again.
     if !context.store().is_removal_pending(grantee).await? {
         return Ok(());
     }
@@ -89,7 +90,7 @@ pub(crate) async fn forget(context: &mut Context<'_>, grantee: &BareJid) -> Resu
     Ok(())
 }
 
-/// The contact stays in the roster with its name. Its groups go, because a roster group can give access to personal nodes.
+/// Resets a roster item to its name only. Its groups are removed too, because a roster group can give access to PEP nodes.
 async fn reset_contact(context: &mut Context<'_>, contact: Jid) -> Result<(), AccountError> {
     let Some(RosterItem { name, listed, .. }) = context.roster().await?.get(&contact).cloned() else { return Ok(()) };
     saving::save(context, RosterItem { name, listed, ..RosterItem::new(contact) }).await?.send(context);

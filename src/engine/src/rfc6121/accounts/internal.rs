@@ -20,7 +20,7 @@ use crate::data::store::{StoreError, Verifier};
 /// The preferred verifier for a PLAIN password.
 const PLAIN_HASH: Hash = Hash::Sha256;
 
-/// An accepted answer comes with the account's generation.
+/// Answers one SASL step. On success, also returns the account's credential generation.
 pub(crate) async fn answer(
     deployment: &Deployment,
     question: Question,
@@ -42,7 +42,7 @@ pub(super) fn report(error: &StoreError) {
     tracing::warn!(%error, "credential lookup failed, so the login fails temporarily; check the database");
 }
 
-/// The stored verifiers' answer about a password, and the account's generation if they accept it.
+/// Checks a password against the stored verifiers. On success, also returns the account's credential generation.
 pub(super) async fn check_password(
     deployment: &Deployment,
     account: &BareJid,

@@ -27,7 +27,7 @@ pub(crate) async fn create(context: &mut Context<'_>, password: &Secret) -> Resu
     create_with(context, &credentials).await
 }
 
-/// Creates an account whose name its user has chosen. A name to which the configuration gives rights counts as taken.
+/// Creates a self-registered account. A name that has privileges in the configuration counts as taken.
 pub(crate) async fn register(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
     if context.is_privileged() {
         return Err(AccountError::Exists);
@@ -165,7 +165,7 @@ pub(crate) async fn credentials(context: &Context<'_>, password: &Secret) -> Res
     Ok(run_blocking(context.ports, move || forms.derive(salts, iterations)).await?)
 }
 
-/// Derives a salt from 128 random bits, which are spread evenly over its bytes.
+/// A random salt: 128 random bits, hashed so that its bytes are uniformly distributed.
 pub(crate) fn salt(ports: &dyn Ports) -> Vec<u8> {
     let mut salt = hmac(&Secret::from(ports.random_id().as_str()), b"salt");
     salt.truncate(SALT_BYTES);

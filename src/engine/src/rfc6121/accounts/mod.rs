@@ -1,10 +1,10 @@
-//! Accounts and logins. An attempt is verified outside the account's queue, so that a slow provider delays no stanza. What a login changes
-//! then happens in the account's event.
+//! Accounts and logins. A login attempt is verified outside the account's queue, so that a slow provider delays no stanza. The login's
+//! changes to the account are then made in the account's event.
 //!
 //! | file | subject |
 //! |---|---|
 //! | `lifecycle` | creates and removes accounts, and sets their passwords |
-//! | `verification` | the first step of a login: who the client is |
+//! | `verification` | the first step of a login: verifies the credential |
 //! | `internal` | the stored verifiers as a provider |
 //! | `admission` | the second step: locks, new accounts, devices, upgrades |
 //! | `access_checks` | whether a stream may bind or resume now |
@@ -12,7 +12,7 @@
 //! | `ownership`, `provisioning` | which provider owns an account; the accounts of a provider's users |
 //! | `devices` | an account's clients, and their FAST tokens |
 //! | [`grants`] | revokes what others have granted to a removed account |
-//! | [`admin_requests`] | what an administrator can do inside an account |
+//! | [`admin_requests`] | administrators' requests to an account |
 
 pub(crate) mod access_checks;
 pub mod admin_requests;

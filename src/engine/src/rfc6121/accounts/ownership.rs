@@ -1,4 +1,4 @@
-//! Which provider owns an account, and what a login through another provider may do (T62).
+//! Decides which identity provider owns an account, and whether a login through another provider may use it (T62).
 
 use std::collections::BTreeMap;
 
@@ -12,20 +12,20 @@ use crate::data::identity::{Identity, identity_key};
 use crate::data::provider::Policy;
 use crate::data::store::{AccessChange, Change, Credentials};
 
-/// What a provider's user may do with an existing account of their name.
+/// How a login through an external provider treats an existing account of the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Claim {
-    /// Open it. If it had no owner and no password, their provider owns it from now on.
+    /// The user may log in. If the account had no owner and no password, the provider owns it from now on.
     Open,
-    /// Open it by single sign-on. It stays an internal account, with its password.
+    /// The user may log in by single sign-on. The account stays internal and keeps its password.
     Share,
-    /// Their provider becomes its owner, and its earlier credentials end.
+    /// The provider becomes the account's owner, and the account's earlier credentials are revoked.
     TakeOver,
-    /// Nothing, for this reason.
+    /// The login is refused, for this reason.
     Refuse(&'static str),
 }
 
-/// What the configuration adds to an account's [`Access`].
+/// The configuration that [`decide_claim`] needs in addition to the account's [`Access`].
 #[derive(Clone, Copy)]
 pub(super) struct Surroundings<'a> {
     pub(super) policy: &'a Policy,
@@ -43,14 +43,15 @@ impl<'a> Surroundings<'a> {
     }
 }
 
-/// The first rule that applies decides. An owner keeps its accounts after it has left the host's providers.
+/// Decides whether a provider's user may use an existing account. The first matching rule wins. A provider still owns its accounts after it
+/// is removed from the host's providers.
 pub(super) fn claim(provider: &str, access: &Access, around: Surroundings<'_>) -> Claim {
     let (policy, owner) = (around.policy, access.owner());
     let is_sso = !policy.password_providers().any(|name| name == provider);
     let is_linked = access.link(provider).is_some();
     let has_password = access.has_password && !access.is_external();
     let is_internal = owner == Some(INTERNAL) || (has_password && policy.precedes(INTERNAL, provider));
-    // Where strangers can register, an internal account's name says nothing about who has its password.
+    // With open registration, anyone may have registered this name, so the provider's user may not be the one who knows the password.
     let may_share = is_sso && policy.precedes(INTERNAL, provider) && !around.offers_registration;
     match owner {
         _ if provider == CERTIFICATE => Claim::Open,
@@ -69,7 +70,7 @@ pub(super) fn claim(provider: &str, access: &Access, around: Surroundings<'_>) -
     }
 }
 
-/// A link that only says who the owner is. The provider completes it when it first vouches for the user.
+/// A provider link that records only the account's owner. The provider fills it in when it first authenticates the user.
 fn empty_link(context: &Context<'_>, provider: &str) -> Change {
     let value = Identity::new(provider, context.account.jid.clone()).record();
     Change::DataPut { key: identity_key(provider), value }
@@ -84,7 +85,7 @@ pub(super) async fn keep_internal(context: &mut Context<'_>) -> Result<(), Accou
     Ok(())
 }
 
-/// Makes `link` the account's only one, replaces its verifiers, and ends all derived credentials.
+/// Replaces the account's provider links with `link`, replaces its verifiers, and revokes all derived credentials.
 async fn transfer(
     context: &mut Context<'_>,
     access: &Access,
@@ -97,7 +98,7 @@ async fn transfer(
     revocation::raise(context, Cause::Owner, AccessChange { credentials: Some(credentials), values, audit }).await
 }
 
-/// A change of owner that no command has asked for. The store records it in the audit log.
+/// Makes `provider` the account's owner without an administrator's command. The store records the takeover in the audit log.
 pub(super) async fn take_over(context: &mut Context<'_>, access: &Access, provider: &str) -> Result<(), AccountError> {
     let link = match access.link(provider) {
         Some(link) => Change::DataPut { key: identity_key(provider), value: link.clone() },
@@ -109,7 +110,7 @@ pub(super) async fn take_over(context: &mut Context<'_>, access: &Access, provid
     Ok(())
 }
 
-/// An administrator's change of owner. `password` is for the internal provider.
+/// Changes the account's owner on an administrator's command. `password` is set only for the internal provider.
 pub(crate) async fn set_owner(
     context: &mut Context<'_>,
     provider: &str,

@@ -11,12 +11,12 @@ use crate::data::identity::{Identity, Lookup, identity_key};
 use crate::data::ports::Undecided;
 use crate::data::store::{AccessChange, Change, StoreError};
 
-/// Why a provider's user does not get the account of their name.
+/// Why a provider's user may not use the account of the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refusal {
-    /// The directory has disabled or removed them.
+    /// The directory has disabled or removed the user.
     Disabled,
-    /// The account is not theirs, for this reason.
+    /// The account belongs to someone else, for this reason.
     Foreign(&'static str),
 }
 
@@ -25,7 +25,7 @@ fn stored(access: &Access, provider: &str) -> Result<Option<Element>, StoreError
     link.map_err(|error| StoreError::Broken(format!("an identity is corrupt: {error}")))
 }
 
-/// Applies the rules of [`ownership::claim`], and returns the account's access after that.
+/// Applies the decision of [`ownership::decide_claim`], and returns the account's updated access.
 async fn claim(
     context: &mut Context<'_>,
     access: Access,
@@ -78,15 +78,16 @@ pub(crate) async fn provision(
     save(context, provider, &now).await.map(Ok)
 }
 
-/// A link is written after the revocation that it causes, so that the next synchronization repeats one that has failed.
+/// Stores the provider link. Call it after any revocation that the new link causes, so that the next synchronization retries a failed
+/// revocation.
 async fn save(context: &mut Context<'_>, provider: &str, link: &Element) -> Result<(), AccountError> {
     let written = context.write(vec![Change::DataPut { key: identity_key(provider), value: link.to_bytes("") }]).await;
     context.forget_access();
     Ok(written?)
 }
 
-/// Ends the access of a user whom the provider no longer admits. An account without an owner becomes the provider's, so that its
-/// stored password ends too.
+/// Revokes the access of a user whom the provider no longer admits. The provider takes over an account without an owner, so that the stored
+/// password is revoked too.
 pub(crate) async fn disable(context: &mut Context<'_>, provider: &str) -> Result<Result<(), Refusal>, AccountError> {
     let access = context.reload_access().await?.ok_or(AccountError::NotFound)?;
     let link = match claim(context, access, provider).await? {
@@ -98,7 +99,7 @@ pub(crate) async fn disable(context: &mut Context<'_>, provider: &str) -> Result
     save(context, provider, &link.with("disabled", "true")).await.map(Ok)
 }
 
-/// Replaces the provider's fields, and keeps the others. An empty value removes its field.
+/// Copies the provider's profile fields into the vCard, and keeps the other fields. An empty value removes its field.
 async fn fill_vcard(context: &mut Context<'_>, profile: &[(String, String)]) -> Result<(), AccountError> {
     let empty = Element::new(ns::VCARD, "vCard");
     let mut card = match admin_requests::as_owner(context, false, &empty).await {

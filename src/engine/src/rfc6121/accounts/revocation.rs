@@ -1,4 +1,4 @@
-//! Ends everything that was derived from an account's earlier logins (T20).
+//! Revokes the sessions, tokens and other credentials that derive from an account's earlier logins (T20).
 //!
 //! The new generation is stored first, which invalidates the derived credentials at once. Closing sessions and deleting tokens follows.
 
@@ -14,22 +14,22 @@ use crate::data::store::AccessChange;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Cause {
-    /// It has a new password.
+    /// The account's password has changed.
     Password,
-    /// An administrator has locked or unlocked it.
+    /// An administrator has locked or unlocked the account.
     Lock,
-    /// Its owner has disabled or removed the user.
+    /// The provider that owns the account has disabled or removed the user.
     Disabled,
-    /// It has another owner.
+    /// The account has moved to another provider.
     Owner,
-    /// It has another role.
+    /// The account's role has changed.
     Role,
 }
 
 impl Cause {
     const ALL: [Self; 5] = [Self::Password, Self::Lock, Self::Disabled, Self::Owner, Self::Role];
 
-    /// Its name in requests between routers.
+    /// The cause's name in requests between routers.
     pub fn name(self) -> &'static str {
         match self {
             Self::Password => "password",
@@ -57,7 +57,7 @@ impl Cause {
     }
 }
 
-/// Stores a change together with the next generation, and ends the earlier one.
+/// Stores a change together with the next credential generation, then revokes the credentials of the earlier one.
 pub(crate) async fn raise(context: &mut Context<'_>, cause: Cause, change: AccessChange) -> Result<(), AccountError> {
     let ports = context.ports;
     context.account.note_keys(&change.values);
@@ -70,7 +70,7 @@ pub(crate) async fn raise(context: &mut Context<'_>, cause: Cause, change: Acces
     end_derived(context, cause).await
 }
 
-/// Ends the sessions, tokens and modules' credentials of earlier generations. The session of this event stays.
+/// Revokes the sessions, tokens and module credentials of earlier generations. This event's own session stays open.
 pub(crate) async fn end_derived(context: &mut Context<'_>, cause: Cause) -> Result<(), AccountError> {
     context.forget_access();
     lifecycle::end_other_sessions(context, || cause.stream_error()).await;

@@ -1,4 +1,4 @@
-//! Tests of account administration.
+//! Tests the order of identity providers and the rules of account ownership.
 
 use std::sync::Arc;
 
@@ -85,7 +85,7 @@ impl Authenticator for Named {
 #[test]
 #[rustfmt::skip]
 fn a_login_gets_only_an_account_that_is_its_users() {
-    // The account's facts are its links, and `password`, `role` and `registration`.
+    // `facts` lists the account's provider links, and the flags `password`, `role` and `registration`.
     for (providers, facts, provider, expected) in [
         ("ldap internal", "password",                 "ldap",        "TakeOver"),
         ("ldap internal", "password ldap",            "ldap",        "TakeOver"),

@@ -1,4 +1,4 @@
-//! The first step of a login: finds out who the client is, and changes nothing.
+//! The first step of a login: verifies the client's credential, without changing the account.
 
 use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
 use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
@@ -11,16 +11,16 @@ use crate::data::identity::{Identity, Lookup};
 use crate::data::ports::Ports;
 use crate::data::provider::{Outcome, Policy};
 
-/// The result of the first step.
+/// The result of the first step of a login.
 #[derive(Debug)]
 pub enum Verification {
     /// The attempt needs no second step.
     Decided(Verdict),
-    /// It goes on with [`Engine::admit`](crate::Engine::admit), in the account's event.
+    /// The attempt continues with [`Engine::admit`](crate::Engine::admit), in the account's event.
     Pending(Box<Verified>),
 }
 
-/// An attempt between its two steps.
+/// A login attempt that has passed the first step and awaits the second.
 #[derive(Debug)]
 pub struct Verified {
     pub(super) attempt: Attempt,
@@ -28,9 +28,9 @@ pub struct Verified {
     pub(super) signature: Vec<u8>,
     /// The generation of the stored password that was accepted.
     pub(super) generation: Option<Generation>,
-    /// What the directory says about a user who has not logged in with its password.
+    /// The directory's record of a user who logged in with a bearer token or a certificate.
     pub(super) lookup: Option<Lookup>,
-    /// Whether the host's other providers have left the account to its stored password.
+    /// Whether the stored password was accepted and none of the host's other providers claims the account.
     pub(super) is_internal: bool,
 }
 

@@ -12,7 +12,7 @@ use crate::data::ports::Sessions;
 use crate::data::session::{DIRECTED_MAX, Session, SessionChange};
 use crate::rfc6121::routing::{Destination, destination};
 
-/// The bytes of the addresses that one session has sent presence to. They are replicated.
+/// The maximum total size of one session's directed presence recipients. The list is replicated through Raft.
 const ADDRESS_BYTES_MAX: usize = 128 << 10;
 
 /// Sends available presence to one entity.

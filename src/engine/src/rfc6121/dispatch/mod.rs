@@ -1,7 +1,7 @@
 //! Dispatches a stanza to the logic for its kind, following RFC 6121 §8 and RFC 6120 §10.
 //!
 //! A stanza passes through the engine twice: [`outbound`] in its sender's account, and [`inbound`] in its recipient's. It is routed in
-//! between, unless it is addressed to the sender's own account or server. [`written`] resumes processing after a store write.
+//! between, unless it is addressed to the sender's own account or server. [`continue_after_write`] resumes processing after a store write.
 //!
 //! | file | subject |
 //! |---|---|
@@ -55,7 +55,7 @@ impl Context<'_> {
 /// Routes a stanza from the account.
 pub(crate) async fn forward(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match destination(context, stanza.to.as_ref()) {
-        // Boxed, because this is rare and every event's future is as large as the largest.
+        // Boxed, because this case is rare and would otherwise enlarge the future of every event.
         Destination::OwnAccount => Box::pin(to_account(context, stanza)).await,
         Destination::Server => to_server(context, &stanza).await,
         Destination::Elsewhere => context.ports.relay(stanza),
@@ -63,7 +63,7 @@ pub(crate) async fn forward(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     }
 }
 
-/// A stanza for the account, or for a virtual host itself.
+/// Dispatches a stanza that is addressed to the account, or to a virtual host itself.
 pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let Some(stanza) = size::checked(context, stanza) else { return };
     if context.account.jid.local().is_none() {
@@ -73,7 +73,7 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     }
 }
 
-/// A stanza for the account. It waits behind its sender's messages that are still being stored (P3).
+/// Handles a stanza for the account. The stanza is queued behind its sender's messages that are still being stored (P3).
 async fn to_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match stanza.kind {
         StanzaType::Message(_) => message::inbound(context, stanza).await,
@@ -111,13 +111,13 @@ async fn at_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     }
 }
 
-/// Continues where a stanza had to wait for the store.
+/// Continues processing a stanza after its store write has completed or failed.
 pub(crate) async fn written(context: &mut Context<'_>, step: Step, outcome: Result<(), StoreError>, wait: Wait) {
     if outcome.is_err() && wait == Wait::Yes {
         context.account.log.count_waiting(false);
     }
     match (step, outcome) {
-        // A returned message was copied when it was first delivered.
+        // A message that an ended session left unacked was already copied to other sessions on its first delivery.
         (Step::Received { stanza, is_returned: true, .. }, Ok(())) if wait != Wait::No => {
             copy::watch(context, &stanza).await
         }
@@ -133,7 +133,7 @@ pub(crate) async fn written(context: &mut Context<'_>, step: Step, outcome: Resu
             store::refused(context, &stanza, entry, error)
         }
         (Step::SentBehind { stanza }, _) => copy::sent(context, stanza).await,
-        // Results and errors overtake instead, because nobody could be told of their loss.
+        // Results and errors are delivered out of order instead of refused, because they cannot be bounced.
         (Step::Behind { stanza }, Err(error))
             if stanza.kind.may_be_answered() && store::must_wait(context, &stanza) =>
         {
@@ -155,7 +155,7 @@ pub(crate) async fn written(context: &mut Context<'_>, step: Step, outcome: Resu
     }
 }
 
-/// A stanza for a service or for one of its entities.
+/// Dispatches a stanza that is addressed to a service or to one of its entities.
 pub(crate) async fn to_service(context: &mut Context<'_>, service: &dyn Service, stanza: Arc<Envelope>) {
     let is_handled = match stanza.kind {
         StanzaType::Iq(IqType::Result) => receive_signal(context, &stanza).await,
@@ -167,7 +167,7 @@ pub(crate) async fn to_service(context: &mut Context<'_>, service: &dyn Service,
     }
 }
 
-/// RFC 6121 §8.4: a stanza for a virtual host itself. Presence is ignored.
+/// Handles a stanza that is addressed to a virtual host itself (RFC 6121 §8.4). Presence is ignored.
 async fn to_server(context: &mut Context<'_>, stanza: &Envelope) {
     let bare = stanza.to.as_ref().is_none_or(Jid::is_domain);
     match stanza.kind {
@@ -180,7 +180,7 @@ async fn to_server(context: &mut Context<'_>, stanza: &Envelope) {
     }
 }
 
-/// A stanza whose session ended without receiving it.
+/// Reroutes or bounces a stanza whose session ended without receiving it.
 pub(crate) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_only: bool) {
     if stanza.from.is_none() {
         return; // A push: the next session reads the state itself.

@@ -1,4 +1,4 @@
-//! A presence stanza from a client: which of the rules of RFC 6121 §3 and §4 it falls under.
+//! Dispatches a client's presence stanza to the matching rule of RFC 6121 §3 and §4.
 
 use std::sync::Arc;
 

@@ -15,7 +15,7 @@ use crate::data::session::{Available, Session, SessionChange};
 use crate::data::store::StoreError;
 use crate::rfc6121::routing::{deliver, offline};
 
-/// Initial presence (§4.2), or a new presence of an available resource (§4.4).
+/// Handles initial presence (§4.2), or a presence update of an available resource (§4.4).
 pub(crate) async fn available(
     context: &mut Context<'_>,
     session: &Arc<Session>,
@@ -166,7 +166,7 @@ fn tell_contacts(context: &Context<'_>, stanza: &Envelope) {
     }
 }
 
-/// The members of the account's groups, without those whom its roster already covers.
+/// The members of the account's shared groups, except those for whom `covers` is true in its roster.
 pub(crate) fn mates_beside(context: &Context<'_>, covers: fn(&Roster, &Jid) -> bool) -> Vec<Jid> {
     let mut mates = groups::cached(context).mates(&context.account.jid);
     mates.retain(|mate| !context.account.last_known_roster().is_some_and(|roster| covers(roster, mate)));

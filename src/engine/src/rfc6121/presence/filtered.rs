@@ -12,8 +12,8 @@ use crate::data::store::StoreError;
 use crate::rfc6121::routing;
 use crate::rfc6121::routing::deliver;
 
-/// Those who are filtered from now on see the account go offline, and the account sees them go offline. For those who no longer
-/// are, the current presence is exchanged.
+/// Updates presence after a filter change. A newly blocked peer and the account get unavailable presence from each other. A newly unblocked
+/// peer and the account exchange their current presence.
 fn reconcile(context: &Context<'_>, before: &RuleSet) {
     let (account, sessions) = (&*context.account, available_sessions(context));
     let change = |direction, stanza: &Envelope| {

@@ -4,11 +4,11 @@ use vesta_xmpp::{Envelope, Flags};
 
 use crate::data::roster::Roster;
 
-/// The bytes of all requests that a resource gets when it becomes available.
+/// The maximum total size of the subscription requests that a resource gets when it becomes available.
 const REQUESTS_BYTES_MAX: usize = 2 << 20;
 
-/// The requests that wait for the user's answer: shown to each resource that becomes available. They must fit into its outbox, so
-/// the later ones come without their content, and the last ones only when others have been answered.
+/// The unanswered subscription requests to send to a resource that becomes available. They must fit into its outbox, so requests beyond a
+/// quarter of the limit lose their content, and those beyond the limit are omitted until others have been answered.
 pub(crate) fn requests(roster: &Roster) -> Vec<Envelope> {
     let (waiting, mut requests, mut bytes) =
         (roster.items().filter_map(|item| item.pending_in.as_ref()), Vec::new(), 0);

@@ -1,4 +1,4 @@
-//! RFC 6121 §4, as transcripts.
+//! Transcript tests of presence (RFC 6121 §4).
 
 use crate::data::roster::{RosterItem, Subscription};
 use crate::testing::World;

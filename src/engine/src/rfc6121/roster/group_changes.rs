@@ -1,4 +1,4 @@
-//! Tells an account's sessions and contacts that its groups have changed.
+//! Notifies an account's sessions and contacts when its shared groups change.
 
 use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaType};
 

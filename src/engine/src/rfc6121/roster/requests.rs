@@ -18,14 +18,14 @@ use vesta_xmpp::{Element, Envelope, Flags, StanzaError, ns};
 const NAME_BYTES_MAX: usize = 1023;
 /// The maximum number of groups per item.
 const GROUPS_MAX: usize = 100;
-/// The average size of an item's address, name and groups in a full roster.
+/// The size budget per item, for its address, name and groups. It is an average over a full roster.
 const ITEM_BYTES: usize = 512;
 
 /// Registers the roster's handlers, and the stream features of versioning (§2.6.1) and pre-approval (§3.4.1).
 pub(crate) fn register(hooks: &mut Hooks) {
     hooks.iq_get(ns::ROSTER, "query", Scope::OwnAccount, Arc::new(RosterRequests));
     hooks.iq_set(ns::ROSTER, "query", Scope::OwnAccount, Arc::new(RosterRequests));
-    // §2.1.5.
+    // A roster set for another account is forbidden (§2.1.5).
     hooks.iq_set(ns::ROSTER, "query", Scope::OtherAccount, Arc::new(Forbidden));
     hooks.stream_feature(Element::new(ns::ROSTER_VERSIONING, "ver"));
     hooks.stream_feature(Element::new(ns::PRE_APPROVAL, "sub"));
@@ -87,7 +87,7 @@ async fn set(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> IqAn
     Ok(None)
 }
 
-/// Refuses an item that grows the roster past [`ITEM_BYTES`] for each contact that it may have.
+/// Refuses an item that would grow the roster past its size limit, which is [`ITEM_BYTES`] per allowed contact.
 async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
     let size =
         |it: &RosterItem| it.contact.as_str().len() + it.name.iter().chain(&it.groups).map(String::len).sum::<usize>();

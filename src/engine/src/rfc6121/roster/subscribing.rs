@@ -123,7 +123,7 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
 async fn asked(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -> Result<(), StoreError> {
     let (limit, is_foreign) = (context.settings.roster_items_max, contact.domain() != context.account.jid.domain());
     let roster = context.account.roster(context.ports).await?;
-    // Another domain can make up any number of senders, so it gets a quarter.
+    // A remote domain can invent any number of senders, so it gets only a quarter of the limit on pending requests.
     let of_its_domain = || roster.items().filter(|it| !it.listed && it.contact.domain() == contact.domain());
     let full = roster.count(false) >= limit || (is_foreign && of_its_domain().count() >= limit.div_ceil(4).max(100));
     let mut item = roster.item(&contact);
@@ -237,7 +237,7 @@ fn answer(context: &Context<'_>, request: Request, contact: &BareJid) {
     on_behalf(context, Envelope::new(request.kind()), contact);
 }
 
-/// Like `answer`, for a stanza that an earlier leader may already have sent.
+/// Like `send_reply`, for a stanza that an earlier leader may already have sent.
 fn answer_again(context: &Context<'_>, request: Request, contact: &BareJid) {
     on_behalf(context, Envelope { flags: Flags::REPEATED, ..Envelope::new(request.kind()) }, contact);
 }

@@ -1,4 +1,4 @@
-//! RFC 6121 §2 and §3, as transcripts.
+//! Transcript tests of rosters and subscriptions (RFC 6121 §2 and §3).
 
 use vesta_xmpp::BareJid;
 
@@ -335,7 +335,7 @@ fn roster_is_unchanged_while_store_is_unavailable() {
     juliet.receives("<presence from='romeo@example.net/orchard'/>");
 }
 
-/// T33, T34
+/// T33, T34: rosters and pending requests are bounded.
 #[test]
 fn roster_items_and_pending_requests_are_limited() {
     let settings = Settings { roster_items_max: 2, ..Settings::default() };
@@ -392,7 +392,7 @@ fn new_leader_announces_subscription_change_stored_by_failed_leader() {
     juliet.receives(&result("set"));
 }
 
-/// T31
+/// T31: a contact who was never subscribed must not learn the user's resources.
 #[test]
 fn retransmitted_subscription_denial_reveals_no_resource() {
     let world = World::new(Vec::new());

@@ -1,4 +1,4 @@
-//! The last stage: tells modules of sent and delivered messages, so that they can copy them to other sessions.
+//! The last routing stage: notifies modules of sent and delivered messages, so that they can copy them to other sessions.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::data::extension::{EventKind, address, body_of};
 use crate::data::ports::Sessions;
 use crate::data::session::Session;
 
-/// A message from the account has been routed, and stored if that was required.
+/// Notifies the modules that a message from the account has been routed, and stored if that was required.
 pub(crate) async fn sent(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let point = &context.hooks.message_sent;
     if !point.is_empty() {
@@ -23,7 +23,7 @@ pub(crate) fn has_others(context: &Context<'_>, stanza: &Envelope) -> bool {
     context.sessions().iter().any(|session| is_other(session))
 }
 
-/// Tells the modules that `targets` have a message, or will get it from offline storage.
+/// Notifies the modules that a message was delivered to `targets`, or that they will get it from offline storage.
 pub(super) async fn delivered(context: &mut Context<'_>, stanza: Arc<Envelope>, targets: Sessions) {
     let point = &context.hooks.message_delivered;
     if !point.is_empty() {
@@ -31,7 +31,8 @@ pub(super) async fn delivered(context: &mut Context<'_>, stanza: Arc<Envelope>, 
     }
 }
 
-/// A message was stored offline. Sessions with a negative priority will not get it, but may want a copy (XEP-0280 §7).
+/// Notifies the modules that a message was stored offline. Sessions with a negative priority will not get it, but may want a copy (XEP-0280
+/// §7).
 pub(super) async fn stored_offline(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     context.emit(EventKind::OfflineMessage, || {
         let body = body_of(&stanza).unwrap_or_default();
@@ -45,7 +46,7 @@ pub(super) async fn stored_offline(context: &mut Context<'_>, stanza: Arc<Envelo
     }
 }
 
-/// Shows a message that was delivered or stored offline to the watchers of the account.
+/// Passes a message that was delivered or stored offline to the modules that watch the account.
 pub(crate) async fn watch(context: &mut Context<'_>, stanza: &Envelope) {
     if context.account.is_watched {
         for watcher in &context.hooks.watchers {

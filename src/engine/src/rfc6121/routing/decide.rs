@@ -1,4 +1,4 @@
-//! The second stage: decides by RFC 6121 §8 where a stanza goes and which sessions get it.
+//! The second routing stage: decides by RFC 6121 §8 where a stanza goes and which sessions get it.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::data::log::LogId;
 use crate::data::ports::Sessions;
 use crate::data::session::Session;
 
-/// Where an address is, seen from the event's account.
+/// The kind of a stanza's recipient, relative to the event's account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Destination {
     /// The account itself: its bare JID or one of its full JIDs, or no address at all.
@@ -38,7 +38,7 @@ pub(crate) fn destination(context: &Context<'_>, to: Option<&Jid>) -> Destinatio
     }
 }
 
-/// The row of the rule table that applies, and the sessions that the address selects.
+/// Matches a stanza's address against the account's sessions. Returns the key for the rule table, and the selected sessions.
 pub(crate) fn situation(stanza: &Envelope, sessions: &Sessions) -> (Situation, Sessions) {
     if let Some(resource) = stanza.to.as_ref().and_then(Jid::resource) {
         let found = sessions.iter().find(|session| session.jid.resource() == resource);
@@ -53,7 +53,7 @@ pub(crate) fn situation(stanza: &Envelope, sessions: &Sessions) -> (Situation, S
     (if targets.is_empty() { Situation::NoTakers } else { Situation::Takers }, targets)
 }
 
-/// Which kind of session a message reaches.
+/// The presence state of the sessions that a message is addressed to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reach {
     Nobody,
@@ -61,7 +61,7 @@ pub(super) enum Reach {
     Connected,
     /// A session with a negative priority, which gets no offline messages.
     Aside,
-    /// Sessions that take messages to the bare JID. They have been sent the offline messages.
+    /// Sessions that accept messages to the bare JID. They have been sent the offline messages.
     Takers,
 }
 
@@ -81,8 +81,8 @@ pub(super) fn reach(context: &Context<'_>, stanza: &Envelope) -> Reach {
     Reach::of(&takers(context, stanza).1)
 }
 
-/// The sessions that get an accepted message. It is not bounced if its resource has gone since. Sessions that have read
-/// it from the archive are left out.
+/// Selects the sessions that get an already accepted message. The message is not bounced if its resource has disconnected since. Sessions
+/// that have read it from the archive are left out.
 pub(super) fn takers(context: &Context<'_>, stanza: &Envelope) -> (Verdict, Sessions) {
     let (situation, targets) = situation(stanza, &context.sessions());
     let accepted = stanza.kind == StanzaType::Message(MessageType::Normal) && situation == Situation::NoMatch;
@@ -118,20 +118,20 @@ pub(super) fn resolve(
     }
 }
 
-/// What happens to a message that no session takes (RFC 6121 §8.5.2.2.1).
+/// The modules' decision about a message that no session accepts (RFC 6121 §8.5.2.2.1).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// It is stored offline.
+    /// The message is stored offline.
     Waits,
-    /// A module has handled it.
+    /// A module has handled the message.
     Dropped,
-    /// No module wants it.
+    /// No module stores or handles the message.
     Unwanted,
-    /// It is refused, and must not be stored.
+    /// The message is refused, and must not be stored.
     Refused(StanzaError),
 }
 
-/// Asks the modules about a message that no session takes.
+/// Runs the `undeliverable_message` hook for a message that no session accepts.
 pub(super) async fn fate(context: &mut Context<'_>, stanza: &Arc<Envelope>, account_exists: bool) -> Fate {
     // The unacked messages of a removed account's sessions come here too.
     let account_exists = account_exists && !context.account.is_known_missing();

@@ -1,4 +1,4 @@
-//! The fourth stage: puts stanzas into sessions' outboxes, and sends responses.
+//! The fourth routing stage: puts stanzas into sessions' outboxes, and sends responses.
 
 use std::sync::Arc;
 
@@ -51,13 +51,14 @@ pub(super) fn with_its_time(context: &Context<'_>, mut stanza: Arc<Envelope>) ->
     stanza
 }
 
-/// The owner's copy of a stored message.
+/// Adds the stored id to the owner's copy of a message, and a `<stanza-id/>` if the message is archived.
 pub(crate) fn with_stanza_id(context: &Context<'_>, mut stanza: Arc<Envelope>, entry: Entry) -> Arc<Envelope> {
     bear_id(Arc::make_mut(&mut stanza), &context.account.jid, context.ports.archive_ids(), entry.id, entry.archived);
     stanza
 }
 
-/// Delivers a message to the sessions that take it now, and has it copied. If none does, the verdict says what to do.
+/// Delivers a message to the sessions that accept it now, and notifies the modules. If no session accepts it, the caller must act on the
+/// returned verdict.
 pub(super) async fn to_takers(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Verdict {
     let (verdict, targets) = takers(context, stanza);
     if !targets.is_empty() {

@@ -1,4 +1,4 @@
-//! Stanzas of a service's entities, which go out in order with the entity's stored messages.
+//! Sends the stanzas of a service's entities, such as rooms, in order with the entity's stored messages.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::data::log::{LogId, bear_id};
 use crate::data::store::StoreError;
 use crate::data::writes::{Step, Way};
 
-/// See [`Context::post`].
+/// Stores an entity's message and sends it once it is durable. Implements [`Context::post`].
 pub(crate) async fn post(
     context: &mut Context<'_>,
     asked: &Arc<Envelope>,
@@ -43,7 +43,7 @@ pub(crate) async fn post(
     Ok(posted)
 }
 
-/// The message of [`post`] could not be stored.
+/// Handles a failed write of [`post`]: bounces the stanza that caused it.
 pub(crate) fn post_failed(context: &mut Context<'_>, asked: &Envelope, entry: LogId, error: StoreError) {
     let marks = marks_of_asked(context, asked);
     messages(context).forget(entry, marks);
@@ -53,7 +53,7 @@ pub(crate) fn post_failed(context: &mut Context<'_>, asked: &Envelope, entry: Lo
 }
 
 impl Context<'_> {
-    /// Sends stanzas from the entity, after all that it has sent so far. `asked` is the stanza that caused them.
+    /// Sends stanzas from the entity, after all stanzas that it has sent so far. `cause` is the stanza that triggered them.
     pub fn say(&mut self, asked: &Arc<Envelope>, outgoing: Vec<Outgoing>) {
         if outgoing.is_empty() {
             return;
@@ -64,12 +64,12 @@ impl Context<'_> {
         say(self, &outgoing);
     }
 
-    /// Stores a message of the entity and sends it once it is durable, after all stanzas sent so far. `asked` is the stanza that caused
-    /// it. `kept` is the stored form: the message plus data that only readers of the store may see. Returns the message as sent, with its
-    /// id, or `None` if `asked` is a duplicate.
+    /// Stores a message of the entity and sends it once it is durable, after all stanzas sent so far. `cause` is the stanza that triggered
+    /// it. `stored_form` is the message plus data that only readers of the store may see. Returns the message as sent, with its id, or
+    /// `None` if `cause` is a duplicate.
     ///
     /// # Errors
-    /// The error to return to the sender of `asked`. Nothing was stored or sent.
+    /// The error to return to the sender of `cause`. Nothing was stored or sent.
     pub async fn post(
         &mut self,
         asked: &Arc<Envelope>,

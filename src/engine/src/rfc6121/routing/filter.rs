@@ -1,4 +1,4 @@
-//! The first stage: applies the account's [filters](crate::hooks::Filter).
+//! The first routing stage: applies the account's [filters](crate::hooks::Filter).
 
 use vesta_xmpp::{Envelope, MessageType, PresenceType, StanzaType};
 
@@ -6,9 +6,9 @@ use super::deliver::{bounce, reply};
 use crate::api::hooks::{Context, Direction, RuleSet, Ruling};
 use crate::data::store::StoreError;
 
-/// Whether a stanza goes on. If not, its sender has been answered as the rules say.
+/// Whether the filters allow a stanza. A blocked stanza is dropped or bounced here, as the matching rule specifies.
 pub(crate) async fn passes(context: &mut Context<'_>, direction: Direction, stanza: &Envelope) -> bool {
-    // Boxed, because the future of every event is as large as the largest.
+    // Boxed, because loading is rare and would otherwise enlarge the future of every event.
     if context.account.rules.is_none() && !Box::pin(load_for(context, stanza)).await {
         return false;
     }
@@ -21,7 +21,7 @@ pub(crate) async fn passes(context: &mut Context<'_>, direction: Direction, stan
     false
 }
 
-/// Loads the rules if the stanza needs them. `false`: that failed, and the stanza was bounced.
+/// Loads the filter rules if the stanza needs them. Returns `false` if loading failed and the stanza was bounced.
 ///
 /// A connected account loads its rules with its first stanza. If the shard's leader changes during a database outage, its stanzas
 /// pass unfiltered until the database is back, so that the outage does not stop its live traffic.
@@ -30,7 +30,7 @@ async fn load_for(context: &mut Context<'_>, stanza: &Envelope) -> bool {
         try_load(context).await;
         return true;
     }
-    // Without a session, these reach nobody.
+    // The account has no session, so these stanzas are dropped anyway.
     if let StanzaType::Presence(PresenceType::Available | PresenceType::Unavailable)
     | StanzaType::Message(MessageType::Headline) = stanza.kind
     {

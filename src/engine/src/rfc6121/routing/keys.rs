@@ -1,4 +1,4 @@
-//! The deduplication keys of a message.
+//! Computes the deduplication keys of a message.
 
 use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaType};
 
@@ -11,7 +11,7 @@ pub(super) fn marks(context: &Context<'_>, stanza: &Envelope) -> Marks {
     Marks { ingress: context.ports.ingress(), origin: origin(context, stanza) }
 }
 
-/// The keys of an entity's message: those of the stanza that it was made from, whatever its type.
+/// The deduplication keys of an entity's message. They are the keys of the stanza that caused it, whatever that stanza's type.
 pub(super) fn marks_of_asked(context: &Context<'_>, asked: &Envelope) -> Marks {
     Marks { ingress: context.ports.ingress(), origin: origin_key(context, asked, Jid::as_str) }
 }

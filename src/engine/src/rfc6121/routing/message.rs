@@ -1,4 +1,4 @@
-//! A message's path, from top to bottom. The stages are described in the [parent module](super).
+//! Takes a message through the routing stages, which the [parent module](super) lists.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::data::log::LogId;
 use crate::data::recent::Marks;
 use crate::data::writes::{Entry, Step, Way};
 
-/// A message from a client. Without `to` it is for the sender's own account (RFC 6120 §10.3.1).
+/// Routes a message from a client. A message without `to` is for the sender's own account (RFC 6120 §10.3.1).
 pub(crate) async fn outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope>) {
     if stanza.to.is_none() {
         Arc::make_mut(&mut stanza).to = Some(context.account.jid.clone().into());
@@ -58,12 +58,12 @@ async fn refuse(context: &mut Context<'_>, stanza: Arc<Envelope>, condition: Con
     copy::delivered(context, Arc::new(error), context.session.cloned().into_iter().collect()).await;
 }
 
-/// Decides by RFC 6121 §8 whom a message for the account reaches.
+/// Routes a message that is addressed to the account, following RFC 6121 §8.
 pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let (situation, targets) = situation(&stanza, &context.sessions());
     let verdict = rules::verdict(stanza.kind, situation);
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
-        // Its room has stored and ordered it.
+        // The room has already stored and ordered a groupchat message.
         return match verdict {
             Verdict::ToResource => {
                 deliver(context, &targets, stanza.clone());
@@ -73,7 +73,7 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
         };
     }
     if stanza.logged > 0 || stanza.flags.has(Flags::COPY) {
-        // From an earlier leader's outbox. Its sender may also have retransmitted it.
+        // The message comes from an earlier leader's outbox. Its sender may also have retransmitted it.
         let may_come_twice = context.ports.ingress().is_some();
         if !(may_come_twice && store::is_handled(context, &stanza).await) {
             offline::return_to_account(context, stanza).await;
@@ -102,8 +102,7 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     }
 }
 
-/// Stores an accepted message if it is archived or offline, and otherwise delivers it. [`stored`] continues after the
-/// write.
+/// Stores an accepted message if it is archived or offline, and otherwise delivers it. [`deliver_after_write`] continues after the write.
 ///
 /// # Errors
 /// The error for the sender. Nothing has been stored or delivered.
@@ -124,7 +123,7 @@ async fn store_or_deliver(
     }
     if archived && let Some(shared) = shared_key(context, &stanza) {
         if let Some(first) = messages(context).find(Marks { ingress: Some(shared), origin: None }) {
-            // Another device's copy made the entry.
+            // The copy for another device has already been stored.
             messages(context).insert(first, marks);
             let step = |stanza, entry| Step::Received { stanza, entry, is_returned: false };
             redeliver(context, &stanza, Way::In, first, step);
@@ -133,7 +132,8 @@ async fn store_or_deliver(
         // A room's stanzas have no ingress id. In its place the entry stores the shared key for the shard's next leader.
         marks.ingress = Some(shared);
     }
-    // Older offline messages go to a connected resource right before this one does, not while earlier ones are still being stored.
+    // For a resource without presence, older offline messages are flushed right before this one is delivered. So the check is postponed if
+    // this message must first wait for a write.
     let is_decided_later = reach == Reach::Connected && (archived || must_wait(context, &stanza));
     let is_taken =
         reach != Reach::Nobody && (is_decided_later || !offline::would_overtake(context, &stanza, reach).await?);
@@ -145,7 +145,7 @@ async fn store_or_deliver(
         true => false,
         false => match fate(context, &stanza, true).await {
             Fate::Waits => true,
-            // The recipient is online, so the message overtakes instead of being lost.
+            // The recipient is online, so the message is delivered out of order instead of being lost.
             _ if reach == Reach::Takers => false,
             Fate::Dropped | Fate::Unwanted if archived => false,
             Fate::Dropped => return Ok(()),
@@ -163,11 +163,11 @@ async fn store_or_deliver(
     Ok(())
 }
 
-/// The message is durable: delivers it, unless it is in offline storage.
+/// Delivers a message that has become durable, unless it was stored offline.
 pub(crate) async fn stored(context: &mut Context<'_>, stanza: Arc<Envelope>, entry: Entry, is_offline: bool) {
     let stanza = with_stanza_id(context, stanza, entry);
     if !is_offline {
-        // A message that cannot be stored offline overtakes instead.
+        // A message that cannot be stored offline is delivered out of order instead.
         let waits = offline::is_overtaking(context, &stanza).await && offline::store_again(context, &stanza).await;
         if !waits {
             if let Verdict::ToResource | Verdict::ToTakers = to_takers(context, &stanza).await {
@@ -179,7 +179,7 @@ pub(crate) async fn stored(context: &mut Context<'_>, stanza: Arc<Envelope>, ent
     copy::stored_offline(context, stanza).await;
 }
 
-/// Delivers an unstored message that had to wait for its sender's earlier ones, or stores it offline.
+/// Delivers an unstored message that was queued behind its sender's earlier ones, or stores it offline.
 pub(crate) async fn deliver_behind(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let verdict = match offline::is_overtaking(context, &stanza).await {
         true => Verdict::Keep,
@@ -192,7 +192,7 @@ pub(crate) async fn deliver_behind(context: &mut Context<'_>, stanza: Arc<Envelo
     }
 }
 
-/// Routes a message again whose session ended without receiving it. If it went to all sessions, another one has it.
+/// Reroutes a message whose session ended without receiving it, unless it was also sent to the account's other sessions.
 pub(crate) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_only: bool) {
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
         return; // It is in the room's archive.
@@ -203,7 +203,7 @@ pub(crate) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>
     }
 }
 
-/// Answers as if the account existed and were offline (T14).
+/// Handles a message to a missing account as if the account existed and were offline (T14).
 async fn no_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match fate(context, &stanza, false).await {
         Fate::Waits | Fate::Dropped => {}

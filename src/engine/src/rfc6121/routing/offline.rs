@@ -28,11 +28,11 @@ use crate::data::writes::{FLUSH_PAGE_MAX, Step, Wait, Way};
 
 /// How many messages are read and sent at a time.
 const PAGE: u32 = FLUSH_PAGE_MAX;
-/// The size at which a page is cut short.
+/// The size in bytes at which a page is truncated.
 const PAGE_BYTES: usize = 512 * 1024;
 
-/// Whether a message would overtake offline messages of the same sender (P3), and so has to be stored behind them. For a resource
-/// without presence this first [flushes](flush_for_resource) the ones that it must follow.
+/// Whether a message would be delivered before offline messages of the same sender (P3), and so must be stored behind them. For a resource
+/// without presence, this first [flushes](flush_for_resource) the offline messages that must precede it.
 pub(super) async fn would_overtake(
     context: &mut Context<'_>,
     stanza: &Envelope,
@@ -68,8 +68,8 @@ fn offline_from(sender: &Jid, limit: u32) -> LogQuery {
     LogQuery { view: View::Waiting, peer, after: None, before: None, ids: None, limit, backwards: false }
 }
 
-/// Sends a resource without presence the offline messages that `stanza` must follow: the older ones from the same sender to the same
-/// full JID. The others stay stored, and do not hold `stanza` back (RFC 6121 §8.5.3.1). `false`: the session's outbox is full.
+/// Sends a resource without presence the offline messages that must precede `stanza`: the older ones from the same sender to the same full
+/// JID. The others stay stored, and do not delay `stanza` (RFC 6121 §8.5.3.1). Returns `false` if the session's outbox is full.
 async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Envelope) -> Result<bool, StoreError> {
     let pair = context.ports.recent().name((from, &stanza.to));
     if context.account.log.is_flushed(pair) {
@@ -81,7 +81,8 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
     let targets: Vec<_> = takers(context, stanza).1.iter().map(|session| session.key).collect();
     let is_for_resource =
         |message: &LoggedMessage| Envelope::read_alone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
-    // A message without an entry has no id to compare. It must not bring others past its sender's next undelivered one.
+    // An unstored message has no id to compare, so the sender's first pending message is the bound. No newer offline message may precede
+    // that one.
     let before =
         Some(LogId(stanza.logged)).filter(|id| *id > LogId(0)).or(context.account.log.first_on_its_way_in(from));
     let (mut query, mut none_remains) = (offline_from(from, PAGE), true);
@@ -109,8 +110,8 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
     }
 }
 
-/// Sends offline messages that need not be consecutive. `false`: the connection manager has not confirmed them in time, so they also
-/// stay stored.
+/// Sends offline messages that need not be consecutive. Returns `false` if the connection manager does not confirm them in time, in which
+/// case they also stay stored.
 async fn flush_page(
     context: &mut Context<'_>,
     targets: &[SessionKey],
@@ -126,8 +127,7 @@ async fn flush_page(
     Ok(true)
 }
 
-/// Whether the account has had offline messages recently. If so, a new message may be a duplicate of one, or may
-/// overtake one.
+/// Whether the account has had offline messages recently. If so, a new message may be a duplicate of one, or may have to follow one.
 pub(super) async fn has_waited(context: &mut Context<'_>) -> Result<bool, StoreError> {
     // No module stores messages offline.
     if context.hooks.undeliverable_message.is_empty() {
@@ -165,14 +165,14 @@ fn schedule_flush(context: &mut Context<'_>) {
     }
 }
 
-/// Continues the flush when the sessions have capacity and have received what was `handed` to them.
+/// Continues the flush once the sessions have capacity and have received the messages in `recipients_by_message`.
 fn flush_later(context: &mut Context<'_>, handed: Vec<Vec<SessionKey>>) {
     if context.account.log.begin_flush() {
         context.ports.flush_offline_later(&context.account.jid, handed);
     }
 }
 
-/// [`would_overtake`] for a message that is about to be delivered. `true` if the store cannot tell.
+/// Runs [`would_overtake`] for a message that is about to be delivered. Returns `true` if the store query fails.
 pub(super) async fn is_overtaking(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     // The usual case. The count is loaded, because the message had to wait for a write.
     if context.account.log.waiting() == 0 {
@@ -187,7 +187,7 @@ pub(super) async fn is_overtaking(context: &mut Context<'_>, stanza: &Envelope) 
 pub(super) async fn store_unarchived(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bool) {
     let outcome = match fate(context, stanza, true).await {
         Fate::Waits => wait(context, stanza, is_returned).await,
-        // It cannot be stored, so it overtakes.
+        // The message cannot be stored offline, so it is delivered out of order.
         _ if reach(context, stanza) == Reach::Takers => {
             to_takers(context, stanza).await;
             Ok(())
@@ -208,8 +208,8 @@ async fn wait(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bo
     append(context, stanza, new, |entry| Step::Received { stanza: stanza.clone(), entry, is_returned })
 }
 
-/// Marks a stored message as offline again, under its old id. `false`: that is not allowed, and it is archived or was
-/// bounced.
+/// Marks a stored message as offline again, under its old id. Returns `false` if it cannot be stored offline. A refused message is then
+/// bounced, unless it is archived.
 pub(super) async fn store_again(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> bool {
     let Some(from) = stanza.from.clone() else { return false };
     let refused = match fate(context, stanza, true).await {
@@ -240,14 +240,14 @@ pub(super) async fn store_again(context: &mut Context<'_>, stanza: &Arc<Envelope
     true
 }
 
-/// A session starts taking messages. It gets those that only detached sessions hold, then the offline messages
-/// (XEP-0160 §3).
+/// Starts the flush for a session that begins to accept messages. The session gets the messages that only detached sessions hold, then the
+/// offline messages (XEP-0160 §3).
 pub(crate) async fn begin(context: &mut Context<'_>, session: &Arc<Session>) {
     // No module stores messages offline.
     if context.hooks.undeliverable_message.is_empty() {
         return;
     }
-    // First, because this works without the database.
+    // This step comes first, because it works without the database.
     share_detached(context, session).await;
     let begun = async {
         load_if_there(context).await?;
@@ -263,7 +263,7 @@ pub(crate) async fn begin(context: &mut Context<'_>, session: &Arc<Session>) {
     schedule_flush(context);
 }
 
-/// Continues a flush, unless no session takes messages any more.
+/// Continues a flush, unless no session accepts messages any more.
 pub(crate) async fn resume_flush(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.account.log.end_flush();
     if !context.sessions().iter().any(|session| session.takes_messages()) {
@@ -322,7 +322,7 @@ fn mark_if_seen(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Sess
     stanza
 }
 
-/// Delivers an offline message to its recipients, or only to `alone`. Returns the sessions that get it.
+/// Delivers an offline message to its recipients, or to `only_session` if that is set. Returns the sessions that get it.
 fn deliver_stored(context: &Context<'_>, message: &LoggedMessage, alone: Option<&Session>) -> Vec<SessionKey> {
     let Some(mut stanza) = message.read_within(&context.account.jid, context.ports.archive_ids(), context.limits())
     else {
@@ -354,7 +354,7 @@ async fn entries_of(context: &Context<'_>, ids: Vec<LogId>) -> Result<Vec<Logged
     if ids.is_empty() {
         return Ok(Vec::new());
     }
-    // Callers may not have loaded the log.
+    // Callers may not have loaded the message store's state, which includes the key for archive ids.
     context.ports.load_archive_ids().await?;
     let query = LogQuery {
         view: View::Archived,
@@ -368,8 +368,8 @@ async fn entries_of(context: &Context<'_>, ids: Vec<LogId>) -> Result<Vec<Logged
     context.ports.store().log_page(&context.account.jid, &query).await
 }
 
-/// See [`Engine::send_again`](crate::Engine::send_again). This must precede new messages (P3), so it waits out a
-/// database outage.
+/// Resends stored messages to a session, for [`Engine::send_again`](crate::Engine::send_again). They must precede new messages (P3), so
+/// this waits for the database during an outage.
 pub(crate) async fn send_again(
     context: &mut Context<'_>,
     session: SessionKey,
@@ -388,9 +388,9 @@ pub(crate) async fn send_again(
     Ok(())
 }
 
-/// Sends the offline messages page by page while there is capacity. A page is settled once connection managers have it;
-/// if the leader is lost before that, the next one reads it again. A slow session delays only the messages that are for
-/// it alone.
+/// Sends the offline messages page by page while the sessions have capacity. A page is marked as delivered once the connection managers
+/// have it; if the leader is lost before that, the next leader reads it again. A slow session delays only the messages that are addressed
+/// to it alone.
 async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
     let mut query = LogQuery {
         view: View::Waiting,
@@ -429,7 +429,7 @@ async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Cuts a page at [`PAGE_BYTES`]. Returns whether anything was removed.
+/// Truncates a page to about [`PAGE_BYTES`]. Returns whether any message was removed.
 fn shorten(page: &mut Vec<LoggedMessage>) -> bool {
     let (all, mut bytes) = (page.len(), 0);
     let fitting = page.iter().take_while(|message| {
@@ -454,11 +454,11 @@ async fn gather(context: &mut Context<'_>, session: SessionKey) -> Result<(), St
     Ok(())
 }
 
-/// Delivers a message again that no session received, or stores it offline. No hook sees it a second time.
+/// Reroutes a message that no session received, or stores it offline. The inbound hooks do not run again.
 pub(super) async fn return_to_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let (verdict, targets) = takers(context, &stanza);
     if stanza.flags.has(Flags::COPY) && verdict != Verdict::ToResource {
-        return; // It was for a session that has gone.
+        return; // The copy was meant for a session that has ended.
     }
     let reach = Reach::of(&targets);
     let must_wait = would_overtake(context, &stanza, reach).await.unwrap_or(true);
@@ -476,7 +476,7 @@ pub(super) async fn return_to_account(context: &mut Context<'_>, stanza: Arc<Env
     }
 }
 
-/// A message that no session took could not be put back into offline storage.
+/// Handles a failure to put an undelivered message back into offline storage: bounces it unless it is archived.
 pub(crate) fn return_failed(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
     tracing::warn!(account = %context.account.jid, %error, "cannot store an undelivered message for offline delivery; check the database");
     if error != StoreError::Fenced && !is_archived(context, stanza) {

@@ -48,7 +48,7 @@ pub(crate) enum Verdict {
 }
 use Verdict::{Answer, AsBare, Bounce, Ignore, Keep, Subscription, ToResource, ToTakers};
 
-/// A table row: the stanza types, the situations, the verdict, and the RFC section that requires it.
+/// A table row: the stanza types, the address matches, the verdict, and the RFC section that requires it.
 pub(crate) type Rule = (&'static [StanzaType], &'static [Situation], Verdict, &'static str);
 
 const MESSAGE_ERROR: StanzaType = Message(MessageType::Error);
@@ -68,7 +68,7 @@ const ANY: &[Situation] = &[Match, NoMatch, Takers, NoTakers];
 
 #[rustfmt::skip]
 pub(crate) const RULES: &[Rule] = &[
-    // what                              addressed to  becomes       because of RFC 6121
+    // stanza types                      address       verdict       section of RFC 6121
     (ANY_MESSAGE,                        &[Match],     ToResource,   "8.5.3.1"),
     (&[Message(Chat)],                   &[NoMatch],   AsBare,       "8.5.3.2.1"),
     (&[Message(Normal)],                 &[NoMatch],   Bounce,       "8.5.3.2.1"),

@@ -8,14 +8,14 @@ use vesta_xmpp::{Envelope, IqType, StanzaError, StanzaType};
 use super::bounce;
 use crate::api::hooks::Context;
 
-/// The content of a response. A service's lists can be longer than any stanza that it was sent.
+/// The maximum size of an IQ result's content. A list from a service can be larger than any stanza that the service received.
 const RESPONSE_BYTES_MAX: usize = 3 << 20;
 
-/// The stanza, or an error in place of a response that is too large. `None`: it is refused.
+/// Returns the stanza if it fits, or an error stanza in place of an oversized IQ result. Returns `None` if the stanza is refused.
 pub(crate) fn checked(context: &mut Context<'_>, stanza: Arc<Envelope>) -> Option<Arc<Envelope>> {
     let limits = context.limits();
     let Err(error) = limits.check_message(&stanza) else { return Some(stanza) };
-    // Nobody waits for a response whose id is this long.
+    // No request can have had an id this long, so no client awaits such a response.
     let is_awaited = stanza.size() - stanza.content.len() <= limits.stanza_bytes / 2;
     if stanza.kind != StanzaType::Iq(IqType::Result) || !is_awaited {
         bounce(context, &stanza, &error);

@@ -1,9 +1,8 @@
-//! The third stage: deduplicates messages and submits them to the message store. [`crate::writes`] explains the
-//! pipeline.
+//! The third routing stage: deduplicates messages and submits them to the message store. [`crate::writes`] explains the pipeline.
 //!
 //! | duplicate of a message | while the first is being written | later |
 //! |---|---|---|
-//! | to the account | waits for the first, and is bounced if that fails | is done at once |
+//! | to the account | waits for the first, and is bounced if that fails | is acknowledged at once |
 //! | from the account | likewise, but is routed at once: the recipient deduplicates it | is routed |
 //!
 //! A duplicate of a message that an earlier leader stored is delivered to the sessions that lack it.
@@ -23,7 +22,7 @@ use crate::data::recent::{Marks, Messages};
 use crate::data::store::{Change, StoreError};
 use crate::data::writes::{Entry, Logged, Step, Wait, Way};
 
-/// Stores a client's message before it is routed. `false`: it was refused and bounced.
+/// Stores a client's message before it is routed. Returns `false` if it was refused and bounced.
 pub(super) async fn sent(context: &mut Context<'_>, stanza: &Arc<Envelope>, archived: bool) -> bool {
     if !archived {
         sent_without_entry(context, stanza).await;
@@ -54,7 +53,7 @@ async fn try_sent(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Result<(
     append(context, stanza, new, |entry| Step::Sent { stanza: stanza.clone(), entry })
 }
 
-/// Copies of an unarchived message must not overtake those of earlier messages.
+/// Has an unarchived message copied to the account's other sessions, after the copies of its sender's earlier messages.
 async fn sent_without_entry(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     match &stanza.from {
         Some(from) if context.account.log.is_under_way(from, Way::Out) && context.sessions().len() > 1 => {
@@ -65,7 +64,7 @@ async fn sent_without_entry(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     }
 }
 
-/// Puts the origin key into an unstored message's postmark, where the next leader finds it.
+/// Adds the origin key to an unstored message's deduplication key, where the next leader can find it.
 pub(super) fn with_origin(mut stanza: Arc<Envelope>, marks: Marks) -> Arc<Envelope> {
     if let Some(Mark(origin)) = marks.origin.filter(|_| stanza.unlogged().is_some()) {
         Arc::make_mut(&mut stanza).postmark.origin = origin as u64;
@@ -108,7 +107,7 @@ pub(crate) fn queue_behind(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     enqueue(context, from, Step::Behind { stanza: with_origin(stanza, marks) });
 }
 
-/// Handles a stanza if it is a duplicate. `archived`: its entry is in the archive.
+/// Whether a stanza is a duplicate. A duplicate is handled here. `archived` says whether its entry is in the archive.
 pub(super) fn is_duplicate(context: &mut Context<'_>, stanza: &Arc<Envelope>, marks: Marks, archived: bool) -> bool {
     let Some(first) = messages(context).find(marks) else { return false };
     tracing::debug!(account = %context.account.jid, "dropped a duplicate stanza");
@@ -165,7 +164,7 @@ pub(super) fn submit(
     context.ports.log(&context.account.jid, changes, Logged { number, step });
 }
 
-/// The properties of a new entry.
+/// The properties of a new entry in the message store.
 pub(super) struct New {
     pub(super) way: Way,
     pub(super) marks: Marks,
@@ -201,7 +200,7 @@ pub(super) fn append(
     Ok(())
 }
 
-/// The write failed: bounces the message, unless a newer leader will get it again.
+/// Handles a failed write: bounces the message, unless a newer leader will get it again.
 pub(crate) fn refused(context: &mut Context<'_>, stanza: &Envelope, entry: Entry, error: StoreError) {
     messages(context).forget(entry.id, marks(context, stanza));
     messages(context).forget(entry.id, Marks { ingress: shared_key(context, stanza), origin: None });
@@ -214,7 +213,7 @@ pub(crate) fn refused(context: &mut Context<'_>, stanza: &Envelope, entry: Entry
 pub(super) fn serialize(stanza: &Envelope) -> Bytes {
     let mut alone = Vec::new();
     stanza.write_alone(&mut alone);
-    // As in `Envelope::append`.
+    // Drop the spare capacity, as `Envelope::append` does.
     alone.into_boxed_slice().into()
 }
 
@@ -231,7 +230,7 @@ pub(super) fn overloaded() -> StanzaError {
     StanzaError::new(Condition::ResourceConstraint).with_text("The database is overloaded. Try again later.")
 }
 
-/// Counts a message that is stored offline from now on.
+/// Updates the cache for a message that has just become an offline message.
 pub(super) fn count_offline(context: &mut Context<'_>, stanza: &Envelope) {
     context.account.log.count_waiting(true);
     if stanza.to.as_ref().is_some_and(Jid::is_full) {
@@ -239,7 +238,7 @@ pub(super) fn count_offline(context: &mut Context<'_>, stanza: &Envelope) {
     }
 }
 
-/// A duplicate has waited for its first copy to be stored.
+/// Completes a duplicate that was queued behind the write of its first copy, or bounces it if that write failed.
 pub(crate) fn duplicate_resolved(context: &mut Context<'_>, stanza: &Envelope, marks: Marks, has_waited: bool) {
     let is_done = |first: &LogId| has_waited || !context.account.log.is_entry_under_way(*first);
     match messages(context).find(marks).filter(is_done) {
@@ -249,7 +248,7 @@ pub(crate) fn duplicate_resolved(context: &mut Context<'_>, stanza: &Envelope, m
     }
 }
 
-/// A stanza could not be queued behind its sender's earlier messages, which are still being stored.
+/// Bounces a stanza that could not be queued behind its sender's earlier messages, which are still being stored.
 pub(crate) fn refuse_unqueued(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
     let marks = marks(context, stanza);
     messages(context).forget(LogId(0), marks);

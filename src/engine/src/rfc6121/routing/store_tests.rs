@@ -76,7 +76,7 @@ fn hears(actor: &Actor<'_>, from: &str, content: &str) {
     actor.receives(&format!("<message type='chat' from='{from}'>{content}</message>"));
 }
 
-/// Like [`hears`], but also expects the archive id.
+/// Like [`expect_chat`], but also expects the archive id.
 fn hears_logged(actor: &Actor<'_>, from: &str, content: &str) {
     let owner = actor.session().expect("it is there").jid.to_bare();
     hears(actor, from, &format!("{content}<stanza-id xmlns='urn:xmpp:sid:0' by='{owner}' id='*'/>"));
@@ -122,7 +122,7 @@ fn message_waits_until_durable_without_blocking_unstored_stanzas() {
     world.nobody_receives_anything();
 }
 
-/// P3
+/// P3: stanzas from one sender keep their order.
 #[test]
 fn stanzas_from_one_full_jid_are_not_reordered() {
     let world = world();
@@ -290,7 +290,7 @@ fn failed_store_write_bounces_message_and_allows_retry() {
     world.nobody_receives_anything();
 }
 
-/// P3: messages owed to a session precede all new ones, so the engine must wait for an unavailable store.
+/// P3: a session's unacked messages precede all new ones, so the engine must wait for an unavailable store.
 #[test]
 fn store_is_queried_for_unacked_messages_even_while_unavailable() {
     let world = world();
@@ -335,7 +335,7 @@ fn message_is_routed_while_senders_copy_is_being_stored() {
     world.nobody_receives_anything();
 }
 
-/// P2, for each kind of stanza that can be in flight.
+/// P2: a retransmission is not delivered twice, for each kind of stanza that can be in flight.
 #[test]
 fn retransmission_of_in_flight_stanza_is_deduplicated() {
     let world = world();
@@ -391,7 +391,7 @@ fn store_is_not_queried_again_after_offline_flush() {
     assert!(!world.store().take_asked().contains(&"log_page"));
 }
 
-/// P7
+/// P7: an account's queue of pending writes is bounded.
 #[test]
 fn in_flight_store_writes_are_limited() {
     let world = world();

@@ -1,4 +1,4 @@
-//! RFC 6121 §8, as transcripts.
+//! Transcript tests of stanza routing (RFC 6121 §8).
 
 use crate::testing::{Actor, World};
 
@@ -16,7 +16,7 @@ enum Fate {
 }
 use Fate::{All, Deliver, Error, Silence};
 
-/// The resources of Juliet: balcony is the one addressed where a full JID matches.
+/// The recipient's resources in a row of §8.5.4. In rows where the full JID matches, it addresses `balcony`.
 #[derive(Clone, Copy, Debug)]
 enum Juliet {
     DoesNotExist,
