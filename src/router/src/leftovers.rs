@@ -15,9 +15,9 @@ use crate::router::Router;
 
 /// How often to check for new leaderships.
 const EVERY: Duration = Duration::from_secs(10);
-/// Entities per step. Each removal costs several queries.
+/// Entities per batch. Each removal costs several queries.
 const STEP: u32 = 100;
-/// The pause between steps.
+/// The pause between batches.
 const REST: Duration = Duration::from_millis(200);
 
 /// Runs the check once for each new shard leadership, until shutdown.
@@ -64,7 +64,7 @@ async fn look(router: &Arc<Router>, shards: &BTreeMap<ShardId, Term>) -> Result<
 
 fn is_left(router: &Router, shards: &BTreeMap<ShardId, Term>, entity: &BareJid) -> bool {
     let shard = shard_of(entity.as_str(), router.shards());
-    // Otherwise the next leader does it.
+    // If this router no longer leads the shard, the next leader checks the entity.
     let leading = router.leading(shard).filter(|_| shards.contains_key(&shard));
     leading.is_some_and(|leading| !leading.state.read(|state| state.entities().contains(entity)))
 }

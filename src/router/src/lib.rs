@@ -11,10 +11,10 @@
 //! | [`router`] | the node, with its replicas and leaderships |
 //! | `shard` | a shard's sessions and entities, and the work of its leader |
 //! | `federation` | the queues for other servers and components |
-//! | `routing` | a stanza's way from shard to shard, and the state that all of the above share |
+//! | `routing` | routing of stanzas between shards, and the state that all of the above share |
 //! | [`meta`], [`inspection`] | the state of group 0; usage counts and traced stanzas |
 //! | [`raft`] | many Raft groups on one node, on openraft |
-//! | [`metrics`], [`config`], `clock` | the basics |
+//! | [`metrics`], [`config`], `clock` | metrics, configuration and time |
 
 pub mod administration;
 mod clock;

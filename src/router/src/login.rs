@@ -1,4 +1,4 @@
-//! Serves the steps of SASL and of a login, which run beside their account's other events.
+//! Handles SASL steps and login attempts, which run concurrently with their account's other events.
 
 use std::sync::Arc;
 
@@ -52,12 +52,12 @@ impl Router {
         }
     }
 
-    /// The SASL steps that wait or are in progress.
+    /// The fill level of the queue of SASL steps, counting those that wait and those in progress.
     pub fn authentication_level(&self) -> Level {
         Level::of(ASKED_MAX - self.asked.available_permits(), ASKED_MAX)
     }
 
-    /// Verifies an attempt, and then queues its second step. Providers limit their own concurrency.
+    /// Verifies a login attempt, then queues the admission step on the account's queue. Identity providers limit their own concurrency.
     pub(crate) fn log_in(
         self: &Arc<Self>,
         leader: Arc<ShardLeader>,

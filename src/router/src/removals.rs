@@ -45,7 +45,7 @@ async fn finish_all(router: &Arc<Router>) -> Result<(), StoreError> {
     }
 }
 
-/// A removal that is not completed stays pending for the next round, here or on the shard's next leader.
+/// Completes one account's removal. If that fails, the removal stays pending for the next round, here or on the shard's next leader.
 async fn finish(router: &Arc<Router>, account: &BareJid) {
     let Some(leading) = router.leading(shard_of(account.as_str(), router.shards())) else { return };
     let (reply, outcome) = oneshot::channel();

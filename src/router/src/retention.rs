@@ -1,4 +1,4 @@
-//! Prunes expired archive entries. For each host and service, the leader of the domain's shard does it.
+//! Prunes expired archive entries. Each host and service is pruned by the leader of its domain's shard.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,9 +10,9 @@ use crate::clock;
 use crate::router::Router;
 
 const EVERY: Duration = Duration::from_secs(60);
-/// Entries per step.
+/// Entries per batch.
 const STEP: u32 = 500;
-/// The pause between steps.
+/// The pause between batches.
 const REST: Duration = Duration::from_millis(200);
 
 /// Periodically prunes the archives of every host and service until shutdown.

@@ -1,4 +1,4 @@
-//! A router: its [core](RouterCore), its place in the cluster, and the shards that it holds.
+//! The router node: its [core](RouterCore), its cluster membership, and its shard replicas.
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ use crate::routing::{LocalLeader, Parts, RouterCore};
 use crate::shard::leader::ShardLeader;
 use crate::shard::state::ShardMachine;
 
-/// The number of SASL requests that are processed concurrently. Further ones wait, up to [`ASKED_MAX`].
+/// The number of SASL requests that are processed concurrently. Further ones wait, up to [`SASL_PENDING_MAX`].
 const ASKED_AT_ONCE: usize = 256;
 /// The number of SASL requests that may wait. Further ones get `temporary-auth-failure`.
 pub(crate) const ASKED_MAX: usize = 8_192;
@@ -36,13 +36,13 @@ pub struct Router {
     standing: Standing,
     /// New addresses of other routers that `meta` has not committed yet.
     pub announcements: Announcements,
-    /// The state behind [`Router::problem`].
+    /// The state from which [`Router::problem`] determines readiness.
     pub readiness: Readiness,
     pub(crate) asked: Arc<Semaphore>,
     pub(crate) asking: Semaphore,
 }
 
-/// The router's standing in the cluster.
+/// The state of the router's membership in the cluster.
 #[derive(Default)]
 struct Standing {
     /// Whether this node knows that the cluster is bootstrapped.
@@ -55,11 +55,11 @@ struct Standing {
     left: AtomicBool,
 }
 
-/// The state behind [`Router::problem`].
+/// The state from which [`Router::problem`] determines whether the router is ready.
 #[derive(Default)]
 pub struct Readiness {
     last_probe: Mutex<Option<Instant>>,
-    /// Stays set: a replica that the router is given later does not vote until it has caught up.
+    /// Whether the replicas have caught up once. It is never cleared, because a replica added later does not vote until it has caught up.
     pub(crate) has_caught_up: AtomicBool,
 }
 
@@ -82,7 +82,7 @@ impl std::ops::Deref for Router {
     }
 }
 
-/// [`Router::lead`] is the only source of local leaders.
+/// Downcasts a local leader. This always succeeds, because only [`Router::set_shard_leader`] registers local leaders.
 fn shard_leader(leader: Arc<dyn LocalLeader>) -> Option<Arc<ShardLeader>> {
     (leader as Arc<dyn Any + Send + Sync>).downcast().ok()
 }

@@ -13,7 +13,7 @@ use crate::raft::{Group, Machine};
 use crate::router::Router;
 
 const INTERVAL: Duration = Duration::from_secs(5);
-/// A replica that has not heard a leader for this long counts its shard as leaderless. An election takes less.
+/// A replica that has had no contact with a leader for this long counts its shard as leaderless. An election takes less time.
 const LEADER_SILENCE: Duration = Duration::from_secs(3);
 
 /// Runs until the router stops. Probing other routers may take long, and does not delay the local samples.

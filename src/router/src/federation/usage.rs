@@ -1,4 +1,4 @@
-//! How much of a peer's queue each sender holds, so that one cannot fill it for the others (P7).
+//! Tracks each sender's share of a peer's queue, so that one sender cannot fill the queue for the others (P7).
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ impl Amount {
 #[derive(Debug, Default)]
 pub(super) struct Usage {
     pub(super) total: Amount,
-    /// By bare JID.
+    /// Each sender's usage, by bare JID.
     senders: BTreeMap<String, Amount>,
 }
 

@@ -1,4 +1,4 @@
-//! The front of a queue: the stanzas in memory, in order, and the batch in which each was given to a stream.
+//! The in-memory front of a peer's queue: its stanzas in order, and the stream and batch in which each was sent.
 
 use std::collections::VecDeque;
 
@@ -9,15 +9,15 @@ use vesta_xmpp::Envelope;
 
 use super::usage::{Amount, Usage};
 
-/// Stored messages beyond these limits stay in the database until there is room.
+/// Limits for stored messages in memory, as (count, bytes). Further messages stay in the database until there is room.
 const STORED_MAX: (usize, usize) = (4_096, 2 << 20);
-/// Other stanzas beyond these limits are refused (P7).
+/// Limits for stanzas that are not stored. Further stanzas are refused (P7).
 const UNSTORED_MAX: Amount = Amount { stanzas: 32_768, bytes: 16 << 20 };
 const BATCH_MAX: (usize, usize) = (512, 512 << 10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
-    /// Not durable yet. It holds back the stanzas behind it.
+    /// Not durable yet. Later stanzas are not sent until it is.
     Writing,
     Ready,
     Sent {
@@ -32,7 +32,7 @@ pub(super) struct Item {
     pub(super) state: State,
 }
 
-/// Stanzas that have left the window, and the ranges of positions that are now free of waiting messages.
+/// The stanzas removed from the window, and the ranges of store positions that no longer contain a queued message.
 #[derive(Default)]
 pub(super) struct Removed {
     pub(super) stanzas: Vec<Queued>,
@@ -51,7 +51,7 @@ impl Window {
         self.items.front().map(|item| item.since)
     }
 
-    /// Whether another stored message may be in memory. Other stanzas take none of their room.
+    /// Whether another stored message fits in memory. Unstored stanzas do not count towards this limit.
     pub(super) fn has_room(&self) -> bool {
         let Amount { stanzas, bytes } = self.unstored.total;
         self.items.len() - (stanzas as usize) < STORED_MAX.0 && self.bytes - (bytes as usize) < STORED_MAX.1
@@ -69,13 +69,13 @@ impl Window {
         self.items.push_back(item);
     }
 
-    /// The messages up to this position are durable.
+    /// Marks the messages up to this position as durable.
     pub(super) fn written(&mut self, position: u64) {
         let written = self.items.iter_mut().filter(|it| it.state == State::Writing && it.queued.position <= position);
         written.for_each(|item| item.state = State::Ready);
     }
 
-    /// Gives the next stanzas for which `is_its` holds to a stream.
+    /// Returns the next batch of ready stanzas that match `is_for_stream`, and marks them as sent on `stream`.
     pub(super) fn take(&mut self, stream: u64, batch: u64, is_its: impl Fn(&Queued) -> bool) -> Vec<Queued> {
         let (mut taken, mut bytes) = (Vec::new(), 0);
         let ready =
@@ -91,7 +91,7 @@ impl Window {
         taken
     }
 
-    /// Takes back what a stream has not acknowledged. Returns the heaviest of those stanzas.
+    /// Marks a stream's unacknowledged stanzas as ready to be sent again. Returns the largest of them.
     pub(super) fn release(&mut self, stream: u64) -> Option<Queued> {
         let its = self
             .items

@@ -1,4 +1,4 @@
-//! What the administration layer observes of a router's traffic: usage counts, and the stanzas of traced accounts.
+//! Observes a router's traffic for the administration layer: usage counts, and the stanzas of traced accounts.
 
 mod tap;
 mod usage;
@@ -14,13 +14,13 @@ use vesta_xmpp::{Envelope, FullJid};
 pub use self::tap::{Tap, Tapped};
 pub use self::usage::{Counts, Usage};
 
-/// Answers other nodes' administrative requests. The router does not read them.
+/// Answers other nodes' administrative requests, whose payloads are opaque to the router.
 #[async_trait]
 pub trait Handler: Send + Sync {
-    /// Another router's request.
+    /// Answers another router's request.
     async fn peer_call(&self, request: Bytes) -> Result<Bytes, AdministrationError>;
 
-    /// A connection manager's periodic report. It runs on the link's task, so it must be fast.
+    /// Answers a connection manager's periodic report. It runs on the link's task, so it must be fast.
     fn manager_report(&self, manager: &str, report: &[u8]) -> Bytes;
 }
 

@@ -19,7 +19,7 @@ const KEPT_FOR: Duration = Duration::from_secs(600);
 /// A recorded stanza.
 #[derive(Clone, Debug)]
 pub struct Tapped {
-    /// When it passed.
+    /// When the stanza was recorded.
     pub at: Timestamp,
     /// The account's session.
     pub session: FullJid,
@@ -43,7 +43,7 @@ pub struct Tap {
 }
 
 impl Tap {
-    /// Traces an account until `duration` from now. `false`: too many accounts are traced.
+    /// Traces an account until `duration` from now. Returns `false` if too many accounts are traced already.
     pub fn start(&self, account: &BareJid, duration: Duration) -> bool {
         let (mut traces, now) = (self.traces.lock(), clock::instant());
         traces.retain(|_, trace| now < trace.until + KEPT_FOR);

@@ -5,9 +5,9 @@ use vesta_wire::ShardId;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, Envelope, Flags, FullJid, MessageType, StanzaType};
 
-/// Shards use different locks.
+/// The number of locks over which the shards' counts are split, to reduce contention.
 const STRIPES: usize = 16;
-/// The most keys in one map (P7). Further ones are not counted.
+/// The maximum number of keys in one map (P7). Further keys are not counted.
 const KEYS_MAX: usize = 16_384;
 
 /// The counts of one period.
@@ -15,7 +15,7 @@ const KEYS_MAX: usize = 16_384;
 pub struct Counts {
     /// Messages with a body, by the sender's domain.
     pub messages: HashMap<Box<str>, u64>,
-    /// Those to rooms, by room.
+    /// Groupchat messages with a body, by room.
     pub rooms: HashMap<Box<str>, u64>,
     /// New sessions, by account.
     pub logins: HashMap<Box<str>, u64>,
@@ -49,7 +49,7 @@ impl Usage {
         count(&mut self.0[shard.0 as usize % STRIPES].lock().logins, account.as_str());
     }
 
-    /// The counts since the last call, in several parts.
+    /// Returns and resets the counts since the last call, as one `Counts` per lock stripe.
     pub fn take(&self) -> Vec<Counts> {
         self.0.iter().map(|counts| std::mem::take(&mut *counts.lock())).collect()
     }

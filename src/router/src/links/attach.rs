@@ -1,4 +1,4 @@
-//! Serves connection managers' links: reads their frames, and writes what found a link full.
+//! Serves connection managers' links: reads their frames, and writes the frames that were queued while a link was full.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
         return;
     }
     let span = tracing::info_span!("attach a connection manager", vesta.manager = %manager);
-    // Before that, neither the number of shards nor their leaders are known.
+    // Until the cluster is bootstrapped, neither the number of shards nor their leaders are known.
     tokio::select! {
         () = router.founded().instrument(span.clone()) => {}
         () = link.sender.closed() => return,
@@ -96,7 +96,7 @@ impl Drop for Attached<'_> {
             }
         }
         let (manager, sessions) = (&self.handle.name, self.sessions());
-        // A manager that stops in order has ended its sessions.
+        // A manager that shuts down cleanly has already ended its sessions.
         if sessions == 0 || self.router.cancel.is_cancelled() {
             tracing::info!(%manager, "connection manager detached");
         } else {
@@ -243,8 +243,8 @@ fn leader_of(
     leading
 }
 
-/// A frame for another leader or for an unknown session stays unaccepted, and the manager retransmits it or ends the
-/// session.
+/// Handles a session's inbound frame. A frame for another leader or for an unknown session stays unaccepted, and the manager retransmits it
+/// or ends the session.
 fn inbound(
     router: &Arc<Router>,
     handle: &Arc<ManagerHandle>,
@@ -264,7 +264,7 @@ fn inbound(
     let arrived = leading.delivery.arrive(session.number, epoch, sequence, kept);
     let is_end = matches!(event, Inbound::Ended(_));
     if is_end {
-        // The manager takes nothing more for the session.
+        // The manager accepts no more stanzas for the session.
         leading.delivery.left(key);
     }
     let is_end_unheard = is_end && arrived.is_none();

@@ -23,7 +23,7 @@ use crate::shard::leader::ShardLeader;
 
 /// The interval of timeouts, reconnections and retransmissions.
 const TICK: Duration = Duration::from_millis(250);
-/// How many ticks a new link waits for leaderships to be [`out_of_doubt`].
+/// How many ticks a new link spends at most in [`wait_for_known_leadership`].
 const DOUBT_TICKS: u32 = 4;
 
 enum Event {
@@ -43,11 +43,11 @@ struct Task {
 struct Peer {
     sender: Option<mpsc::Sender<ToOwner>>,
     connecting: bool,
-    /// Whether its being unreachable has been logged.
+    /// Whether a failure to connect to this router has already been logged.
     is_missed: bool,
     copies: Copies,
     last_number: u64,
-    /// The shards of the unanswered frames.
+    /// The shard of each unanswered frame, by frame number.
     in_flight: HashMap<u64, ShardId>,
 }
 
@@ -72,8 +72,8 @@ enum Sent {
 }
 
 impl Task {
-    /// Sends what waits for these shards, taking one stanza or broadcast from each in turn. A broadcast's frames then follow each
-    /// other, and share the stanza on a link.
+    /// Sends the queued stanzas of these shards round-robin, one stanza or broadcast per shard. A broadcast's frames are then consecutive,
+    /// so a link carries the stanza only once.
     fn go_on(&mut self, mut shards: Vec<ShardId>) {
         shards.sort_unstable();
         shards.dedup();
@@ -203,7 +203,7 @@ impl Task {
         self.peers.get_mut(&node)?.in_flight.remove(&number)
     }
 
-    /// A frame is finally answered, so its lane may continue.
+    /// Removes a frame that got its final reply from its lane, and wakes the lane if more stanzas are queued.
     fn answered(&mut self, node: NodeId, number: u64) -> Option<Pending> {
         let shard = self.in_flight(node, number)?;
         let (pending, is_followed) = self.lanes.with(shard, |lane| (lane.answered(number), lane.is_followed()));
@@ -275,7 +275,8 @@ impl Task {
     }
 }
 
-/// A router that was cut off first learns whether it still leads. If not, some queued stanzas are out of date.
+/// Waits briefly until a router that was partitioned knows whether it still leads its shards. If it does not, some queued stanzas are
+/// stale.
 async fn out_of_doubt(router: &Router) {
     for _ in 0..DOUBT_TICKS {
         if !router.held_shards().iter().any(|leading| leading.is_in_doubt()) {

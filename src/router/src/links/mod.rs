@@ -1,4 +1,4 @@
-//! The tasks of this router's links.
+//! The tasks that serve this router's links to connection managers and other routers.
 //!
 //! | file | subject |
 //! |---|---|

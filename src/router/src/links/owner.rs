@@ -52,7 +52,7 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
     tracing::info!(%node, "router unlinked");
 }
 
-/// Dropping the guard refuses the frame.
+/// Submits a forwarded stanza to its shard's local leader. An early return drops the ack guard, which refuses the frame.
 fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwner) {
     let ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace } = frame else { return };
     let failed = |error: StanzaError| answers.send(FromOwner::Failed { number, error });
@@ -75,7 +75,7 @@ fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwn
     };
     match leading.submit(&to, Work::Inbound(Arrived { stanza, ingress, guard })) {
         Ok(()) | Err(Refused::Over(_)) => {}
-        // The sending router bounces it, tied to the client's frame.
+        // The sending router bounces the stanza, as the response to the client's frame.
         Err(Refused::Full(work)) => {
             router.metrics.refused("stanza");
             failed(overloaded());
@@ -87,8 +87,8 @@ fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwn
     }
 }
 
-/// A router that broadcasts an entity's presence leads that entity's shard. Broadcasts of earlier leaders are late from
-/// now on.
+/// Infers a shard's leader from a broadcast: a router that broadcasts an entity's presence leads that entity's shard. Broadcasts from
+/// earlier leaders then count as stale.
 fn learn_leader(router: &Router, node: NodeId, stanza: &Envelope, term: Term) {
     let StanzaType::Presence(_) = stanza.kind else { return };
     let Some(sender) = &stanza.from else { return };

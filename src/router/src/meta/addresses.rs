@@ -13,7 +13,7 @@ use vesta_wire::attach::RouterInfo;
 
 use crate::clock;
 
-/// How long an announcement counts. A router repeats its announcement until `meta` has committed the address.
+/// How long an announcement stays valid. A router repeats its announcement until `meta` has committed the address.
 const LIFETIME: Duration = Duration::from_secs(15);
 
 /// The latest announcement of each router.

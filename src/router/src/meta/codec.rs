@@ -132,7 +132,7 @@ impl MetaCommand {
     /// Decodes a command from a Raft log entry.
     ///
     /// # Errors
-    /// See [`MetaCodecError`].
+    /// Fails if the bytes are malformed, lack a required field, or hold an unknown command.
     pub fn decode(bytes: &[u8]) -> Result<Self, MetaCodecError> {
         let mut message = MetaMessage::decode(bytes)?;
         let missing = |what: &str| MetaCodecError(format!("no {what}"));
@@ -180,7 +180,7 @@ impl MetaOutcome {
     /// Decodes an outcome from the state machine's reply.
     ///
     /// # Errors
-    /// See [`MetaCodecError`].
+    /// Fails if the bytes are truncated or hold an unknown outcome.
     pub fn decode(bytes: &[u8]) -> Result<Self, MetaCodecError> {
         let (kind, number) = bytes.split_first().ok_or(MetaCodecError("an empty outcome".into()))?;
         let node = || number.try_into().map(|bytes| NodeId(u64::from_be_bytes(bytes)));
@@ -218,7 +218,7 @@ impl MetaState {
     /// Decodes a snapshot written by [`MetaState::encode`].
     ///
     /// # Errors
-    /// See [`MetaCodecError`].
+    /// Fails if the bytes are malformed or are not a snapshot.
     pub fn decode(bytes: &[u8]) -> Result<Self, MetaCodecError> {
         let message = MetaMessage::decode(bytes)?;
         if message.kind != SNAPSHOT {

@@ -71,7 +71,7 @@ pub enum Step {
     HandOver {
         /// The affected shard.
         shard: ShardId,
-        /// By whom.
+        /// The new leader.
         to: NodeId,
     },
 }
@@ -208,7 +208,7 @@ impl<'a> Planner<'a> {
         to
     }
 
-    /// The routers, other than `beside`, that could get a replica.
+    /// The routers, apart from `other_voters`, that could get a replica.
     fn candidates(&self, beside: &[NodeId]) -> impl Iterator<Item = NodeId> {
         self.members.keys().copied().filter(|node| self.stays(*node) && self.lives(*node) && !beside.contains(node))
     }
@@ -218,7 +218,7 @@ impl<'a> Planner<'a> {
         (self.neighbours(node, beside), self.loads[&node], Reverse(score(shard, &self.members[&node].name)))
     }
 
-    /// How many routers in `beside` share the zone of `node`.
+    /// How many routers in `other_voters` share the zone of `node`.
     fn neighbours(&self, node: NodeId, beside: &[NodeId]) -> usize {
         let own = self.members.get(&node);
         let share = |other: &&NodeId| {

@@ -8,12 +8,12 @@ use vesta_wire::cluster::ClusterId;
 use vesta_wire::raft::GroupId;
 use vesta_wire::{NodeId, ShardId};
 
-/// A router that was admitted.
+/// A router that was admitted to the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RouterEntry {
     /// Id, name and address.
     pub info: RouterInfo,
-    /// The random id that its disk got when it was empty.
+    /// The random id that was assigned to its disk when the disk was empty.
     pub disk: u64,
     /// Its zone, or empty if it has none.
     pub zone: Arc<str>,
@@ -26,7 +26,7 @@ pub struct RouterEntry {
 /// Whether a router is to stay in the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Standing {
-    /// It is.
+    /// The router is a regular member.
     #[default]
     Stays,
     /// The router is being decommissioned: drained of its shards, then removed.
@@ -48,8 +48,8 @@ pub struct Placement {
     pub next: Vec<NodeId>,
     /// The targets of superseded moves. They may already be voters and be needed for a quorum.
     pub former: Vec<NodeId>,
-    /// The shard's groups before quorum recovery of which the recovering router held replicas, oldest first. The current group starts from
-    /// the surviving state of the last of them that was initialized. Cleared as soon as the voters change.
+    /// The shard's groups from before quorum recovery, oldest first, limited to those that the recovering router had a replica of. The
+    /// current group starts from the surviving state of the newest one that was initialized. Cleared as soon as the voters change.
     pub before: Vec<GroupId>,
 }
 
@@ -110,7 +110,7 @@ pub enum MetaCommand {
 pub enum MetaOutcome {
     /// The command took effect, now or earlier.
     Done,
-    /// Admitted under this id, now or before.
+    /// The router is admitted under this id, by this command or an earlier one.
     Admitted(NodeId),
     /// A router of that name is admitted under this id, with another disk.
     NameTaken(NodeId),
@@ -118,7 +118,7 @@ pub enum MetaOutcome {
     Full,
     /// The router's release is older than this feature level, and could not read the replicated data.
     TooOld(u32),
-    /// Not possible in this state.
+    /// The command is not allowed in the current state.
     Refused,
 }
 
@@ -130,7 +130,7 @@ pub struct MetaState {
     pub(super) founded_in: u64,
     pub(super) routers: BTreeMap<NodeId, RouterEntry>,
     pub(super) placement: Vec<Placement>,
-    /// The last id assigned. Ids only grow, so an id up to this one without a router belongs to a removed router.
+    /// The last node id assigned. Ids only grow, so an id up to this one that is missing from `routers` belongs to a removed router.
     pub(super) last_node: u64,
     /// The last group id assigned.
     pub(super) last_group: u32,
@@ -467,7 +467,7 @@ pub(super) mod tests {
         state.apply(8, MetaCommand::Reopen { shard, generation: 11, on: FOUNDER });
         assert_eq!(before(&state), [GroupId(1)]);
         state.apply(9, MetaCommand::Reopen { shard, generation: 12, on: second });
-        assert_eq!(before(&state), [], "what its disk may have is of long ago");
+        assert_eq!(before(&state), [], "any replica on this router's disk is stale");
         state.apply(10, MetaCommand::Reopen { shard, generation: 13, on: second });
         assert_eq!(before(&state), [GroupId(6)]);
         state.apply(11, MetaCommand::Moved { shard, voters: vec![FOUNDER, second] });

@@ -1,4 +1,4 @@
-//! A router's metrics.
+//! Defines and registers a router's Prometheus metrics.
 //!
 //! | file | subject |
 //! |---|---|
@@ -25,13 +25,13 @@ use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 /// Stanzas dropped from hibernating sessions.
 pub(crate) static THINNED: LazyLock<Counter> = LazyLock::new(Counter::default);
 
-/// Why something was refused.
+/// The `reason` label of a refusal or an authentication outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Reason {
     reason: &'static str,
 }
 
-/// A kind of database failure.
+/// The `loss` label: the kind of database failure, `crash` or `failover`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Loss {
     loss: &'static str,
@@ -41,7 +41,7 @@ struct Loss {
 #[derive(Debug, Default)]
 pub struct Copies {
     count: Counter,
-    /// The last broadcast's address in memory and its id, because the address may be reused.
+    /// A fingerprint of the last broadcast: its address in memory XOR its stored id, because the address alone may be reused.
     last: AtomicU64,
 }
 
@@ -110,7 +110,7 @@ pub struct RouterMetrics {
     pub sessions: Gauge<i64, AtomicI64>,
     /// The subset of `sessions` that wait for their client to resume them.
     pub detached: Gauge<i64, AtomicI64>,
-    /// Those of them that hibernate.
+    /// The subset of `detached` sessions that are hibernating.
     pub hibernating: Gauge<i64, AtomicI64>,
     /// Connection managers attached.
     pub managers: Gauge<i64, AtomicI64>,
@@ -228,7 +228,7 @@ impl RouterMetrics {
         self.resumed.inc();
     }
 
-    /// A resumption was refused.
+    /// Counts a refused resumption.
     pub fn resumption_refused(&self, reason: &'static str) {
         self.resumptions_refused.get_or_create(&Reason { reason }).inc();
     }
@@ -238,7 +238,7 @@ impl RouterMetrics {
         self.pruned.inc_by(entries);
     }
 
-    /// Counts a stanza that was delivered to the owner of its address.
+    /// Counts a stanza that was routed to its recipient's shard.
     pub fn routed(&self) {
         self.routed.inc();
     }

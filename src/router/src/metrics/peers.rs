@@ -49,7 +49,7 @@ impl PeerMetrics {
         self.stanzas.get_or_create(&[("outcome", outcome)]).inc_by(stanzas as u64);
     }
 
-    /// Takes each queue's state, its stored messages, and when its oldest stanza was queued.
+    /// Updates the gauges from each queue's state, its number of stored messages, and the time its oldest stanza was queued.
     pub(crate) fn sample(&self, queues: &[(&str, u64, Option<Timestamp>)], limit: usize) {
         for state in STATES {
             self.queues

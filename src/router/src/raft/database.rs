@@ -3,7 +3,7 @@
 //! ```text
 //! area       key                                        record (see `codec`)
 //! node       "identity/" · name                         value
-//! node       "mark"                                     the newest mark (see `marks`)
+//! node       "mark"                                     the newest integrity mark (see `marks`)
 //! log        group (u32 big-endian) · 0                 vote
 //! log        group · 1                                  log id: the last entry known to be committed
 //! log        group · 2                                  log id: the last entry purged
@@ -91,11 +91,12 @@ impl Record {
 }
 
 impl Database {
-    /// Opens or creates the database in `directory`, and returns it with its newest mark. Its content is then durable and verified.
+    /// Opens or creates the database in `directory`, and returns it with its newest integrity mark. Its content is then durable and
+    /// verified.
     pub(crate) fn open(directory: &Path) -> Result<(Self, Mark), ReadError> {
         let durable = marks::durable_before(directory)?;
         let whole = fjall::Database::builder(directory.join(marks::DATABASE))
-            // No compression, because marks are searched for in the raw journal.
+            // No compression, because start-up searches the raw journal for integrity marks.
             .journal_compression(CompressionType::None)
             .max_journaling_size(JOURNAL_BYTES)
             .cache_size(CACHE_BYTES)
@@ -120,7 +121,7 @@ impl Database {
         if self.digest()? == newest.digest { Ok(newest) } else { Err(ReadError::Changed) }
     }
 
-    /// The digest of all records but the mark.
+    /// The digest of all records except the integrity mark.
     fn digest(&self) -> Result<u64, fjall::Error> {
         let mut digest = 0;
         for area in [Area::Node, Area::Log, Area::Snapshots] {
@@ -148,7 +149,7 @@ impl Database {
         Ok(effect)
     }
 
-    /// Writes changes and their mark atomically. With `sync` they are durable on return.
+    /// Writes changes and their integrity mark atomically. With `sync` they are durable on return.
     pub(crate) fn write(&self, changes: Changes<'_>, mark: Mark, sync: bool) -> Result<(), fjall::Error> {
         let mode = if sync { PersistMode::SyncData } else { PersistMode::Buffer };
         let mut batch = self.whole.batch().durability(Some(mode));

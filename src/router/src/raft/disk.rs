@@ -151,9 +151,9 @@ impl Change {
 pub(crate) enum Done {
     /// No waiter. The changes become durable with the next write that has one.
     Nobody,
-    /// openraft, which has appended entries.
+    /// openraft's callback for appended entries.
     Flushed(IOFlushed<Types>),
-    /// A task.
+    /// A task that awaits the channel.
     Told(oneshot::Sender<()>),
 }
 
@@ -176,13 +176,13 @@ impl GroupDisk {
         self.reserve().await?.write_durably(changes).await
     }
 
-    /// Reserves a place in the queue, so that a write can be queued under a lock.
+    /// Reserves a slot in the queue, so that a write can be queued under a lock.
     pub(crate) async fn reserve(&self) -> io::Result<Reservation<'_>> {
         Ok(Reservation { group: self.group, permit: self.orders.reserve().await.map_err(|_| writer_gone())? })
     }
 }
 
-/// A place in the writer's queue.
+/// A reserved slot in the writer's queue.
 pub(crate) struct Reservation<'a> {
     group: GroupId,
     permit: mpsc::Permit<'a, Order>,
@@ -215,7 +215,7 @@ struct Write {
 /// The writer thread, which orders all writes of the node.
 struct Writer {
     database: Database,
-    /// The mark of the last batch, except that `durable` already has the value for the next batch.
+    /// The integrity mark of the last batch, except that `last_durable_batch` already has the value for the next batch.
     mark: Mark,
 }
 

@@ -1,4 +1,4 @@
-//! What happens when a node's Raft data cannot be used.
+//! The errors and the failure handler for Raft data that cannot be used.
 
 use std::sync::Arc;
 
@@ -23,13 +23,13 @@ pub enum OpenError {
     /// Another process uses the directory.
     #[error("{directory} is in use by another process")]
     InUse {
-        /// The directory.
+        /// The Raft data directory.
         directory: String,
     },
     /// A file system operation failed.
     #[error("{directory} can't be used: {reason}")]
     Io {
-        /// The directory.
+        /// The Raft data directory.
         directory: String,
         /// The operating system's error message.
         reason: String,
@@ -41,7 +41,7 @@ pub enum OpenError {
          start with an empty one, so that the node joins as a new member"
     )]
     Damaged {
-        /// The directory.
+        /// The Raft data directory.
         directory: String,
         /// A description of the damage.
         reason: String,
@@ -49,7 +49,7 @@ pub enum OpenError {
     /// Written by a release that this one does not know.
     #[error("the Raft log in {directory} was written by another release: {reason}")]
     OtherRelease {
-        /// The directory.
+        /// The Raft data directory.
         directory: String,
         /// A description of the unknown format.
         reason: String,
@@ -60,7 +60,7 @@ pub enum OpenError {
     /// The replica can't start.
     #[error("the replica of group {} can't start: {reason}", .group.0)]
     Start {
-        /// The group.
+        /// The id of the replica's group.
         group: GroupId,
         /// The cause, as text for the operator.
         reason: String,

@@ -58,11 +58,11 @@ pub(super) struct Inner<M: Machine> {
 /// A replica as an operator sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupStatus {
-    /// The group.
+    /// The group's id.
     pub group: GroupId,
     /// The newest term seen.
     pub term: Term,
-    /// Its leader, where it is known.
+    /// The group's leader, if known.
     pub leader: Option<NodeId>,
     /// The last entry in the log.
     pub last_log: Option<u64>,
@@ -164,7 +164,7 @@ impl<M: Machine> Group<M> {
         self.inner.id
     }
 
-    /// This node.
+    /// This node's Raft id.
     pub fn node(&self) -> NodeId {
         self.inner.node
     }
@@ -205,13 +205,13 @@ impl<M: Machine> Group<M> {
         }
     }
 
-    /// Reads the state under a read lock. This blocks applying, so `look` should be short. The state may be stale on a follower, or on a
+    /// Reads the state under a read lock. This blocks applying, so `reader` should be short. The state may be stale on a follower, or on a
     /// leader that may not act ([`Leadership::leading`]).
     pub fn read<R>(&self, look: impl FnOnce(&M) -> R) -> R {
         self.inner.replica.read(look)
     }
 
-    /// At a leader, the term of the leader before it. Terms in which nothing was committed do not count.
+    /// On a leader, the term of the previous leader. Terms in which nothing was committed do not count.
     pub fn previous_term(&self) -> Option<u64> {
         self.inner.replica.previous_term()
     }
@@ -249,7 +249,7 @@ impl<M: Machine> Group<M> {
         self.leads_now() || self.inner.catch_up_to.get().is_some_and(|target| applied >= Some(*target))
     }
 
-    /// The commands that wait to be proposed.
+    /// The fill level of the proposal queue.
     pub fn proposal_level(&self) -> vesta_telemetry::Level {
         vesta_wire::link::level(&self.inner.proposals)
     }
@@ -297,11 +297,11 @@ async fn elect_if_alone<M: Machine>(raft: &Raft<Types, StateMachine<M>>, node: N
 /// A replica's interface to other members, independent of its state machine's type.
 #[async_trait]
 pub(crate) trait AnyReplica: RaftAcceptor {
-    /// [`Group::node`].
+    /// This node's Raft id.
     fn node(&self) -> NodeId;
-    /// [`Group::stop`].
+    /// Stops the replica, like [`Group::stop`].
     async fn stop(&self);
-    /// Whether it follows this leader.
+    /// Whether the replica currently follows `leader`.
     fn follows(&self, leader: NodeId) -> bool;
     /// Whether a member's process appears to have exited. Probes several times, because a dying process closes its sockets one by one.
     async fn has_ended(&self, member: NodeId) -> bool;

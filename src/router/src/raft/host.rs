@@ -34,7 +34,7 @@ pub struct RaftHost {
 struct Inner {
     settings: RaftSettings,
     storage: Box<dyn Storage>,
-    /// None for a replica that is being opened or closed.
+    /// The replica of each group. The value is `None` while the replica is being opened or closed.
     replicas: RwLock<HashMap<GroupId, Option<Arc<dyn AnyReplica>>>>,
     on_failure: FailureHandler,
     pacer: Pacer,
@@ -49,10 +49,10 @@ pub(crate) trait Storage: Send + Sync {
     /// Waits until all earlier writes are durable.
     async fn sync(&self) -> std::io::Result<()>;
 
-    /// See [`RaftHost::recall`].
+    /// Reads a value of the node's identity.
     fn recall(&self, name: &str) -> Result<Option<Bytes>, OpenError>;
 
-    /// See [`RaftHost::remember`].
+    /// Stores a value of the node's identity, and returns when it is durable.
     async fn remember(&self, name: &str, value: Bytes) -> std::io::Result<()>;
 
     /// Makes all writes durable and releases the storage.
@@ -111,7 +111,7 @@ impl Storage for Disk {
 /// A group's data on disk.
 #[derive(Debug)]
 pub struct Remains {
-    /// The state as of the newest snapshot; `None`: there was none yet.
+    /// The state as of the newest snapshot, or `None` if there is no snapshot.
     pub snapshot: Option<Bytes>,
     /// The commands after the snapshot, oldest first. The last ones may not be known to be committed.
     pub commands: Vec<Bytes>,
@@ -155,7 +155,7 @@ impl RaftHost {
         opened
     }
 
-    /// False if there is a replica of the group already.
+    /// Reserves a group's entry in `replicas`. Returns `false` if the group already has a replica.
     fn reserve(&self, group: GroupId) -> bool {
         match self.inner.replicas.write().entry(group) {
             Entry::Occupied(_) => false,
@@ -202,7 +202,7 @@ impl RaftHost {
         Ok((LogStore::on_disk(disk.clone(), found), StateMachine::on_disk(replica, disk, snapshot)))
     }
 
-    /// Stops one replica, if there is one. What it has stored stays, and it may be opened again.
+    /// Stops a group's replica, if there is one. Its stored data is kept, and it may be opened again.
     pub async fn close_group(&self, group: GroupId) {
         let Some(replica) = self.inner.replicas.write().get_mut(&group).and_then(Option::take) else { return };
         replica.stop().await;
@@ -222,7 +222,7 @@ impl RaftHost {
         Ok(Some(Remains { snapshot: found.snapshot.map(|snapshot| snapshot.snapshot), commands }))
     }
 
-    /// A value of the node's identity (its cluster, its Raft id, the number of its disk), as [`RaftHost::remember`] stored it.
+    /// Reads a value of the node's identity (its cluster, its Raft id, the number of its disk) that [`RaftHost::write_identity`] stored.
     pub fn recall(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
         self.inner.storage.recall(name)
     }

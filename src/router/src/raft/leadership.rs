@@ -63,7 +63,7 @@ impl Observer {
         (Leadership { term: Term(term), leader, leading }, remaining.filter(|_| leading))
     }
 
-    /// Publishes changes until the group stops. `failed` is called if it stops by an error.
+    /// Publishes leadership changes until the group stops. Calls `on_failure` if the group stops because of an error.
     pub(crate) async fn run(
         mut self,
         leadership: watch::Sender<Leadership>,
@@ -90,7 +90,7 @@ impl Observer {
     }
 }
 
-/// None if the lease has lapsed. A leader that is its group's only voter needs nobody's answer.
+/// The time until the lease expires, or `None` if it has expired. The lease of a group's only voter never expires.
 fn remaining_lease(metrics: &Metrics, lease: Duration) -> Option<Duration> {
     let alone = metrics.membership_config.voter_ids().all(|voter| voter == metrics.id);
     if alone {

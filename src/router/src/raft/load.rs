@@ -1,4 +1,4 @@
-//! Detects steady load.
+//! Detects whether events arrive steadily at or above a given rate.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tokio::time::Instant;
 /// Events are counted in windows of this length.
 const WINDOW: Duration = Duration::from_millis(50);
 
-/// Whether events arrive at or above a given rate.
+/// Counts events in fixed windows, to tell whether they arrive at or above a given rate.
 #[derive(Debug)]
 pub(crate) struct Load {
     /// Events per [`WINDOW`].

@@ -49,10 +49,10 @@ pub(crate) struct Replica<M> {
 struct State<M> {
     machine: M,
     last_applied: Option<LogId>,
-    /// See [`Replica::previous_term`].
+    /// The term of the previous leader, as [`Replica::previous_term`] returns it.
     previous_term: Option<u64>,
     membership: StoredMembership,
-    /// The number of commands applied without a log entry ([`Replica::apply_alone`]).
+    /// The number of commands applied without a log entry ([`Replica::apply_standalone`]).
     alone: u64,
 }
 
@@ -73,7 +73,7 @@ impl<M: Machine> Replica<M> {
         self.applied.subscribe()
     }
 
-    /// The last term with an applied entry before the newest such term. `None`: a snapshot hides it.
+    /// The second-newest term that has an applied entry. `None` if it is unknown because the state came from a snapshot.
     pub(crate) fn previous_term(&self) -> Option<u64> {
         self.state.read().previous_term
     }
@@ -217,9 +217,9 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
 /// The newest snapshot of a group, in memory and, where there is one, on the disk.
 #[derive(Clone)]
 struct Snapshots {
-    /// The newest durable one.
+    /// The newest durable snapshot.
     current: Arc<RwLock<Option<Snapshot>>>,
-    /// The `last_log_id` of the newest one queued for the disk.
+    /// The `last_log_id` of the newest snapshot queued for the disk.
     queued: Arc<Mutex<Option<Option<LogId>>>>,
     disk: Option<GroupDisk>,
 }

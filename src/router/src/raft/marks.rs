@@ -16,13 +16,13 @@ use std::path::Path;
 use super::codec;
 use super::failure::OpenError;
 
-/// The key of the newest mark.
+/// The database key of the newest integrity mark.
 pub(crate) const KEY: &[u8] = b"mark";
 
 /// The database's path within the directory.
 pub(crate) const DATABASE: &str = "log";
 
-/// A batch's mark. The default is that of an empty directory.
+/// A batch's integrity mark. The default is the mark of an empty directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Mark {
     /// The batch's number, from 1.

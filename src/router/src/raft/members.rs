@@ -46,7 +46,7 @@ impl<M: Machine> Group<M> {
     /// change by joint consensus, and the remaining members are removed. The call is idempotent, and completes a change that was
     /// interrupted here or on an earlier leader.
     ///
-    /// A leader that is not among the new voters awaits `last_things`, transfers leadership to one of them, and returns
+    /// A leader that is not among the new voters awaits `before_transfer`, transfers leadership to one of them, and returns
     /// [`ChangeError::NotLeader`]. The new leader must complete the change.
     pub async fn reshape(
         &self,
@@ -118,7 +118,7 @@ impl<M: Machine> Group<M> {
         convert::membership_to_wire(self.metrics().membership_config.membership())
     }
 
-    /// How long a member has not answered this leader. `None` if it has never answered or this node does not lead.
+    /// The time since a member last answered this leader. `None` if it has never answered or this node does not lead.
     pub fn silence(&self, node: NodeId) -> Option<Duration> {
         silence(&self.metrics(), node)
     }
@@ -136,8 +136,8 @@ impl<M: Machine> Group<M> {
         heard.filter(|(silence, _)| *silence <= lease).min().map(|(_, node)| node)
     }
 
-    /// Transfers leadership to another voter. [`super::Leadership::leading`] turns false at once and proposals are refused. `last_things`
-    /// is awaited before the other voter may lead.
+    /// Transfers leadership to another voter. [`super::Leadership::leading`] turns false at once and proposals are refused.
+    /// `before_transfer` is awaited before the other voter may lead.
     ///
     /// Returns when `to` leads. If that takes more than two election timeouts, returns [`ChangeError::Undecided`]. This node has then
     /// stopped its heartbeats, so the voters elect a leader, which may be this node again.

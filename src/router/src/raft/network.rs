@@ -30,7 +30,7 @@ use super::types::{LogId, Member, Snapshot, Types, Vote};
 type CallError = RPCError<Types>;
 type Replies<'s> = BoxStream<'s, Result<StreamAppendResult<Types>, CallError>>;
 
-/// Makes a group's connections.
+/// Creates a group's connections to other members.
 pub(crate) struct Network {
     /// The group's id.
     pub(crate) group: GroupId,

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::load::Load;
 
-/// The longest wait of an entry on a busy node.
+/// The interval between ticks, and so the longest time that an entry waits on a busy node.
 const TICK: Duration = Duration::from_millis(20);
 /// The rate of overlapping entries, per second, at which a node counts as busy: two per tick.
 const BUSY_FROM: usize = 100;

@@ -76,7 +76,7 @@ struct Entry {
     waiting: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>,
     bytes: usize,
     commands_max: usize,
-    /// Whether it has a command that was not deferred.
+    /// Whether the entry has a command that was not deferred.
     is_urgent: bool,
 }
 
@@ -109,7 +109,7 @@ impl Entry {
         }
     }
 
-    /// Takes what is queued already.
+    /// Adds the proposals that are already queued, until the entry is full.
     fn fill(&mut self, queue: &mut mpsc::Receiver<Proposal>) {
         while self.has_room()
             && let Ok(next) = queue.try_recv()
@@ -156,6 +156,6 @@ const ENTRY_BYTES: usize = 256 * 1024;
 /// How long a deferred command waits for another one.
 const DEFERRAL_MAX: Duration = Duration::from_millis(250);
 
-/// A command that follows a lone one so soon probably comes from the same proposer, such as a room that many join. It does not wait
-/// for the tick, which would limit that proposer to one command per tick.
+/// A command that arrives this soon after a single-command entry probably has the same proposer, such as a room that many users are
+/// joining. It does not wait for the tick, which would limit that proposer to one command per tick.
 const FOLLOW_UP_WITHIN: Duration = Duration::from_millis(2);

@@ -68,7 +68,7 @@ impl RaftSettings {
             max_in_snapshot_log_to_keep: self.keep_entries,
             replication_lag_threshold: self.snapshot_every + self.keep_entries,
             enable_pre_vote: Some(true),
-            // See `timers`.
+            // The `timers` module triggers heartbeats and elections instead.
             enable_tick: false,
             // A restarted leader must win a new election, so that its first entry has a new term. Applying that entry proves that it has
             // applied everything it committed before ([`super::leadership`]).

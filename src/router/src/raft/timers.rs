@@ -5,7 +5,7 @@
 //! idle cluster of 64 shards, ticks would be most of the routers' work (ARCHITECTURE.md §7).
 //!
 //! If the leader's process has exited, followers skip the election timeout and start elections at once, one after the other
-//! ([`Heard::nobody`]).
+//! ([`LastContact::record_leader_exit`]).
 //!
 //! This module chooses only the timing. openraft decides who may be a candidate, who gets a vote and whose lease holds. Even when
 //! triggered, it starts no election while the leader has been in contact within the lease.

@@ -18,7 +18,7 @@ use super::lanes::Own;
 #[derive(Debug)]
 pub struct Arrived {
     pub stanza: Arc<Envelope>,
-    /// Its deduplication id. `None` for stanzas that the server generates.
+    /// The stanza's ingress id, used for deduplication. `None` for stanzas that the server generates.
     pub ingress: Option<IngressId>,
     pub guard: AckGuard,
 }
@@ -36,7 +36,7 @@ struct Frame {
     origin: Origin,
     /// The response that the session gets when the frame is done.
     answer: OnceLock<Arc<Envelope>>,
-    /// Covers all the work that a message causes from here on.
+    /// The tracing span that covers all the work that the message causes from here on.
     span: Span,
     /// The error that the message was answered with.
     error: OnceLock<Condition>,
@@ -44,24 +44,24 @@ struct Frame {
 
 /// No clone has been dropped.
 const GOING_WELL: u8 = 0;
-/// A clone was dropped before it was done.
+/// A clone was dropped without a call to `done`.
 const UNDONE: u8 = 1;
-/// The frame counts as done in any case.
+/// The frame was abandoned, and counts as done even if a clone is dropped.
 const GIVEN_UP: u8 = 2;
 
-/// The shard leader that a client's frame came in at.
+/// The shard leader that received a client's frame.
 pub trait FrameOwner: Send + Sync {
     /// Whether its leadership has ended.
     fn is_over(&self) -> bool;
-    /// Whether it has been active for this long without a break, or has ended.
+    /// Whether the leadership has been active for `time` without interruption, or has ended.
     fn has_been_active_for(&self, time: Duration, now: Instant) -> bool;
-    /// All work that the frame caused is done. `answer` goes to the client before the frame is accepted.
+    /// Called when all work that the frame caused is done. `answer` goes to the client before the frame is accepted.
     fn frame_done(self: Arc<Self>, ingress: IngressId, answer: Option<Arc<Envelope>>);
 }
 
-/// Where a frame came from, and therefore who is told when it is done.
+/// The source of a frame, which is notified when the frame is done.
 enum Origin {
-    /// Weak, so that a frame in flight does not keep an ended leadership alive.
+    /// A client's session. The reference is weak, so that a frame in flight does not keep an ended leadership alive.
     Session {
         leader: Weak<dyn FrameOwner>,
         ingress: IngressId,
@@ -71,12 +71,12 @@ enum Origin {
         number: u64,
         shard: ShardId,
     },
-    /// A batch from another server or a component. `done` is dropped if it must be submitted again.
+    /// A batch from another server or a component. `done` is dropped if the batch must be submitted again.
     Peer {
         leader: Weak<dyn FrameOwner>,
         done: Option<tokio::sync::oneshot::Sender<()>>,
     },
-    /// This router, for a shard that it leads.
+    /// A stanza that this router's lane has passed to a local shard leader.
     Lane(Own),
     /// Several frames that wait for the same work.
     Several(Vec<AckGuard>),
@@ -87,7 +87,7 @@ impl AckGuard {
         Self::of(Origin::Session { leader: Arc::downgrade(leader) as _, ingress }, trace)
     }
 
-    /// The guard of another router's frame `number`.
+    /// Creates the guard for frame `number` of another router.
     pub fn of_router(answers: &Arc<Answers>, number: u64, shard: ShardId, trace: Trace) -> Self {
         Self::of(Origin::Router { answers: answers.clone(), number, shard }, trace)
     }
@@ -121,7 +121,7 @@ impl AckGuard {
         }
     }
 
-    /// Marks the frame's span as failed if the frame is answered with this stanza and it is an error.
+    /// Marks the frame's span as failed if `stanza`, the response to the frame, is an error message.
     pub fn note_answer(&self, stanza: &Envelope) {
         if stanza.kind == StanzaType::Message(MessageType::Error) {
             self.fail(stanza.error_condition().unwrap_or(Condition::UndefinedCondition));
@@ -137,21 +137,22 @@ impl AckGuard {
         self.0.is_some()
     }
 
-    /// Whether further frames from its router would use up the capacity that is left for messages.
+    /// Whether the frame came from a router with so many unanswered frames that more would use up the capacity left for messages.
     pub fn is_in_crowd(&self) -> bool {
         matches!(self.0.as_deref(), Some(Frame { origin: Origin::Router { answers, .. }, .. }) if answers.is_crowded())
     }
 
-    /// Makes this guard stand for a duplicate's frame too.
+    /// Joins a duplicate frame's guard to this one, so that both frames are done when this guard's work is done.
     pub fn join(&mut self, other: &AckGuard) {
         match self.0.as_mut().and_then(Arc::get_mut) {
-            // Flat, because dropping thousands of nested guards would overflow the stack.
+            // Keep the list flat, because dropping thousands of nested guards would overflow the stack.
             Some(Frame { origin: Origin::Several(all), .. }) => all.push(other.clone()),
             _ => *self = Self::of(Origin::Several(vec![std::mem::take(self), other.clone()]), Trace::NONE),
         }
     }
 
-    /// A clone for a stanza that is routed on.
+    /// Clones the guard for a further stanza that this frame causes. The original stanza stops blocking its lane, which the new one may
+    /// need.
     pub fn for_another(&self) -> Self {
         self.let_go();
         self.clone()
@@ -165,7 +166,7 @@ impl AckGuard {
         }
     }
 
-    /// Removes the stanza from this router's own lane, and returns the guard that it had before.
+    /// Removes the stanza from this router's lane, and returns its original guard.
     pub fn out_of_lane(self) -> Self {
         let before = match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Lane(own)) => own.take_back(),
@@ -184,7 +185,7 @@ impl AckGuard {
         }
     }
 
-    /// Whether it is a client's frame whose leadership has ended. Its manager retransmits it.
+    /// Whether the frame came from a session or peer whose shard leadership has ended. The connection manager then retransmits it.
     pub fn is_left_to_others(&self) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Session { leader, .. } | Origin::Peer { leader, .. }) => {
@@ -206,7 +207,7 @@ impl AckGuard {
         }
     }
 
-    /// The frame's id if this router still leads its session, in which case nobody retransmits it.
+    /// The ingress id of a client's frame, if this router still leads its session. In that case nobody retransmits the frame.
     pub fn session_frame(&self) -> Option<IngressId> {
         match self.0.as_deref()?.origin {
             Origin::Session { ref leader, ingress } => leader.upgrade().filter(|it| !it.is_over()).map(|_| ingress),
@@ -215,7 +216,7 @@ impl AckGuard {
         }
     }
 
-    /// Defers the session's response until the frame is done. `false`: the frame is another session's, or has a
+    /// Defers the session's response until the frame is done. Returns `false` if the frame belongs to another session or already has a
     /// response.
     pub fn answer(&self, session: SessionKey, answer: &Arc<Envelope>) -> bool {
         let Some(Frame { origin: Origin::Session { ingress, .. }, answer: kept, .. }) = self.0.as_deref() else {
@@ -225,12 +226,12 @@ impl AckGuard {
         is_own && kept.set(answer.clone()).is_ok()
     }
 
-    /// This clone's work is done.
+    /// Marks this clone's work as done.
     pub fn done(mut self) {
         self.0.take();
     }
 
-    /// The frame cannot be processed, even if retransmitted, and counts as done.
+    /// Counts the frame as done, because it cannot be processed even if it is retransmitted.
     pub fn give_up(mut self) {
         if let Some(frame) = self.0.take() {
             frame.outcome.store(GIVEN_UP, Ordering::Relaxed);
@@ -241,7 +242,7 @@ impl AckGuard {
 impl Drop for AckGuard {
     fn drop(&mut self) {
         if let Some(frame) = &self.0 {
-            // `GIVEN_UP` stays.
+            // `ABANDONED` is not overwritten.
             let _ = frame.outcome.compare_exchange(GOING_WELL, UNDONE, Ordering::Relaxed, Ordering::Relaxed);
         }
     }
@@ -269,7 +270,7 @@ impl Drop for Frame {
         self.end_span(done);
         match &mut self.origin {
             Origin::Several(all) if done => all.iter_mut().for_each(|guard| std::mem::take(guard).done()),
-            // Each one reports when it is dropped.
+            // Each joined guard reports to its own origin when it is dropped.
             Origin::Several(_) => {}
             Origin::Router { answers, number, .. } if done => answers.done(*number),
             Origin::Router { answers, number, shard } => answers.refuse(*number, *shard),

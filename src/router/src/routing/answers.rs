@@ -1,4 +1,4 @@
-//! The answers to another router's forwarded stanzas.
+//! Queues the replies to stanzas that another router has forwarded to this one.
 
 use std::sync::Arc;
 
@@ -11,10 +11,10 @@ use vesta_xmpp::hash::HashSet;
 use super::RouterCore;
 use super::lanes::PENDING_MAX;
 
-/// How many unanswered stanzas of one router are a crowd: a 64th of [`PENDING_MAX`].
+/// A link counts as congested when more of its stanzas than this are unanswered: a 64th of [`PENDING_MAX`].
 const CROWD: usize = PENDING_MAX / 64;
 
-/// The answers queued for one link, bounded by the other router's lanes.
+/// The replies queued for one link. Their number is bounded by the capacity of the other router's lanes.
 pub struct Answers {
     router: Arc<RouterCore>,
     state: Mutex<State>,
@@ -46,7 +46,7 @@ impl Answers {
         Arc::new(Self { router, state: Mutex::default(), wake: Notify::new() })
     }
 
-    /// Each unanswered frame's guard holds a reference.
+    /// Whether too many frames are unanswered. Each one's guard holds a reference to `self`, so the reference count gives their number.
     pub fn is_crowded(self: &Arc<Self>) -> bool {
         Arc::strong_count(self) > CROWD
     }
@@ -55,7 +55,7 @@ impl Answers {
         self.send(FromOwner::Done { numbers: number..=number });
     }
 
-    /// Refuses a frame, and its shard's later ones.
+    /// Refuses a frame, and all later frames for its shard until the lane restarts.
     pub fn refuse(&self, number: u64, shard: ShardId) {
         let leader = self.router.leader(shard);
         self.state.lock().refusing.insert(shard);

@@ -18,7 +18,7 @@ pub struct Broadcast {
 }
 
 impl Broadcast {
-    /// Marks it as a possible duplicate, so that sessions that have it are skipped.
+    /// Marks the stanza as a possible duplicate, so that sessions that already have it are skipped.
     pub fn mark_again(&mut self) {
         self.stanza = again(self.stanza.clone());
     }

@@ -92,7 +92,7 @@ impl RouterCore {
         }
     }
 
-    /// Tells all connection managers, where traces begin. Each of them is linked to every router.
+    /// Tells all connection managers to trace an account, because traces begin there. Every manager is linked to every router.
     fn trace_account(&self, account: BareJid, seconds: u32) -> Result<Outcome, AdministrationError> {
         if !self.engine().routes().is_local(account.domain()) {
             return Err(AdministrationError::Invalid(format!("the domain {} is not served here", account.domain())));

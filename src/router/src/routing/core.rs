@@ -1,4 +1,4 @@
-//! What all parts of a router share.
+//! The state that all parts of a router share.
 
 use std::sync::{Arc, OnceLock};
 
@@ -28,32 +28,33 @@ use crate::meta::MetaMachine;
 use crate::metrics::RouterMetrics;
 use crate::raft::Group;
 
-/// A connection manager sets up 512 connections at a time, and unreachable servers take long.
+/// Limits concurrent dials to other servers. A connection manager sets up 512 connections at a time, and dials to unreachable servers are
+/// slow.
 const DIALS: Budget = Budget { capacity: 512, share: 64 };
 pub(crate) const UNAVAILABLE: Verdict = Verdict::Denied(SaslCondition::TemporaryAuthFailure);
 
 /// The dialers with which a router connects to other routers.
 #[derive(Clone)]
 pub struct Dialers {
-    /// For Raft.
+    /// Connects for Raft calls.
     pub raft: Arc<dyn RaftDialer>,
-    /// For stanzas.
+    /// Connects for forwarding stanzas.
     pub forward: Arc<dyn ForwardDialer>,
-    /// For cluster management requests.
+    /// Connects for cluster management requests.
     pub cluster: Arc<dyn ClusterDialer>,
 }
 
 /// The components from which a router is built.
 pub struct Parts {
-    /// See [`RouterCore::config`].
+    /// The router's configuration.
     pub config: RouterConfig,
-    /// See [`RouterCore::engine`].
+    /// The initial stanza-processing engine.
     pub engine: Arc<Engine>,
-    /// See [`RouterCore::store`].
+    /// The database.
     pub store: Arc<dyn Store>,
-    /// See [`RouterCore::dialers`].
+    /// The dialers for other routers.
     pub dialers: Dialers,
-    /// See [`RouterCore::metrics`].
+    /// The router's metrics.
     pub metrics: Arc<RouterMetrics>,
 }
 
@@ -62,11 +63,11 @@ type Membership = Option<(ClusterId, NodeId)>;
 
 /// The part of a [`Router`](crate::Router) that the shards use. It knows their leaders only as `LocalLeader`.
 pub struct RouterCore {
-    /// Its configuration.
+    /// The router's configuration.
     pub config: RouterConfig,
-    /// Replaced when hosts or settings change at run time.
+    /// The stanza-processing engine. It is replaced when hosts or settings change at run time.
     engine: ArcSwap<Engine>,
-    /// What administration observes of the traffic, and how it is reached.
+    /// Usage counts, traced stanzas, and the handler for administrative requests.
     pub inspection: Inspection,
     /// The database.
     pub store: Arc<dyn Store>,
@@ -113,7 +114,7 @@ impl RouterCore {
         })
     }
 
-    /// The same as [`RouterCore::member`], after the disk has been read.
+    /// Waits until the disk has been read, then returns [`RouterCore::member`].
     pub(crate) async fn stored_member(&self) -> Option<(ClusterId, NodeId)> {
         self.membership.subscribe().wait_for(Option::is_some).await.ok().and_then(|known| known.flatten())
     }
@@ -144,10 +145,10 @@ impl RouterCore {
     /// Installs the `meta` group once the router has joined the cluster. Called once.
     pub fn enter(&self, meta: Group<MetaMachine>) {
         let first = self.meta.set(meta).is_ok();
-        debug_assert!(first, "a router enters one cluster, once");
+        debug_assert!(first, "a router joins only one cluster, once");
     }
 
-    /// The cluster and this node's Raft id there, once it is in one.
+    /// The cluster's id and this node's Raft id, once the node has joined a cluster.
     pub fn member(&self) -> Option<(ClusterId, NodeId)> {
         self.membership.borrow().flatten()
     }
@@ -204,7 +205,8 @@ impl RouterCore {
         manager.send(ToManager::Verdict { request, verdict: Box::new(verdict), generation: generation.map(|it| it.0) });
     }
 
-    /// A session's login slot, or nothing while a router cannot replicate it.
+    /// Returns a session's login data if it can be replicated. Returns empty bytes if the feature level is too low or the data is too
+    /// large.
     pub(crate) fn replicable(&self, login: Bytes) -> Bytes {
         if self.feature_level() >= LOGIN_VERSION && login.len() <= Slot::BYTES_MAX { login } else { Bytes::new() }
     }

@@ -1,15 +1,15 @@
-//! One shard's stanzas on their way to its leader, in order (P3).
+//! The ordered queue of one shard's stanzas on their way to its leader (P3).
 //!
-//! All unanswered stanzas are with one leadership. After a refusal the lane waits for the other answers, then
-//! retransmits in the old order. A local stanza that only waits for stanzas that it has caused blocks nothing, because
-//! those may need this lane.
+//! All unanswered stanzas are in flight to the same leadership. After a refusal the lane waits for the remaining replies, then retransmits
+//! in the original order. A local stanza that only waits for the stanzas that it has caused does not block the lane, because those stanzas
+//! may need this lane.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use smallvec::SmallVec;
 use vesta_wire::{NodeId, Term};
 
-/// A leadership. A newer term on the same router is another one.
+/// The leadership that an item is sent to. A newer term on the same router is a different destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place {
     /// `None` for this router.
@@ -19,13 +19,13 @@ pub struct Place {
 
 #[derive(Debug)]
 pub struct Lane<T> {
-    /// What an ended local leadership held. Older than everything else.
+    /// Items that an ended local leadership has returned. They are older than all other items.
     left: VecDeque<T>,
     waiting: VecDeque<T>,
-    /// By frame number. All are with `at`.
+    /// The unanswered items, by frame number. All were sent to `destination`.
     in_flight: BTreeMap<u64, T>,
     at: Place,
-    /// Unanswered, but blocking nothing.
+    /// Unanswered local items that no longer block later items.
     let_go: BTreeMap<u64, T>,
     refused: BTreeMap<u64, T>,
     /// The routers that have not yet been told that the lane restarts.
@@ -77,7 +77,7 @@ impl<T> Lane<T> {
         self.left.pop_front().or_else(|| self.waiting.pop_front())
     }
 
-    /// The items that no router has, oldest first.
+    /// The items that are not in flight (refused, returned or waiting), oldest first.
     pub fn idle(&self) -> impl Iterator<Item = &T> {
         self.refused.values().chain(&self.left).chain(&self.waiting)
     }
@@ -90,7 +90,7 @@ impl<T> Lane<T> {
         self.in_flight.values()
     }
 
-    /// Removes the matching idle items, oldest first.
+    /// Removes and returns the matching items that are not in flight, oldest first.
     pub fn take_if(&mut self, is_it: impl Fn(&T) -> bool) -> Vec<T> {
         if !self.idle().any(&is_it) {
             return Vec::new();
@@ -113,7 +113,7 @@ impl<T> Lane<T> {
     }
 
     pub fn sent(&mut self, to: Place, number: u64, item: T) {
-        debug_assert!(self.in_flight.is_empty() || self.at == to, "two leaderships at a time");
+        debug_assert!(self.in_flight.is_empty() || self.at == to, "items in flight to two leaderships");
         self.refused_by.retain(|it| Some(*it) != to.node);
         self.at = to;
         self.in_flight.insert(number, item);
@@ -128,7 +128,7 @@ impl<T> Lane<T> {
         self.in_flight.values_mut().filter(move |_| is_there)
     }
 
-    /// A local item now waits only for stanzas that it has caused.
+    /// Stops a local item from blocking the lane, because it now waits only for the stanzas that it has caused.
     pub fn let_go(&mut self, number: u64) {
         if let Some(item) = self.in_flight.remove(&number) {
             self.let_go.insert(number, item);
@@ -154,7 +154,7 @@ impl<T> Lane<T> {
         self.restart_when_answered();
     }
 
-    /// A link is lost, so its frames may or may not have been processed.
+    /// Requeues the items in flight to `node` after its link is lost. They may or may not have been processed.
     pub fn lost(&mut self, node: NodeId) {
         self.refused_by.retain(|it| *it != node);
         if self.at.node == Some(node) {
@@ -171,7 +171,7 @@ impl<T> Lane<T> {
         }
     }
 
-    /// How many are queued or with other routers.
+    /// The number of items that are queued or in flight to other routers.
     pub fn pending(&self) -> usize {
         let elsewhere = if self.at.node.is_some() { self.in_flight.len() } else { 0 };
         self.left.len() + self.waiting.len() + self.refused.len() + elsewhere
@@ -184,7 +184,7 @@ mod tests {
 
     const VERONA: NodeId = NodeId(1);
     const PADUA: NodeId = NodeId(2);
-    /// This router itself.
+    /// A leadership on this router.
     const OWN: Place = Place { node: None, term: Term(1) };
 
     fn at(node: NodeId) -> Place {
@@ -202,7 +202,7 @@ mod tests {
         let mut sent = Vec::new();
         while lane.next_for(at(to)).is_some() {
             let restarts = lane.restarts(to);
-            let item = lane.take_next().expect("there is one");
+            let item = lane.take_next().expect("an item is queued");
             lane.sent(at(to), number, item);
             sent.push((item, restarts));
             number += 1;
@@ -223,7 +223,7 @@ mod tests {
         assert_eq!(send(&mut lane, PADUA, 1), [(3, false)]);
     }
 
-    /// Verona refuses the second item while it still processes the first, and leads again before it receives the third.
+    /// Router A refuses the second item while it still processes the first, and leads again before it receives the third.
     #[test]
     fn refusal_pauses_sending_until_all_replies_arrive_then_resends_in_order() {
         let mut lane = filled(3);
@@ -237,7 +237,7 @@ mod tests {
         assert_eq!(send(&mut lane, VERONA, 4), [(1, true), (2, false), (3, false), (4, false)]);
     }
 
-    /// This router's own leadership ends while it processes the first item. Nothing may go to Padua until that item is answered.
+    /// This router's own leadership ends while it processes the first item. Nothing may go to router B until that item is answered.
     #[test]
     fn locally_refused_items_are_resent_in_order() {
         let mut lane = filled(0);
@@ -245,7 +245,7 @@ mod tests {
             assert!(lane.is_clear_for(OWN));
             lane.sent(OWN, number, number);
         }
-        assert_eq!(lane.pending(), 0, "nothing is on its way to anybody else");
+        assert_eq!(lane.pending(), 0, "nothing is in flight to other routers");
         lane.refused(3);
         assert!(!lane.is_clear_for(OWN));
         lane.push(4);
@@ -256,7 +256,7 @@ mod tests {
         assert_eq!(send(&mut lane, PADUA, 1), [(0, false), (2, false), (3, false), (4, false)]);
     }
 
-    /// A router leads again while its earlier leadership still owes an answer.
+    /// A router is re-elected while a frame sent to its earlier term is still unanswered.
     #[test]
     fn reelected_leader_gets_nothing_until_its_earlier_term_has_replied() {
         for again in [OWN, at(VERONA)].map(|first| Place { term: Term(3), ..first }) {
@@ -287,11 +287,11 @@ mod tests {
     fn take_if_preserves_order_and_skips_in_flight_items() {
         let mut lane = filled(5);
         for number in 1..=3 {
-            let item = lane.take_next().expect("there is one");
+            let item = lane.take_next().expect("an item is queued");
             lane.sent(at(VERONA), number, item);
         }
         lane.refused(2);
-        assert_eq!(lane.take_if(|item| item % 2 == 1), [5], "Verona has yet to answer for 1 and 3");
+        assert_eq!(lane.take_if(|item| item % 2 == 1), [5], "router A has yet to answer for 1 and 3");
         assert_eq!(lane.take_if(|item| *item == 2), [2]);
         lane.push_left(0);
         lane.refused(3);
@@ -318,7 +318,7 @@ mod tests {
         send(&mut lane, VERONA, 1);
         lane.refused(2);
         lane.lost(PADUA);
-        assert_eq!(lane.next_for(at(PADUA)), None, "Verona has yet to answer");
+        assert_eq!(lane.next_for(at(PADUA)), None, "router A has yet to answer");
         lane.lost(VERONA);
         assert_eq!(send(&mut lane, VERONA, 4), [(1, false), (2, false), (3, false)]);
     }

@@ -19,21 +19,21 @@ use crate::metrics::queues;
 
 /// The limit for all lanes together (P7). Further stanzas are bounced.
 pub const PENDING_MAX: usize = 65_536;
-/// The load at which optional work is deferred or dropped.
+/// The number of pending stanzas above which optional work is deferred or dropped.
 const CROWD: usize = PENDING_MAX / 4;
-/// Frames to local leaders are numbered from here, which no link reaches.
+/// Frames to local leaders are numbered from here. A link's frame numbers never get this high.
 const OWN_NUMBERS: u64 = 1 << 63;
-/// Frames or probes that are handled at once.
+/// The maximum number of frames or probes that are handled in one batch.
 pub const BATCH: usize = 256;
 
 #[derive(Debug, Default)]
 pub struct Lanes {
     lanes: RwLock<Vec<Way>>,
-    /// The stanzas that are queued or with other routers.
+    /// The number of stanzas that are queued or in flight to other routers.
     total: AtomicUsize,
     emptied: Notify,
     sent_own: AtomicU64,
-    /// Shards whose lanes may be able to continue.
+    /// The shards whose lanes may be able to send again.
     stirred: Mutex<Vec<ShardId>>,
     /// Deferred presence probes.
     questions: Mutex<BTreeSet<(Jid, Jid)>>,
@@ -78,12 +78,12 @@ impl Lanes {
         (0..self.lanes.read().len() as u32).map(ShardId)
     }
 
-    /// Whether a stanza for a shard would overtake nothing.
+    /// Whether a shard's lane has no pending stanzas, so that a new stanza can bypass it without reordering.
     pub fn is_idle(&self, shard: ShardId) -> bool {
         self.lanes.read().get(shard.0 as usize).is_none_or(|way| way.pending.load(Ordering::SeqCst) == 0)
     }
 
-    /// The pending stanzas, and the deferred presence probes.
+    /// The fill levels of the pending stanzas and of the deferred presence probes.
     pub fn levels(&self) -> (Level, Level) {
         (Level::of(self.total.load(Ordering::Relaxed), PENDING_MAX), Level::of(self.questions.lock().len(), CROWD))
     }
@@ -92,7 +92,7 @@ impl Lanes {
         self.total.load(Ordering::Relaxed) > CROWD
     }
 
-    /// Whether this number of additional probes would be sent, now or later.
+    /// Whether `count` more probes would be sent or deferred, rather than dropped.
     pub fn takes_questions(&self, count: usize) -> bool {
         !self.is_crowded() || self.questions.lock().len() + count <= CROWD
     }
@@ -107,7 +107,7 @@ impl Lanes {
         }
     }
 
-    /// Some of the deferred probes, if there is capacity for them.
+    /// Removes and returns a batch of deferred probes. Returns none while the lanes are congested.
     pub fn take_questions(&self) -> Vec<(Jid, Jid)> {
         if self.is_crowded() {
             return Vec::new();
@@ -127,14 +127,14 @@ impl Lanes {
         Ok(())
     }
 
-    /// Queues what an ended local leadership held, ahead of newer stanzas.
+    /// Queues a stanza that an ended local leadership has returned, ahead of newer stanzas.
     pub fn push_left(&self, shard: ShardId, arrived: Arrived) {
         self.with(shard, |lane| lane.push_left(Pending::new(Forward::One(arrived))));
         self.stir(shard);
     }
 
-    /// Passes a stanza or broadcast to the local leader, with a guard that has the lane retransmit it. Returns it if others must go
-    /// first.
+    /// Records a stanza or broadcast as sent to the local leader, and returns a copy whose guard makes the lane retransmit it if dropped.
+    /// Returns the original as the error if other stanzas must go first.
     pub fn pass(self: &Arc<Self>, leading: &dyn LocalLeader, forward: Forward) -> Result<Forward, Forward> {
         self.with(leading.place().0, |lane| {
             if !lane.is_clear_for(own_place(leading)) {
@@ -171,7 +171,7 @@ impl Lanes {
     /// Drops the matching queued stanzas without completing their guards.
     pub fn discard(&self, is_it: impl Fn(&Arrived) -> bool) {
         let is_it = |pending: &Pending| matches!(&pending.forward, Forward::One(arrived) if is_it(arrived));
-        // Repeated, because dropping a guard can put its cause back into a lane.
+        // Repeat until none match, because dropping a guard can requeue the stanza that caused the dropped one.
         while self.all().flat_map(|shard| self.with(shard, |lane| lane.take_if(is_it))).count() > 0 {}
     }
 
@@ -186,18 +186,18 @@ impl Lanes {
         }
     }
 
-    /// Waits until some shards' lanes may be able to continue.
+    /// Waits until some lanes may be able to send again, and returns their shards.
     pub async fn stirred_shards(&self) -> Vec<ShardId> {
         self.wake.notified().await;
         std::mem::take(&mut *self.stirred.lock())
     }
 
-    /// The stanzas that are queued or with other routers.
+    /// The number of stanzas that are queued or in flight to other routers.
     pub fn pending(&self) -> usize {
         self.total.load(Ordering::Relaxed)
     }
 
-    /// Wakes the task for a shard.
+    /// Wakes the forwarding task to send a shard's queued stanzas.
     pub fn stir(&self, shard: ShardId) {
         let mut stirred = self.stirred.lock();
         if stirred.last() != Some(&shard) {
@@ -212,10 +212,10 @@ fn own_place(leading: &dyn LocalLeader) -> Place {
     Place { node: None, term: leading.place().1 }
 }
 
-/// A stanza on its way to a local leader.
+/// Identifies a stanza in its lane while a local leader processes it.
 #[derive(Debug)]
 pub struct Own {
-    /// Weak, because the lanes may hold the stanzas that it causes.
+    /// Weak to avoid a reference cycle: the lanes may hold the stanzas that this stanza causes.
     lanes: Weak<Lanes>,
     pub shard: ShardId,
     number: u64,
@@ -223,7 +223,7 @@ pub struct Own {
 }
 
 impl Own {
-    /// It now waits only for stanzas that it has caused.
+    /// Stops the stanza from blocking its lane, because it now waits only for the stanzas that it has caused.
     pub fn let_go(&self) {
         if !self.is_let_go.swap(true, Ordering::Relaxed) {
             self.tell(|lane| lane.let_go(self.number));
@@ -236,13 +236,13 @@ impl Own {
         }
     }
 
-    /// Removes it from the lane, and returns the guard that it had before.
+    /// Removes the stanza from the lane, and returns its original guard.
     pub fn take_back(&self) -> AckGuard {
         let pending = self.tell(|lane| lane.answered(self.number)).flatten();
         pending.map(|pending| pending.forward.into_guard()).unwrap_or_default()
     }
 
-    /// It is retransmitted with the next tick or to the next leader.
+    /// Requeues the stanza, which is retransmitted at the next tick or to the next leader.
     pub fn refuse(&self) {
         if let Some(lanes) = self.lanes.upgrade() {
             lanes.refused(self.shard, self.number);
@@ -265,7 +265,7 @@ mod tests {
 
     use super::*;
 
-    /// Otherwise a contact that went offline would appear online forever.
+    /// If the probe were dropped, a contact that went offline would appear online forever.
     #[test]
     fn deferred_presence_probe_is_released_once_the_backlog_shrinks() {
         let (lanes, shard) = (Lanes::default(), ShardId(0));

@@ -1,4 +1,4 @@
-//! Whom this router takes for each shard's leader, and the leaderships that it has itself.
+//! Tracks the known leader of each shard, and this router's own leaderships.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -18,14 +18,14 @@ use super::{Forward, RouterCore};
 /// How many shards a cluster may have.
 pub const SHARDS_MAX: u32 = 4096;
 
-/// Takes the outcome of an administrator's command.
+/// The channel for the outcome of an administrator's command.
 pub type AdminReply = oneshot::Sender<Result<Option<Element>, AdminError>>;
 
 /// A shard's leadership on this router.
 pub trait LocalLeader: Any + Send + Sync {
-    /// Its shard and term.
+    /// The leadership's shard and term.
     fn place(&self) -> (ShardId, Term);
-    /// Takes a stanza or a broadcast. `false`: the leadership has ended, and it goes to the next leader.
+    /// Submits a stanza or a broadcast. Returns `false` if the leadership has ended, in which case the stanza goes to the next leader.
     fn take(self: Arc<Self>, forward: Forward) -> bool;
     /// Queues an administrator's command.
     fn administer(
@@ -34,15 +34,15 @@ pub trait LocalLeader: Any + Send + Sync {
         command: AdminCommand,
         reply: AdminReply,
     ) -> Result<(), AdministrationError>;
-    /// Takes sessions from the previous leader. `false`: it does not follow that leader.
+    /// Takes over sessions from the previous leader. Returns `false` if this leadership is not that leader's successor.
     fn accept_hand_over(&self, sessions: SessionHandOver) -> bool;
 }
 
-/// What this router knows of one shard's leader.
+/// This router's view of one shard's leader.
 #[derive(Default)]
 struct Slot {
     local: Option<Arc<dyn LocalLeader>>,
-    /// Whether `local` may act just now.
+    /// Whether `local` is currently allowed to act as leader.
     acts: bool,
     leader: Option<NodeId>,
     term: Term,
@@ -55,7 +55,7 @@ pub(super) struct Leaders {
     changed: watch::Sender<u64>,
 }
 
-/// The local leaderships. With `must_act`, those that are in doubt or coming to their end do not count.
+/// The local leaderships. With `active_only`, suspended and ending leaderships are left out.
 impl RouterCore {
     pub(crate) fn local_leader(&self, shard: ShardId, must_act: bool) -> Option<Arc<dyn LocalLeader>> {
         self.leaders.slots.read().get(shard.0 as usize).filter(|slot| slot.acts || !must_act)?.local.clone()

@@ -1,8 +1,7 @@
 //! The router's links to connection managers.
 //!
-//! Stanza processing never waits for a link. If a link is full, a stanza stays in its outbox (the session *lags*), an
-//! acceptance in the link's table, and a control frame in its queue. The link's writer sends them when there is
-//! capacity.
+//! Stanza processing never waits for a link. If a link is full, a stanza stays in its session's outbox (the session is *lagging*), and
+//! acceptances and control frames stay in the link's send queue. The link's writer sends them when there is capacity.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,9 +22,9 @@ use vesta_xmpp::{Envelope, StreamError};
 use super::{AckGuard, MessageId};
 use crate::metrics::{Copies, queues};
 
-/// Control frames that may be queued for one link. More close it, because its manager does not read.
+/// The maximum number of control frames queued for one link. Exceeding it closes the link, because its manager is not reading.
 const CONTROL_MAX: usize = 65_536;
-/// Stanzas that may await a receipt on one link. More close it.
+/// The maximum number of stanzas that await a receipt on one link. Exceeding it closes the link.
 const ON_THE_WAY_MAX: usize = 65_536;
 
 #[derive(Debug)]
@@ -35,14 +34,14 @@ pub struct ManagerHandle {
     sender: mpsc::Sender<ToManager>,
     waiting: Mutex<Waiting>,
     wake: Notify,
-    /// Whether the reader is in a batch, at whose end acceptances are sent.
+    /// Whether the reader is processing a batch of frames. Acceptances are sent at the end of the batch.
     in_batch: AtomicBool,
     /// Cancelled when a limit is exceeded.
     broken: CancellationToken,
     gone: AtomicBool,
     /// The stanzas that await a receipt. `None` in a single process.
     on_the_way: Option<Mutex<OnTheWay>>,
-    /// Notified of each receipt, and when the link is gone.
+    /// Notified of each receipt, and when the link closes.
     step: Notify,
     copies: Copies,
 }
@@ -51,7 +50,7 @@ pub struct ManagerHandle {
 struct OnTheWay {
     /// The last receipt requested.
     last: u64,
-    /// The last one received.
+    /// The last receipt received.
     taken: u64,
     refused: u64,
     stanzas: VecDeque<(u64, OnItsWay)>,
@@ -61,7 +60,7 @@ struct OnTheWay {
 #[derive(Debug)]
 pub struct OnItsWay {
     pub shard: ShardId,
-    /// The leadership that sent it, which the link may outlive.
+    /// The term of the leadership that sent the stanza. The link may outlive that leadership.
     pub term: Term,
     pub stanza: Arc<Envelope>,
     pub targets: SmallVec<[Target; 1]>,
@@ -75,15 +74,15 @@ struct Waiting {
     lagging: VecDeque<SessionId>,
 }
 
-/// What a link's writer sends next.
+/// The next item for a link's writer to send.
 pub enum Next {
     Frame(ToManager),
-    /// One stanza of this session.
+    /// The next stanza in this session's outbox.
     Session(SessionId),
 }
 
 impl ManagerHandle {
-    /// `wants_receipts`: a stanza's guard is held until the manager has it, so that two nodes hold it.
+    /// With `wants_receipts`, a stanza's guard is held until the manager confirms the stanza, so that two nodes have it before it is acked.
     pub fn new(name: ManagerName, sender: mpsc::Sender<ToManager>, wants_receipts: bool) -> Self {
         Self {
             on_the_way: wants_receipts.then(Mutex::default),
@@ -105,7 +104,7 @@ impl ManagerHandle {
         Self { version, copies, ..self }
     }
 
-    /// The frames that await sending or a receipt.
+    /// The fill level of the queues of frames that await sending or a receipt.
     pub fn level(&self) -> Level {
         let unconfirmed = self.on_the_way.as_ref().map_or(0, |it| it.lock().stanzas.len());
         let unsent = self.waiting.lock().control.len() + vesta_wire::link::level(&self.sender).items;
@@ -117,7 +116,7 @@ impl ManagerHandle {
         self.broken.cancel();
     }
 
-    /// Marks the link as gone, before its sessions are looked up. Returns the stanzas that may not have arrived.
+    /// Marks the link as closed, which must happen before its sessions are looked up. Returns the stanzas that may not have arrived.
     pub fn set_gone(&self) -> Vec<OnItsWay> {
         self.gone.store(true, Ordering::SeqCst);
         self.step.notify_waiters();
@@ -147,7 +146,7 @@ impl ManagerHandle {
         undone
     }
 
-    /// Waits until the manager has everything sent so far. `false`: it refused something, or the link is gone.
+    /// Waits for the receipts of all stanzas sent so far. Returns `false` if the manager refused one or the link has closed.
     pub async fn all_taken(&self) -> bool {
         let Some(on_the_way) = &self.on_the_way else { return !self.is_gone() };
         let look = || {
@@ -169,7 +168,7 @@ impl ManagerHandle {
         }
     }
 
-    /// Makes `guard` wait with a message that awaits its receipt.
+    /// Joins `guard` to a message in flight, so that the guard also waits for that message's receipt.
     pub fn await_message(&self, shard: ShardId, message: MessageId, guard: &AckGuard) {
         let Some(on_the_way) = &self.on_the_way else { return };
         let mut on_the_way = on_the_way.lock();
@@ -177,7 +176,7 @@ impl ManagerHandle {
         on_the_way.stanzas.iter_mut().map(|(_, stanza)| stanza).filter(is_it).for_each(|it| it.guard.join(guard));
     }
 
-    /// The same for a session's last stanza.
+    /// Joins `guard` to a session's last stanza in flight, so that the guard also waits for that stanza's receipt.
     pub fn await_last(&self, session: SessionId, guard: &AckGuard) {
         let Some(on_the_way) = &self.on_the_way else { return };
         let is_to_it =
@@ -216,7 +215,7 @@ impl ManagerHandle {
         self.wake.notify_one();
     }
 
-    /// Sends a stanza unless the link is full or gone. With `false`, the stanza must stay in its outbox.
+    /// Sends a stanza unless the link is full or closed. If this returns `false`, the stanza must stay in its outbox.
     pub fn try_deliver(&self, frame: ToManager, guard: &AckGuard) -> bool {
         let waiting = self.waiting.lock();
         if !waiting.control.is_empty() {
@@ -226,7 +225,7 @@ impl ManagerHandle {
         self.deliver(permit, frame, guard)
     }
 
-    /// Sends a stanza, and holds its guard until the manager has it. `false`: the link is gone.
+    /// Sends a stanza, and holds its guard until the manager confirms it. Returns `false` if the link has closed.
     pub fn deliver(&self, permit: mpsc::Permit<'_, ToManager>, mut frame: ToManager, guard: &AckGuard) -> bool {
         if let ToManager::Deliver { stanza, trace, .. } = &mut frame {
             *trace = guard.trace();
@@ -236,7 +235,7 @@ impl ManagerHandle {
             (&self.on_the_way, &mut frame)
         {
             let mut on_the_way = on_the_way.lock();
-            // `set_gone` sets the flag before it takes the stanzas.
+            // `mark_closed` sets the flag before it takes the stanzas, so a stanza that passes this check is never missed.
             if self.is_gone() {
                 return false;
             }
@@ -264,7 +263,7 @@ impl ManagerHandle {
         });
     }
 
-    /// Has the writer drain the session's outbox.
+    /// Marks a session as lagging, so that the link's writer drains its outbox.
     pub fn lag(&self, session: SessionId) {
         self.waiting.lock().lagging.push_back(session);
         self.wake.notify_one();
@@ -301,7 +300,7 @@ impl ManagerHandle {
         }
     }
 
-    /// Waits for a frame and for capacity to send it. `None`: the link must end.
+    /// Waits for a frame and for capacity to send it. Returns `None` if the link must close.
     pub async fn next(&self) -> Option<(mpsc::Permit<'_, ToManager>, Next)> {
         self.broken.run_until_cancelled(self.next_of_link()).await?
     }
@@ -356,7 +355,7 @@ pub struct Managers {
 struct Known {
     /// Whether a process with the same name has attached since this one.
     is_superseded: bool,
-    /// Usually one, the newest last. A manager that finds this router under two names drops one.
+    /// The manager's links, newest last. There is usually one. A manager that reaches this router under two names drops one link.
     links: SmallVec<[Arc<ManagerHandle>; 1]>,
     /// When the newest link was made, or when the last one was lost.
     since: Instant,
@@ -398,7 +397,7 @@ impl Managers {
         self.known.lock().get(name)?.links.last().cloned()
     }
 
-    /// Passes a message on to another manager. It is dropped if that manager's link is full, and the requester then times out.
+    /// Relays a message to another manager. It is dropped if that manager's link is full, and the requester then times out.
     pub fn relay(&self, sender: &ManagerHandle, relay: Relay) {
         let recipient = {
             let known = self.known.lock();

@@ -1,4 +1,4 @@
-//! How a retransmitted message is recognised, under any leader (P2).
+//! Identifies a message so that any leader can recognise its retransmission (P2).
 
 use std::sync::Arc;
 
@@ -7,16 +7,16 @@ use vesta_xmpp::{Envelope, Flags, Postmark};
 
 #[derive(Clone, Copy, Debug)]
 pub enum MessageId {
-    /// Its entry in the recipient's message store.
+    /// The message's id in the recipient's message store.
     Logged(u64),
-    /// The key of a message that is not stored.
+    /// The deduplication key of a message that is not stored.
     Unlogged(Postmark),
-    /// Its entry in the sending entity's message store.
+    /// The message's id in the sending entity's message store.
     Broadcast(BroadcastEntry),
 }
 
 impl MessageId {
-    /// `None` for a broadcast, and for a message without an id.
+    /// The id of a message to an account. `None` for a broadcast, and for a message without an id.
     pub fn to_account(stanza: &Envelope) -> Option<Self> {
         match stanza.logged_by_account() {
             0 => stanza.unlogged().map(Self::Unlogged),
@@ -28,7 +28,7 @@ impl MessageId {
         match self {
             Self::Logged(entry) => stanza.logged_by_account() == entry,
             Self::Unlogged(postmark) => stanza.unlogged().is_some_and(|it| it.matches(postmark)),
-            // The number first, because the source takes a digest.
+            // Compare the stored id first, because comparing the source requires computing a hash.
             Self::Broadcast(entry) => stanza.logged == entry.logged && BroadcastEntry::of(stanza) == Some(entry),
         }
     }

@@ -10,20 +10,20 @@ use super::lane::Lane;
 use super::{AckGuard, Arrived, Broadcast, RouterCore};
 use crate::clock;
 
-/// How long a stanza waits for a leader before it is bounced. The timer pauses while a leader has it, and while its own
-/// leader is suspended, whose successor would send it again out of order (P3).
+/// How long a stanza waits for a leader before it is bounced. The timer pauses while the stanza is in flight. It also pauses while the
+/// sender's leadership is suspended, because the next leader would resend the stanza out of order (P3).
 const STANZA_TIMEOUT: Duration = Duration::from_secs(10);
-/// The same for a broadcast. It is longer than quorum recovery takes, because missed presence is never repeated.
+/// How long a broadcast waits for a leader. This is longer than quorum recovery takes, because missed presence is never repeated.
 const BROADCAST_TIMEOUT: Duration = Duration::from_secs(120);
-/// How many broadcast messages get that timeout per shard. They are delivered at once, and must not overflow an outbox.
+/// The most broadcast messages per shard that get [`BROADCAST_TIMEOUT`]. They are delivered in one burst, which must fit an outbox.
 pub const BROADCASTS_MAX: usize = 1_000;
 
 #[derive(Debug)]
 pub struct Pending {
     pub forward: Forward,
-    /// Since when it has been waiting. Meaningless while a leader has it.
+    /// When the stanza was last queued. Meaningless while it is in flight.
     since: Instant,
-    /// How long it had waited before.
+    /// The total time that the stanza waited before it was last sent.
     waited: Duration,
 }
 
@@ -42,7 +42,7 @@ impl Pending {
         self.has_waited(if is_broadcast && !is_crowded { BROADCAST_TIMEOUT } else { STANZA_TIMEOUT }, now)
     }
 
-    /// A copy for the leader, with another guard.
+    /// Copies the stanza for the leader, with `guard` in place of its own guard.
     pub fn for_leader(&self, guard: AckGuard) -> Forward {
         match &self.forward {
             Forward::One(Arrived { stanza, ingress, .. }) => {
@@ -55,17 +55,17 @@ impl Pending {
         }
     }
 
-    /// It is sent to a leader.
+    /// Records that the stanza is sent to a leader, which pauses its timeout.
     pub fn leaves(mut self) -> Self {
         self.waited += clock::instant().saturating_duration_since(self.since);
-        // If it comes back, some recipients may have it.
+        // If the broadcast is requeued later, some recipients may already have it.
         if let Forward::Broadcast(broadcast) = &mut self.forward {
             broadcast.mark_again();
         }
         self
     }
 
-    /// It is queued again, and may have been processed in part.
+    /// Records that the stanza is queued again and may have been partly processed. Its timeout resumes.
     pub fn comes_back(&mut self) {
         if let Forward::One(Arrived { stanza, .. }) = &mut self.forward {
             Arc::make_mut(stanza).flags.set(Flags::REPEATED);
@@ -136,8 +136,8 @@ pub fn release(lane: &mut Lane<Pending>, now: Instant) -> Vec<AckGuard> {
     guards.filter(AckGuard::is_awaited).collect()
 }
 
-/// Removes what has timed out, with all later stanzas between the same addresses (P3), unless a leader still has some
-/// of those. `is_crowded`: broadcasts get no longer timeout.
+/// Removes the stanzas that have timed out, with all later stanzas between the same addresses (P3), unless some of those are still in
+/// flight. If `is_congested`, broadcasts get the same short timeout as other stanzas.
 pub fn give_up(lane: &mut Lane<Pending>, now: Instant, is_crowded: bool) -> Vec<Pending> {
     let are_too_many = lane.idle().filter(|it| it.forward.is_broadcast_message()).count() > BROADCASTS_MAX;
     let is_late =
@@ -177,7 +177,7 @@ mod tests {
     fn ids(pending: Vec<Pending>) -> Vec<String> {
         let id = |it: &Pending| match &it.forward {
             Forward::One(arrived) => arrived.stanza.id.as_deref().unwrap_or_default().to_owned(),
-            Forward::Broadcast(_) => panic!("there is none"),
+            Forward::Broadcast(_) => panic!("unexpected broadcast"),
         };
         pending.iter().map(id).collect()
     }
@@ -194,7 +194,7 @@ mod tests {
         let now = clock::instant();
         assert_eq!(ids(give_up(&mut lane, now, false)), [""; 0]);
         let late = now + STANZA_TIMEOUT;
-        assert_eq!(ids(give_up(&mut lane, late, false)), ["a", "b"], "Verona may yet take Romeo's second");
+        assert_eq!(ids(give_up(&mut lane, late, false)), ["a", "b"], "Romeo's second stanza is still in flight");
         lane.refused(3);
         lane.push(from("romeo", "3"));
         assert_eq!(ids(give_up(&mut lane, late, false)), ["1", "2", "3"]);
@@ -228,6 +228,6 @@ mod tests {
         lane.push(of_room(StanzaType::Presence(PresenceType::Unavailable)));
         (0..=BROADCASTS_MAX).for_each(|_| lane.push(said()));
         assert_eq!(give_up(&mut lane, clock::instant() + STANZA_TIMEOUT, false).len(), BROADCASTS_MAX + 1);
-        assert_eq!(lane.pending(), 1, "who has gone is still to be told");
+        assert_eq!(lane.pending(), 1, "the unavailable presence stays queued");
     }
 }

@@ -13,7 +13,7 @@ use vesta_xmpp::{Envelope, Flags, Jid, Postmark, PresenceType, StanzaError, Stan
 use super::{AckGuard, Arrived, Broadcast, Forward, MessageId, RouterCore, again};
 
 impl RouterCore {
-    /// Routes a stanza to the owner of its `to`. One that cannot be routed is bounced.
+    /// Routes a stanza to the shard of its `to` address, or bounces it if it cannot be routed.
     pub fn route(self: &Arc<Self>, arrived: Arrived) {
         if arrived.stanza.to.is_none() {
             tracing::error!(kind = ?arrived.stanza.kind, "dropped a stanza that has no recipient address; report this bug");
@@ -32,7 +32,7 @@ impl RouterCore {
         self.route(Arrived { stanza, ingress: None, guard: AckGuard::none() });
     }
 
-    /// Routes a stanza that nothing waits for, unless the lanes are crowded.
+    /// Routes a stanza that needs no ack, or drops it if the lanes are congested.
     pub fn route_best_effort(self: &Arc<Self>, stanza: Arc<Envelope>) {
         match self.lanes.is_crowded() {
             true => self.metrics.best_effort_dropped(),
@@ -41,8 +41,8 @@ impl RouterCore {
     }
 
     fn send(self: &Arc<Self>, shard: ShardId, forward: Forward) {
-        // Queued stanzas go first (P3). An ending leadership still takes stanzas, so that they stay behind the events
-        // that it forwards.
+        // Queued stanzas go first (P3). An ending leadership still accepts stanzas, so that they stay ordered after the events that it
+        // forwards to its successor.
         let leading = if self.lanes.is_idle(shard) { self.local_leader(shard, false) } else { None };
         let Some(leading) = leading else { return self.forward(shard, forward) };
         // A single process never has to forward.
@@ -53,7 +53,7 @@ impl RouterCore {
         }
     }
 
-    /// Sends a stanza without `to` to these addresses, once per shard. `term`: that of the sending entity's leader.
+    /// Sends a stanza without `to` to these addresses, once per shard. `term` is the term of the sending entity's leader.
     pub fn broadcast(self: &Arc<Self>, stanza: &Arc<Envelope>, to: &[Jid], term: Term, guard: AckGuard) {
         self.metrics.broadcast(stanza);
         self.metrics.fan_out(stanza.kind, to.len());
@@ -75,13 +75,13 @@ impl RouterCore {
         guard.done();
     }
 
-    /// The key by which the recipient's session recognises a frame. A single process needs none.
+    /// The deduplication key by which the recipient's session recognises a retransmitted frame. A single process needs none.
     pub fn postmark(&self, IngressId { session, sequence, .. }: IngressId) -> Option<Postmark> {
         let sender = || session.number.wrapping_mul(self.shards().into()).wrapping_add(session.shard.0.into());
         (!self.config.is_alone()).then(|| Postmark { sender: sender(), sequence: sequence.0, origin: 0 })
     }
 
-    /// Probes `to` for `from` (RFC 6121 §4.3), later if the lanes are crowded.
+    /// Sends a presence probe from `from` to `to` (RFC 6121 §4.3), or defers it if the lanes are congested.
     pub fn probe(self: &Arc<Self>, from: impl Into<Jid>, to: impl Into<Jid>) {
         if self.lanes.is_crowded() {
             return self.lanes.put_off(from.into(), to.into());
@@ -94,8 +94,8 @@ impl RouterCore {
         });
     }
 
-    /// An ended leadership holds an awaited message. Its sender retransmits it, and if that is this router, it does so
-    /// here.
+    /// Handles an unconfirmed message whose delivering leadership has ended. The router that sent the message must retransmit it, so it is
+    /// requeued here if this router leads the sender's session.
     pub fn return_undone(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, guard: AckGuard) {
         match guard.session_frame() {
             // A missed broadcast is in its source's archive.
@@ -116,13 +116,13 @@ impl RouterCore {
         }
     }
 
-    /// Bounces a stanza that cannot be routed. The error is tied to the client's frame, if there is one.
+    /// Bounces a stanza that cannot be routed. The error becomes the response to the client's frame, if there is one.
     pub fn fail(self: &Arc<Self>, Arrived { stanza, ingress, guard }: Arrived, error: &StanzaError) {
         if guard.is_left_to_others() {
             return;
         }
         guard.fail(error.condition);
-        // The server's own probe.
+        // A probe that the server generated needs no error reply.
         if ingress.is_none() && stanza.kind == StanzaType::Presence(PresenceType::Probe) {
             return guard.done();
         }

@@ -20,7 +20,7 @@ impl Stage {
         stage
     }
 
-    /// Xorshift: the same seed gives the same run.
+    /// Returns a pseudo-random number less than `below` (xorshift), so that the same seed gives the same run.
     fn chance(&mut self, below: usize) -> usize {
         self.seed ^= self.seed << 13;
         self.seed ^= self.seed >> 7;
@@ -161,7 +161,7 @@ impl Stage {
                 self.finish(under_way[at]);
             }
         }
-        panic!("the plan does not come to an end: {:?}", self.situation);
+        panic!("planning does not terminate: {:?}", self.situation);
     }
 
     /// Asserts that the cluster is fully replicated and balanced. Zones are not checked.
@@ -231,11 +231,11 @@ fn adding_or_removing_a_router_moves_only_its_share_of_replicas() {
     stage.moves = 0;
     let sixth = stage.join("");
     stage.settle();
-    assert_eq!(stage.moves, 64 * REPLICAS / 6, "its share");
+    assert_eq!(stage.moves, 64 * REPLICAS / 6, "only the new router's share moves");
     stage.moves = 0;
     stage.member(sixth).leaving = true;
     stage.settle();
-    assert_eq!(stage.moves, 64 * REPLICAS / 6, "what it had");
+    assert_eq!(stage.moves, 64 * REPLICAS / 6, "only the leaving router's replicas move");
     stage.assert_settled();
 }
 
@@ -276,7 +276,7 @@ fn the_voters_of_a_shard_stand_in_different_zones() {
 fn membership_change_without_a_reachable_quorum_is_not_planned() {
     let member = |node, leaving, lost| Member { node: NodeId(node), name: "".into(), zone: "".into(), leaving, lost };
     let shard = Placed { voters: [1, 2, 3].map(NodeId).into(), next: Vec::new(), leader: Some(NodeId(1)) };
-    // Two would be left, one of which does not answer.
+    // Only two voters would remain, and one of them is unreachable.
     let members = vec![member(1, false, false), member(2, false, true), member(3, true, false)];
     assert_eq!(plan(&Situation { members, shards: vec![shard] }), []);
 }
@@ -294,7 +294,7 @@ fn meta_group_prefers_an_odd_voter_count_and_keeps_current_voters() {
     let voters = [3, 4, 5, 6, 7].map(NodeId);
     assert_eq!(meta_voters(&seven, &voters), voters);
     seven[3].lost = true;
-    assert_eq!(meta_voters(&seven, &voters), voters, "silence alone costs nobody its vote");
+    assert_eq!(meta_voters(&seven, &voters), voters, "an unreachable voter keeps its vote");
     seven[3].leaving = true;
     assert_eq!(meta_voters(&seven, &voters), [1, 3, 5, 6, 7].map(NodeId));
 }

@@ -30,7 +30,7 @@ pub(crate) struct Platter(Arc<Mutex<Content>>);
 #[derive(Default)]
 struct Content {
     records: BTreeMap<(GroupId, Record), Vec<u8>>,
-    /// Overrides [`SYNC`].
+    /// Overrides [`SYNC_LATENCY`].
     slow: Option<Duration>,
     forgets_votes: bool,
     forgets_logs: bool,
@@ -57,7 +57,7 @@ impl Platter {
         self.0.lock().records.clear();
     }
 
-    /// Opens the disk for a node, until `crashes` is cancelled.
+    /// Opens the disk for a node. Cancelling `crash` simulates a crash.
     pub(crate) fn open(&self, crashes: CancellationToken) -> SimulatedDisk {
         let mut content = self.0.lock();
         if content.forgets_logs {
@@ -89,7 +89,7 @@ impl Platter {
         decode: impl Fn(&[u8]) -> Result<T, codec::Damaged>,
     ) -> Option<T> {
         let content = self.0.lock();
-        content.records.get(&(group, record)).map(|stored| decode(stored).expect("it was written so"))
+        content.records.get(&(group, record)).map(|stored| decode(stored).expect("a stored record decodes"))
     }
 }
 
@@ -141,7 +141,7 @@ impl Storage for SimulatedDisk {
         let entries = (group, Record::Entry(0))..=(group, Record::Entry(u64::MAX));
         let entries =
             self.platter.0.lock().records.range(entries).map(|(_, stored)| stored.clone()).collect::<Vec<_>>();
-        let entries = entries.iter().map(|stored| codec::decode_entry(stored).expect("it was written so"));
+        let entries = entries.iter().map(|stored| codec::decode_entry(stored).expect("a stored record decodes"));
         let found = Recovered {
             vote: self.platter.read(group, Record::Vote, codec::decode_vote),
             committed: self.platter.read(group, Record::Committed, codec::decode_log_id),

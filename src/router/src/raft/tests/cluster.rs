@@ -73,7 +73,7 @@ pub(super) struct Wires {
     cut: RwLock<HashSet<NodeId>>,
     /// How many snapshots were sent.
     pub(super) snapshots: AtomicUsize,
-    /// How many calls were made, of whatever kind.
+    /// The total number of calls of all kinds.
     pub(super) calls: AtomicUsize,
 }
 
@@ -215,7 +215,7 @@ impl Cluster {
         self.leader_but(0).await
     }
 
-    /// Waits until a node other than `other` leads.
+    /// Waits until a node other than `other` leads, and returns its id.
     pub(super) async fn leader_but(&self, other: u64) -> u64 {
         let candidates = self.nodes.iter().filter(|(node, _)| **node != other);
         let leading = candidates.map(|(node, found)| {

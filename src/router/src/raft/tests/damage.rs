@@ -36,7 +36,7 @@ async fn filled() -> TempDir {
     directory
 }
 
-/// Like [`filled`], but with an identity, and with data flushed from the journal to tables, as after a long uptime.
+/// Like [`filled_directory`], but with an identity, and with data flushed from the journal to tables, as after a long uptime.
 async fn settled() -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let disk = Disk::open(directory.path(), no_failure()).unwrap();
@@ -98,7 +98,7 @@ fn files(directory: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The offsets of the marks in a journal. Each batch starts a few bytes before its mark.
+/// The offsets of the integrity marks in a journal. Each batch starts a few bytes before its mark.
 fn places_of_marks(bytes: &[u8]) -> Vec<usize> {
     bytes.windows(16).enumerate().filter(|(_, window)| window == b"vesta-raft-mark\0").map(|(place, _)| place).collect()
 }
@@ -119,7 +119,7 @@ async fn bit_flips_in_durable_batches_never_lose_entries_silently() {
     for place in (0..last - 64).step_by(61) {
         let copy = damaged(directory.path(), |bytes| bytes[place] ^= 1 << (place % 8));
         match entries_in(copy.path()).await {
-            // The flipped bit is one of the database's own and has no effect, so all entries must be present.
+            // The flipped bit is in the database's own metadata and has no effect, so all entries must be present.
             Ok(found) => assert_eq!(found, ENTRIES as usize, "byte {place}"),
             Err(OpenError::Damaged { .. }) => {
                 refused += 1;

@@ -188,7 +188,7 @@ fn golden_shard_log_replays_to_the_same_state() {
 #[test]
 fn golden_shard_snapshot_decodes_to_the_same_state() {
     let mut state = ShardState::default();
-    // Before and after the session is replaced.
+    // Take one snapshot before the session is replaced, and one after.
     let mut records = Vec::new();
     for commands in [&shard_commands()[..11], &shard_commands()[11..]] {
         for command in commands {

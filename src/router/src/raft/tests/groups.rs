@@ -194,7 +194,7 @@ async fn restarted_follower_refuses_other_candidates_until_the_lease_expires() {
         cluster.nodes[&follower].host.vote(request).await.unwrap().granted
     };
     assert!(!ask(false).await);
-    assert!(ask(true).await, "the leader itself has said so");
+    assert!(ask(true).await, "a leadership transfer overrides the lease");
 }
 
 #[tokio::test]

@@ -19,7 +19,7 @@ async fn group_grows_from_one_voter_to_three_and_removes_the_bootstrap_node() {
     wait_for_commands(cluster.group(4), 1).await;
 
     let Err(ChangeError::NotLeader(Some(heir))) = founder.reshape(&[2, 3].map(router), &[], ready(())).await else {
-        panic!("a leader that is to go hands over first")
+        panic!("a leaving leader transfers leadership first")
     };
     let heir = cluster.group(heir.0);
     wait_for(heir, |leadership| leadership.leading).await;

@@ -1,4 +1,4 @@
-//! A snapshot that is being built while a newer one is installed.
+//! Tests the race between building a snapshot and installing a newer one.
 
 use std::sync::Arc;
 

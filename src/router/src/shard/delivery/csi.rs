@@ -1,17 +1,16 @@
 //! XEP-0352: buffers presence and chat states for an inactive client.
 //!
-//! Only each sender's newest one is kept. The buffer is flushed before the next other stanza, or when the client
-//! becomes active. Buffered stanzas have no sequence number yet, so replacing one leaves no gap in the client's count
-//! (XEP-0198).
+//! Only each sender's newest presence and newest chat state are kept. The buffer is flushed before any other stanza, or when the client
+//! becomes active. Buffered stanzas have no sequence number yet, so replacing one leaves no gap in the client's count (XEP-0198).
 
 use std::mem::discriminant;
 use std::sync::Arc;
 
 use vesta_xmpp::{Envelope, Flags};
 
-/// The buffer's limit (P7). One more stanza flushes it.
+/// The maximum number of buffered stanzas (P7). One more stanza flushes the buffer.
 pub const BUFFERED_MAX: usize = 256;
-/// The same in bytes, so that a flush fits into the outbox.
+/// The maximum size of the buffer in bytes, so that a flush fits into the outbox.
 const BYTES_MAX: usize = 512 << 10;
 
 #[derive(Debug, Default)]
@@ -30,13 +29,13 @@ impl CsiBuffer {
         Self { stanzas: Vec::new(), missed }
     }
 
-    /// Buffers a stanza in place of the one that it supersedes. `false`: the buffer must be flushed, and the stanza
-    /// sent after it.
+    /// Buffers a stanza, replacing any older one that it supersedes. Returns `false` if the buffer must be flushed and the stanza sent
+    /// after it.
     pub fn keep(&mut self, stanza: &Arc<Envelope>) -> bool {
         if !stanza.is_fleeting() {
             return false;
         }
-        // Another device's chat state is useless later.
+        // Drop a carbon of a chat state, because it would be stale when the buffer is flushed.
         if stanza.flags.has(Flags::COPY) {
             return true;
         }
@@ -118,7 +117,7 @@ mod tests {
         for number in 0..BUFFERED_MAX {
             assert!(mailbox.keep(&presence(&format!("room@example.com/{number}"), "away")));
         }
-        assert!(mailbox.keep(&presence("room@example.com/0", "xa")), "in the place of another one");
+        assert!(mailbox.keep(&presence("room@example.com/0", "xa")), "it replaces an older presence");
         assert!(!mailbox.keep(&presence("room@example.com/one-more", "away")));
     }
 }

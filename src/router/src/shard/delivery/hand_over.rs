@@ -1,4 +1,4 @@
-//! Copies mailboxes from a leadership that is transferred to the next one.
+//! Copies mailboxes from the old leader to the new one during a leadership transfer.
 
 use std::sync::Arc;
 
@@ -12,17 +12,17 @@ use super::mailbox::Mailbox;
 use super::outbox::Released;
 use super::{Delivery, Left, Progress, end_all};
 
-/// A mailbox at the end of a leadership.
+/// A copy of a mailbox at the end of a leadership.
 #[derive(Debug)]
 pub struct Snapshot {
     pub key: SessionKey,
-    /// As a manager would announce it if it had all of `stanzas`.
+    /// The progress that a manager would announce if it had all of `stanzas`.
     pub progress: Progress,
     /// The unacked stanzas, oldest first.
     pub stanzas: Vec<Arc<Envelope>>,
-    /// How many of the newest of them were never sent. Only a hibernating session has any.
+    /// How many stanzas at the end of `stanzas` were never sent. Only a hibernating session has any.
     pub unsent: u32,
-    /// The client's frames after the accepted ones.
+    /// The client's inbound frames that are not yet accepted.
     pub frames: Vec<Inbound>,
 }
 
@@ -57,13 +57,13 @@ impl Delivery {
         (all_left, snapshots)
     }
 
-    /// Whether this leader has learned everything from the session's manager that an earlier leader could tell it.
+    /// Whether the session's manager has already resupplied all inbound frames and unacked stanzas, so that a snapshot would add nothing.
     pub fn is_up_to_date(&self, key: SessionKey) -> bool {
         let has_all_frames = |inbox: &Inbox| inbox.received() == inbox.seen();
         self.read(key, |mailbox| mailbox.inbox.as_ref().is_some_and(has_all_frames) && !mailbox.outbox.lacks())
     }
 
-    /// Takes from a snapshot what the session's manager has not supplied. Returns the frames that must be processed again.
+    /// Restores from a snapshot any state that the session's manager has not supplied. Returns the frames that must be processed again.
     pub fn restore_snapshot(&self, snapshot: Snapshot) -> Vec<(Sequence, Inbound)> {
         let Snapshot { key, progress, stanzas, unsent, frames } = snapshot;
         let mut guard = self.sessions.lock();
@@ -82,7 +82,7 @@ impl Delivery {
             mailbox.outbox.restore_missing(last, stanzas);
         }
         let inbox = mailbox.inbox.get_or_insert_with(|| Inbox::inherited(accepted, seen));
-        // The manager may not have heard that the earlier leader finished these.
+        // The earlier leader finished these frames, but the manager may not have received their acceptance.
         let finished = (inbox.received().0 + 1..=accepted.0).map(|sequence| (sequence, Inbound::Rejected(None)));
         let frames =
             finished.chain((accepted.0 + 1..).zip(frames)).map(|(sequence, frame)| (Sequence(sequence), frame));

@@ -1,4 +1,5 @@
-//! The mailbox of a hibernating session. It has no link, ignores the old stream's frames, and thins its outbox instead of overflowing.
+//! The mailbox of a hibernating session. It has no link, ignores the old stream's frames, and thins its outbox (drops superseded presence
+//! and old room messages) instead of overflowing.
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use super::outbox::Outbox;
 use super::{Delivery, Progress, end_all};
 use crate::metrics::THINNED;
 
-/// The limit for the stanzas in a checkpoint. A session with more in messages to its account does not hibernate.
+/// The size limit for the stanzas in a checkpoint. A session whose unacked messages to its account exceed it does not hibernate.
 const CHECKPOINT_BYTES_MAX: usize = 256 * 1024;
 /// The outbox is thinned after this many stanzas. A large one counts once for each [`UNIT_BYTES`].
 const THIN_EVERY: usize = 128;
@@ -20,9 +21,9 @@ const UNIT_BYTES: usize = 4 * 1024;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Hibernation {
-    /// What was added since the outbox was thinned.
+    /// The number of stanzas added since the outbox was last thinned, weighted by size.
     added: u8,
-    /// Whether it began under an earlier leader, whose queue may be lost.
+    /// Whether the hibernation began under an earlier leader, whose queue may be lost.
     pub(super) is_inherited: bool,
 }
 
@@ -39,8 +40,8 @@ impl Hibernation {
 }
 
 impl Delivery {
-    /// Unlinks a session from its manager. `false`: it hibernates already, its counts are unknown, or it has too many unacked stanzas
-    /// that cannot be dropped.
+    /// Starts hibernation by unlinking a session from its manager. Returns `false` if the session already hibernates, its counts are
+    /// unknown, or it has too many unacked stanzas that cannot be dropped.
     pub fn hibernate(&self, key: SessionKey) -> bool {
         let released = self.with(key.number, Epoch(key.epoch), |mailbox| {
             let is_whole = mailbox.inbox.is_some() && !mailbox.outbox.lacks();
@@ -64,7 +65,7 @@ impl Delivery {
         released.flatten().map(end_all).is_some()
     }
 
-    /// A session hibernated under an earlier leader, so nobody must wait for its manager.
+    /// Registers a session that began to hibernate under an earlier leader, so that no sender waits for its manager.
     pub fn inherit_hibernating(&self, key: SessionKey) {
         if let Some(sessions) = self.sessions.lock().as_mut() {
             let hibernation = Some(Hibernation { is_inherited: true, ..Hibernation::default() });
@@ -82,7 +83,8 @@ impl Delivery {
         self.sessions.lock().iter().flat_map(|all| all.values()).filter(|it| it.hibernation.is_some()).count()
     }
 
-    /// Whether the session's manager must drop it. If an earlier leader's checkpoint is all that is here, the manager may know more.
+    /// Whether this leader's state is complete, so that the manager must drop the session. It is not complete if it comes from an earlier
+    /// leader's checkpoint, because the manager may have newer state.
     pub fn has_replaced_manager(&self, key: SessionKey) -> bool {
         let is_exact = |mailbox: &Mailbox| mailbox.checkpoint != CheckpointState::Heard;
         self.read(key, |mailbox| mailbox.hibernation.is_some_and(|it| !it.is_inherited) && is_exact(mailbox))
@@ -92,7 +94,7 @@ impl Delivery {
         self.read(key, |mailbox| mailbox.checkpoint != CheckpointState::None)
     }
 
-    /// The counts and stanzas for a hibernating session's checkpoint. `None`: frames are in progress.
+    /// The counts and stanzas for a hibernating session's checkpoint. `None` while inbound frames are still being processed.
     pub fn hibernation_checkpoint(&self, key: SessionKey) -> Option<(Progress, Vec<Arc<Envelope>>)> {
         self.read(key, |mailbox| {
             let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.is_settled())?;
@@ -101,7 +103,7 @@ impl Delivery {
         })
     }
 
-    /// The ids of the stored messages that no manager was sent.
+    /// The ids of the stored messages that have not been sent to any manager.
     pub fn unsent_entries(&self, key: SessionKey) -> Vec<LogId> {
         let entries =
             |mailbox: &Mailbox| mailbox.outbox.progress().map(|(sent, _)| mailbox.outbox.open(sent).collect());

@@ -10,16 +10,16 @@ use vesta_wire::attach::Inbound;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Arrival {
-    /// Process it, then call [`Inbox::finish`].
+    /// The frame is new. The caller processes it, then calls [`Inbox::finish`].
     Next,
-    /// Likewise, but an earlier leader may have processed part of it.
+    /// Like `Next`, but an earlier leader may have processed part of the frame.
     Repeated,
     Duplicate,
-    /// Earlier frames are missing. It will be retransmitted after them.
+    /// Earlier frames are missing. The manager will retransmit this frame after them.
     Gap,
 }
 
-/// An idle inbox owns no heap memory.
+/// The sequence numbers of a session's inbound frames. An idle inbox owns no heap memory.
 #[derive(Debug, Default)]
 pub struct Inbox {
     received: u64,
@@ -34,7 +34,7 @@ pub struct Inbox {
 }
 
 impl Inbox {
-    /// An inbox taken over from an earlier leader, which was `sent` some frames and `accepted` a prefix.
+    /// Creates an inbox that continues from an earlier leader, which was sent the frames up to `sent` and accepted those up to `accepted`.
     pub fn inherited(accepted: Sequence, sent: Sequence) -> Self {
         Self { received: accepted.0, accepted: accepted.0, inherited: sent.0, ..Self::default() }
     }
@@ -74,7 +74,7 @@ impl Inbox {
         if sequence.0 <= self.accepted {
             return None;
         }
-        // The usual case.
+        // Fast path: the frames finish in order.
         if sequence.0 == self.accepted + 1 && self.finished.is_empty() {
             self.accepted = sequence.0;
             return Some(sequence);
@@ -112,7 +112,7 @@ impl Inbox {
         Sequence(self.received.max(self.inherited))
     }
 
-    /// The kept frames, which follow the accepted ones.
+    /// The frames after the accepted prefix, which are kept for a hand-over.
     pub fn unfinished(&self) -> impl Iterator<Item = &Inbound> {
         self.frames.iter()
     }

@@ -22,9 +22,9 @@ use crate::routing::managers::ManagerHandle;
 pub(super) enum CheckpointState {
     #[default]
     None,
-    /// This leader has saved one.
+    /// This leader has saved a checkpoint.
     Saved,
-    /// This leader has restored one.
+    /// This leader has restored the mailbox from a checkpoint.
     Heard,
 }
 
@@ -51,7 +51,7 @@ pub(super) struct Mailbox {
     /// Set while the client is inactive (XEP-0352).
     pub(super) csi_buffer: Option<Box<CsiBuffer>>,
     pub(super) checkpoint: CheckpointState,
-    /// The number of the last granted resumption request, or 0.
+    /// The number of the last granted resumption request, or 0 if there was none.
     pub(super) attempt: u64,
     /// Set during a resumption, and notified of each step towards [`Delivery::settled`].
     pub(super) fence: Option<Arc<Notify>>,
@@ -70,7 +70,7 @@ impl Mailbox {
         }
     }
 
-    /// The client is away. Releases the senders of stanzas that cannot be replicated.
+    /// Marks the session as detached, and releases the senders of stanzas that cannot be replicated.
     pub(super) fn go_away(&mut self) -> Released {
         self.is_away = true;
         self.outbox.release_unowed()
@@ -88,8 +88,8 @@ impl Mailbox {
         }
     }
 
-    /// Leaves out the stanzas that a connected manager already has, and those of a hibernating session that are in its snapshot or may
-    /// be dropped.
+    /// Returns the stanzas that only this ending leadership holds. Leaves out those that a connected manager already has, and those of a
+    /// hibernating session that are in its snapshot or may be dropped.
     pub(super) fn into_left(self, number: u64, has_snapshot: bool) -> Left {
         let (sent, mut stanzas) = match (self.link, self.checkpoint, self.hibernation) {
             (None, CheckpointState::None, None) => (self.outbox.sent().count(), self.outbox.into_unconfirmed()),
@@ -122,8 +122,8 @@ impl Mailbox {
         self.heard.as_ref().is_some_and(|heard| heard.is_late(stanza, entry))
     }
 
-    /// Whether the stanza is known to have arrived already. A copy counts only once the client has it, because it is
-    /// not rerouted if the session ends.
+    /// Whether the session is known to have received the stanza already. A carbon copy counts only once the client has it, because copies
+    /// are not rerouted if the session ends.
     pub(super) fn has_got(&self, stanza: &Envelope, entry: Option<BroadcastEntry>) -> bool {
         self.inbox.is_some()
             && match entry {
@@ -146,21 +146,21 @@ impl Mailbox {
         self.lag(id);
     }
 
-    /// An overflow is noticed with the next stanza. No other session needs these.
+    /// Adds stanzas that only this session gets to the outbox. An overflow is detected when the next stanza is added.
     pub(super) fn take_all(&mut self, stanzas: &[Arc<Envelope>]) {
         for stanza in stanzas {
             let _is_room = self.take(stanza, 1);
         }
     }
 
-    /// The client is active again. Returns whether an earlier leader's buffer may have been lost.
+    /// Flushes and removes the CSI buffer when the client becomes active. Returns whether an earlier leader's buffer may have been lost.
     pub(super) fn take_held_back(&mut self) -> bool {
         let Some(mut csi_buffer) = self.csi_buffer.take() else { return false };
         self.take_all(&csi_buffer.take());
         csi_buffer.missed
     }
 
-    /// Has the link's writer drain the outbox.
+    /// Marks the session as lagging if it has unsent stanzas, so that the link's writer drains the outbox.
     pub(super) fn lag(&mut self, id: SessionId) {
         if let Some(link) = self.link.as_ref().filter(|_| !self.lagging && self.outbox.has_unsent()) {
             self.lagging = true;
@@ -178,7 +178,7 @@ impl Mailbox {
         heard
     }
 
-    /// The manager is back, so a checkpoint may be out of date.
+    /// Discards the checkpoint, and any state restored from it. Called when the manager returns, because the checkpoint may then be stale.
     pub(super) fn dismiss_witness(&mut self) {
         if std::mem::replace(&mut self.checkpoint, CheckpointState::None) == CheckpointState::Heard {
             self.inbox = None;
@@ -190,8 +190,8 @@ impl Mailbox {
         self.link.as_ref().is_some_and(|it| Arc::ptr_eq(it, link))
     }
 
-    /// Adds a stanza that `others` sessions also get. `false`: the outbox overflowed and the session must end. Further
-    /// stanzas are kept for rerouting, up to a hard limit.
+    /// Adds a stanza that `others` sessions also get. Returns `false` if the outbox overflowed and the session must end. Further stanzas
+    /// are kept for rerouting, up to a hard limit.
     pub(super) fn take(&mut self, stanza: &Arc<Envelope>, others: usize) -> bool {
         if let Some(hibernation) = &mut self.hibernation {
             hibernation.make_room(&mut self.outbox, stanza);

@@ -3,9 +3,9 @@
 //! | file | subject |
 //! |---|---|
 //! | `inbox`, `outbox`, `csi` | one session's queues; `mailbox` combines them |
-//! | `shares` | one sender's share of an outbox, and one account's of the memory |
+//! | `shares` | limits on one sender's share of an outbox, and on one account's share of memory |
 //! | `sending`, `receipts` | frames to managers, and their confirmation |
-//! | `resumption`, `hand_over`, `hibernation` | the mailbox's part in each of these |
+//! | `resumption`, `hand_over`, `hibernation` | mailbox handling for stream resumption, leadership transfer and hibernation |
 
 mod csi;
 mod hand_over;
@@ -56,7 +56,7 @@ pub struct Delivery {
     term: Term,
     /// Deduplicates stanzas that both an earlier leader and their sender retransmit.
     recent: Arc<Recent>,
-    /// By session number. `None` once the leadership has ended.
+    /// The mailboxes by session number. `None` once the leadership has ended.
     sessions: Mutex<Option<HashMap<u64, Mailbox>>>,
     slow_reader: SlowReader,
 }
@@ -64,7 +64,7 @@ pub struct Delivery {
 /// The answer to a manager's announcement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Announcement {
-    /// The end of the finished inbound frames.
+    /// The last inbound frame that is finished, along with all earlier frames.
     pub accepted: Sequence,
     /// Whether unacked stanzas are missing here, so that the manager must restore them.
     pub lacks: bool,
@@ -76,7 +76,7 @@ pub struct Remains {
     pub link: Option<Arc<ManagerHandle>>,
     /// The stanzas that its client has not received, oldest first.
     pub undelivered: Vec<Unconfirmed>,
-    /// The end of its finished inbound frames, if known.
+    /// The last accepted inbound frame, if known.
     pub accepted: Option<Sequence>,
 }
 
@@ -86,7 +86,7 @@ pub struct Left {
     pub key: SessionKey,
     /// The unconfirmed stanzas, oldest first.
     pub stanzas: Vec<Unconfirmed>,
-    /// How many of them were sent to a manager whose link is lost.
+    /// How many of `stanzas` were sent to a manager whose link is lost.
     pub sent: usize,
 }
 
@@ -95,26 +95,26 @@ pub struct Left {
 pub struct Progress {
     /// The last outbound stanza that the manager has.
     pub received: Sequence,
-    /// The last one that the client has.
+    /// The last outbound stanza that the client has.
     pub delivered: Sequence,
     /// The last inbound frame that was accepted.
     pub accepted: Sequence,
-    /// The last one that was sent to a leader.
+    /// The last inbound frame that was sent to a leader.
     pub sent: Sequence,
     /// The stored messages that the manager has.
     pub entries: Entries,
-    /// Its high-water mark of each broadcast source.
+    /// The manager's high-water mark for each broadcast source.
     pub heard: Heard,
 }
 
-/// The sessions that are behind after a delivery.
+/// The sessions that need follow-up work after a delivery, because stanzas are queued for them.
 #[derive(Debug, Default)]
 pub struct Behind {
-    /// They must end, because their outboxes are full.
+    /// Sessions that must end because their outboxes are full.
     pub overflowing: SmallVec<[SessionKey; 1]>,
-    /// They must be checked with [`Delivery::overflows_account`].
+    /// Sessions with a backlog, which must be checked with [`Delivery::overflows_account`].
     pub with_backlog: SmallVec<[SessionKey; 1]>,
-    /// They hibernate, so the sender waits until the message or its id is replicated.
+    /// Hibernating sessions. The sender waits until the message or its id is replicated.
     pub hibernating: SmallVec<[SessionKey; 1]>,
 }
 
@@ -135,7 +135,7 @@ impl Delivery {
         (all().map(|mailbox| mailbox.outbox.level()).collect(), buffers.collect())
     }
 
-    /// A session was bound over `link`, and has sent and received nothing.
+    /// Creates the mailbox of a session that was just bound over `link`.
     pub fn bound(&self, key: SessionKey, link: Arc<ManagerHandle>) {
         let mut sessions = self.sessions.lock();
         let Some(mailbox) = sessions.as_mut().map(|sessions| sessions.entry(key.number)) else { return };
@@ -146,7 +146,7 @@ impl Delivery {
         end_all(released);
     }
 
-    /// A manager announces a session's progress. `None`: the leadership has ended.
+    /// Handles a manager's announcement of a session's progress. Returns `None` if the leadership has ended.
     pub fn announced(&self, key: SessionKey, link: Arc<ManagerHandle>, progress: Progress) -> Option<Announcement> {
         let mut sessions = self.sessions.lock();
         let mailbox = sessions.as_mut()?.entry(key.number).or_insert_with(|| Mailbox::inherited(key));
@@ -161,7 +161,7 @@ impl Delivery {
         Some(announcement)
     }
 
-    /// A manager returns the unacked stanzas that an earlier leader sent.
+    /// Restores the unacked stanzas that an earlier leader sent and that the manager has returned.
     pub fn restore(&self, number: u64, epoch: Epoch, last: Sequence, stanzas: Vec<Arc<Envelope>>) {
         self.with(number, epoch, |mailbox| {
             mailbox.outbox.restore(last, stanzas);
@@ -169,8 +169,7 @@ impl Delivery {
         });
     }
 
-    /// The client has become active or inactive. Returns whether it may have missed presence that an earlier leader
-    /// buffered.
+    /// Records that the client has become active or inactive. Returns whether it may have missed presence that an earlier leader buffered.
     pub fn set_state(&self, number: u64, epoch: Epoch, state: ClientState, since_before: bool) -> bool {
         let mut missed = false;
         self.with(number, epoch, |mailbox| match state {
@@ -192,7 +191,7 @@ impl Delivery {
         link: Option<Arc<ManagerHandle>>,
         progress: Progress,
     ) -> Released {
-        // Only the first time: later messages are known here, and need not have arrived in id order.
+        // Record only the first announcement. This leader tracks later messages itself, and they may not have arrived in id order.
         if mailbox.inbox.is_none() {
             mailbox.announced = progress.entries.clone();
         }
@@ -243,7 +242,8 @@ impl Delivery {
         self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.link.is_some() && !mailbox.lagging).unwrap_or(false)
     }
 
-    /// A link is lost. The stanzas `on_their_way` are held again with their guards. `false`: the leadership has ended.
+    /// Handles a lost link: the `in_flight` stanzas are held in their outboxes again, with their guards. Returns `false` if the leadership
+    /// has ended.
     pub fn link_lost(&self, link: &Arc<ManagerHandle>, on_their_way: &[OnItsWay]) -> bool {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return false };
@@ -263,8 +263,8 @@ impl Delivery {
         true
     }
 
-    /// A manager refused a stanza. It is held until the session is announced again or ends. `false`: the leadership
-    /// that sent it has ended.
+    /// Holds a stanza that a manager refused until the session is announced again or ends. Returns `false` if the leadership that sent it
+    /// has ended.
     pub fn refused(&self, refused: &OnItsWay) -> bool {
         self.has_sent(refused) && self.sessions.lock().as_mut().map(|sessions| hold_again(sessions, refused)).is_some()
     }
@@ -276,21 +276,21 @@ impl Delivery {
 
     /// Whether a session has capacity for more offline messages.
     pub fn has_capacity(&self, key: SessionKey) -> bool {
-        // Without a link, only this leader would have them.
+        // Require a link, because otherwise only this leader would have the messages.
         self.read(key, |mailbox| mailbox.link.is_some() && mailbox.outbox.has_capacity())
     }
 
-    /// A session's stream has ended, so further stanzas stay here.
+    /// Unlinks a session whose stream has ended, so that further stanzas stay in its outbox.
     pub fn left(&self, key: SessionKey) {
         self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.leave_manager(self.id(key.number)));
     }
 
-    /// A session is detached. Only the senders of recognisable messages keep waiting.
+    /// Marks a session as detached. Only the senders of messages with a deduplication id keep waiting.
     pub fn detached(&self, key: SessionKey) {
         end_all(self.change(key.number, Mailbox::go_away));
     }
 
-    /// The messages that only these sessions were sent, each once. From now on they count as sent to one more.
+    /// Returns the messages that were sent only to these sessions, without duplicates. Each then counts as sent to one more session.
     pub fn share(&self, keys: &[SessionKey]) -> Vec<Arc<Envelope>> {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return Vec::new() };
@@ -309,7 +309,7 @@ impl Delivery {
         shared
     }
 
-    /// Removes an ended session. Messages that the account's `others` also hold are left to them.
+    /// Removes an ended session. Messages that the account's `others` sessions also hold are left for those sessions to deliver.
     pub fn ended(&self, key: SessionKey, others: &[SessionKey]) -> Remains {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return Remains::default() };
@@ -325,8 +325,8 @@ impl Delivery {
         self.ended(key, &[]).undelivered.into_iter().for_each(|it| it.guard.done());
     }
 
-    /// Registers an inbound frame, and keeps `frame` for a hand-over. `None`: the session is unknown in this epoch, is not yet announced,
-    /// is being resumed or hibernates.
+    /// Registers an inbound frame, and keeps `frame` for a hand-over. Returns `None` if the session is unknown in this epoch, is not yet
+    /// announced, is being resumed or hibernates.
     pub fn arrive(&self, number: u64, epoch: Epoch, sequence: Sequence, frame: Option<&Inbound>) -> Option<Arrival> {
         self.with(number, epoch, |it| {
             let inbox = it.inbox.as_mut().filter(|_| it.fence.is_none() && it.hibernation.is_none())?;
@@ -361,12 +361,12 @@ impl Delivery {
         end_all(released.unwrap_or_default());
     }
 
-    /// Reads a session's mailbox in any epoch. Without one, the result is the default.
+    /// Reads a session's mailbox in any epoch. Returns the default value if there is no mailbox.
     fn read<R: Default>(&self, key: SessionKey, look: impl FnOnce(&Mailbox) -> R) -> R {
         self.sessions.lock().as_ref().and_then(|all| all.get(&key.number)).map(look).unwrap_or_default()
     }
 
-    /// The same for a change.
+    /// Updates a session's mailbox in any epoch. Returns the default value if there is no mailbox.
     fn change<R: Default>(&self, number: u64, act: impl FnOnce(&mut Mailbox) -> R) -> R {
         self.sessions.lock().as_mut().and_then(|all| all.get_mut(&number)).map(act).unwrap_or_default()
     }
@@ -401,7 +401,7 @@ fn merge(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
                 shared.append(&mut alone);
                 taken = *place;
             }
-            // The CSI buffer delayed it there.
+            // The CSI buffer delayed this stanza in that session, and it is already in `shared`.
             Some(_) => {}
             None => alone.push(stanza),
         }
@@ -410,7 +410,7 @@ fn merge(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
     shared.append(&mut alone);
 }
 
-/// Leaves an ended session's messages to the `heirs` that also hold them.
+/// Leaves the delivery of an ended session's messages to the `others` sessions that also hold them.
 fn leave(undelivered: &mut [Unconfirmed], heirs: &[SessionKey], sessions: &mut HashMap<u64, Mailbox>) {
     let messages = undelivered.iter_mut().filter(|it| outlives_session(&it.stanza));
     let mut left: Same<_> = messages.map(|it| (Arc::as_ptr(&it.stanza), &mut it.others)).collect();
