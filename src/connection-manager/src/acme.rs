@@ -1,4 +1,4 @@
-//! Certificates by ACME (RFC 8555) with the HTTP-01 challenge.
+//! Obtains and renews certificates by ACME (RFC 8555), with the HTTP-01 challenge.
 //!
 //! The account, the certificates and the pending challenges are [shared state](crate::shared_state). So the manager that gets a
 //! name's lease orders its certificate, any manager answers the challenge, and all install the result.
@@ -21,18 +21,19 @@ use crate::metrics::{ByResult, ResultLabel};
 use crate::shared_state::SharedState;
 use crate::tls::certificates::server_name;
 
-/// Also the pause after a failed order. Let's Encrypt allows five failed validations per name and hour.
+/// How long one manager has the sole right to order a certificate. This is also the pause after a failed order: Let's Encrypt allows five
+/// failed validations per name and hour.
 const LEASE: Duration = Duration::from_secs(15 * 60);
 const ORDER_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// The check interval while a certificate is missing or due.
+/// The check interval while a certificate is missing or due for renewal.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// Separates the chain from the key in a stored value. It does not occur in PEM.
 const SEPARATOR: char = '|';
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
-/// Which certificates to order, and where.
+/// The ACME settings: the names that need certificates, and the server that issues them.
 #[derive(Clone, Debug)]
 pub struct AcmeConfig {
     /// Each of these names gets a certificate.
@@ -43,22 +44,22 @@ pub struct AcmeConfig {
     pub email: Option<String>,
     /// PEM file with the CA of the directory's own certificate, if the system does not trust it.
     pub ca: Option<PathBuf>,
-    /// Listen addresses that answer only challenges.
+    /// Listen addresses that serve only HTTP-01 challenges.
     pub http: Vec<SocketAddr>,
 }
 
 impl AcmeConfig {
-    /// The entity of the module `shared_state` that holds a name's certificate, for a node that reads the database itself.
+    /// The address of the `shared_state` entity that stores a name's certificate. For nodes that read the database directly.
     pub fn certificate_entity(&self, name: &str, first_host: &str) -> Option<BareJid> {
         crate::shared_state::entity(&self.key("certificate", name), first_host)
     }
 
-    /// The two parts of a stored certificate, in PEM.
+    /// Splits a stored certificate into its chain and its private key, both in PEM.
     pub fn chain_and_key(stored: &str) -> Option<(&str, &str)> {
         stored.split_once(SEPARATOR)
     }
 
-    /// Keys include the directory, so that a change from a staging server orders new certificates.
+    /// Builds a shared-state key. It includes the directory URL, so that a switch from a staging server orders new certificates.
     fn key(&self, kind: &str, name: &str) -> String {
         format!("acme {kind} {} {name}", self.directory)
     }
@@ -91,7 +92,7 @@ impl Acme {
         self.names.send_replace(names);
     }
 
-    /// Whether the stored certificates have been looked for. Before that, clients could get a self-signed one needlessly.
+    /// Whether the first attempt to load stored certificates has finished. Until then, clients could needlessly get a self-signed one.
     pub(crate) fn has_loaded(&self) -> bool {
         self.has_loaded.load(Ordering::Relaxed)
     }
@@ -118,7 +119,7 @@ impl Acme {
                     pause = Duration::ZERO;
                 }
             }
-            // The timeout is the interval.
+            // Wait for the next check or for a change of names, so a timeout is not an error.
             let _ = tokio::time::timeout(pause, changes.changed()).await;
         }
     }
@@ -165,7 +166,7 @@ impl Acme {
         Ok(state.put(&self.config.key("certificate", name), &format!("{chain}{SEPARATOR}{key}")).await?)
     }
 
-    /// `published` collects the keys of the challenge responses.
+    /// Completes the order's HTTP-01 challenges. `published` collects the shared-state keys of the responses, for the caller to remove.
     async fn authorize(&self, order: &mut Order, published: &mut Vec<String>) -> Result<(), Error> {
         let mut authorizations = order.authorizations();
         while let Some(mut authorization) = authorizations.next().await.transpose()? {

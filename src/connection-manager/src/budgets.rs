@@ -1,4 +1,4 @@
-//! The pools that a connection manager's clients share, and each party's share of them (P7). Their sizes follow `limits.memory`.
+//! Resource pools that a manager's clients share, with a quota per address or account (P7). Their sizes scale with `limits.memory`.
 
 use std::net::IpAddr;
 
@@ -8,14 +8,15 @@ use crate::config::LimitsConfig;
 use crate::connection::memory;
 
 const MIB: u64 = 1 << 20;
-/// What a connection counts for until it has logged in, besides its largest element: TLS state and buffers.
+/// The memory charged to a connection before login for TLS state and buffers. Its largest allowed element is charged in addition.
 const CONNECTION_BYTES: u64 = 40 << 10;
-/// What a download's buffers count for.
+/// The memory charged to a download for its buffers.
 const DOWNLOAD_BYTES: u64 = 96 << 10;
-/// Uploads of one account that are in progress or wait for a buffer.
+/// Maximum uploads per account that are in progress or waiting for a buffer.
 pub(crate) const UPLOADS_PER_ACCOUNT: u64 = 32;
 
-/// An address's HTTP connections have their own share, because a browser needs several and a flood of them must not block its logins.
+/// The quota key of a connection before login. An address's HTTP connections have a separate quota, because a browser needs several and a
+/// flood of them must not block the address's logins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Stranger {
     Stream(IpAddr),
@@ -26,7 +27,7 @@ pub(crate) enum Stranger {
 pub(crate) struct Budgets {
     /// Connections that have not logged in. `None` without a memory limit.
     pub(crate) strangers: Option<Pool<Stranger>>,
-    /// Places in the login queue that handshakes may hold while they wait for their clients.
+    /// Login slots that TLS handshakes may hold while they wait for their clients.
     pub(crate) handshakes: Pool<IpAddr>,
     /// Bytes of incomplete BOSH requests, by address; and those of large requests, by account.
     pub(crate) small_requests: Pool<IpAddr>,
@@ -35,9 +36,9 @@ pub(crate) struct Budgets {
     pub(crate) uploads: Pool<String>,
     pub(crate) upload_buffers: Pool<String>,
     pub(crate) downloads: Pool<IpAddr>,
-    /// Connections that verify a dialback key, by the address that has asked.
+    /// Outgoing connections that verify a dialback key, by the requester's address.
     pub(crate) dialbacks: Pool<IpAddr>,
-    /// What a client may send ahead on one HTTP/2 stream.
+    /// The flow-control window of one HTTP/2 stream, in bytes.
     pub(crate) stream_window: u32,
 }
 

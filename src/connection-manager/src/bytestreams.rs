@@ -1,7 +1,7 @@
 //! The sockets of the SOCKS5 proxy (XEP-0065). The routers' module `proxy` pairs them.
 //!
 //! The party that connects second drives the stream. It reads from and writes to the first party's socket by requests, which go through
-//! a router if that socket is at another manager. One request per direction is in flight, so the slower side sets the pace.
+//! a router if that socket is at another manager. One request per direction is in flight, which gives backpressure.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -25,15 +25,17 @@ const INTERNAL: &str = "urn:vesta:proxy";
 const CHUNK_BYTES: usize = 64 * 1024;
 /// How long a connection may wait for its activation.
 const PAIRING: Duration = Duration::from_secs(60);
-/// How long a stream may carry nothing in either direction.
+/// How long a stream may be idle in both directions.
 const IDLE: Duration = Duration::from_secs(300);
-/// The most connections of one address (P7).
+/// Maximum connections per address (P7).
 const PER_ADDRESS_MAX: usize = 32;
-/// A request is one of these, the socket's number, and for a write the bytes. No bytes mean the end. No XML begins like this.
+/// Request kinds. A request is the kind byte, the socket's number and, for a write, the data. Empty data means end of stream. No XML begins
+/// with these bytes.
 const READ: u8 = 0;
 const WRITE: u8 = 1;
 
-/// Bytes to write, or none for a read, and where the response goes. A response is one byte and the bytes read. An empty one is a failure.
+/// The data to write (empty for a read) and the response channel. A response is one byte followed by the data read. An empty response means
+/// failure.
 type Operation = (Bytes, oneshot::Sender<Bytes>);
 
 #[derive(Debug, Default)]
@@ -43,7 +45,7 @@ pub(crate) struct Bytestreams {
     addresses: Mutex<HashMap<IpAddr, usize>>,
 }
 
-/// One connection's entries in the tables.
+/// Removes a connection from `sockets` and from its address's count when dropped.
 struct Entry<'a>(&'a Bytestreams, IpAddr, u64);
 
 impl Drop for Entry<'_> {
@@ -69,7 +71,7 @@ impl Bytestreams {
         response.await.unwrap_or_default()
     }
 
-    /// Serves one connection. Whatever fails closes it, which is all that the protocol can say.
+    /// Serves one connection. Any failure closes it without an error reply.
     pub(crate) async fn serve(&self, shared: &Arc<Shared>, mut stream: TcpStream, client: IpAddr) -> Option<()> {
         shared.admission.check_request(client, true, Instant::now()).ok()?;
         let (_slot, number, client) = (shared.admission.reserve()?, crate::random::number(), network_of(client));
@@ -145,7 +147,7 @@ impl Bytestreams {
             loop {
                 let mut request = header(WRITE);
                 request.reserve(CHUNK_BYTES);
-                // A broken connection ends the direction too, so that the other party learns of it.
+                // Treat a read error as end of stream, so that the other party is notified.
                 let count = reader.read_buf(&mut request).await.unwrap_or(0);
                 ask(request.freeze()).await?;
                 if count == 0 {

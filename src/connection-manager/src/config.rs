@@ -24,7 +24,7 @@ pub struct Config {
     pub direct_tls: Vec<SocketAddr>,
     /// The HTTP listeners and what they serve.
     pub web: crate::web::WebConfig,
-    /// Streams with other servers and components. `None`: there are none.
+    /// Streams with other servers and components. `None` disables them.
     pub peers: Option<crate::peers::PeersConfig>,
     /// Listen addresses of the SOCKS5 proxy (XEP-0065).
     pub bytestreams: Vec<SocketAddr>,
@@ -44,17 +44,17 @@ pub struct Config {
     pub require_tls: bool,
     /// Whether in-band registration is offered before authentication (XEP-0077).
     pub registration: bool,
-    /// What each virtual host's modules offer, by domain.
+    /// The stream features that each virtual host's modules offer, by domain.
     pub host_offers: BTreeMap<String, HostOffer>,
     /// The CAs of client certificates, by the domains that accept them.
     pub client_cas: BTreeMap<String, crate::ClientCa>,
-    /// The session slot that each feature of Bind 2 sets, by its namespace.
+    /// The session flag that each Bind 2 feature sets, by the feature's namespace.
     pub bind_flags: BTreeMap<String, u16>,
     /// Resource and rate limits for peers.
     pub limits: LimitsConfig,
     /// Keepalives and timeouts for idle peers.
     pub liveness: LivenessConfig,
-    /// Whether clients may resume their sessions.
+    /// The settings for session resumption.
     pub resumption: Resumption,
     /// Timeout for a request to a router, after which the client is told to retry later. It should be longer than a database failover and
     /// shorter than [`LimitsConfig::authentication_timeout`], which closes the stream.
@@ -97,7 +97,7 @@ impl Config {
     }
 }
 
-/// Where certificates come from.
+/// The sources of TLS certificates.
 #[derive(Clone, Debug)]
 pub struct TlsConfig {
     /// Certificates from files. A host without one gets a self-signed one.
@@ -113,13 +113,13 @@ pub struct TlsConfig {
 pub struct HostCertificate {
     /// The virtual host, as in [`Config::hosts`].
     pub host: String,
-    /// PEM file with the host's certificate first and the chain behind it.
+    /// PEM file with the host's certificate, followed by its chain.
     pub certificate: PathBuf,
     /// PEM file with the private key.
     pub key: PathBuf,
 }
 
-/// Whether clients may resume their sessions (XEP-0198 §5).
+/// The settings for session resumption (XEP-0198 §5).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resumption {
     /// How long a session stays resumable after its connection is lost. A client may request less. Zero disables resumption. For this
@@ -178,7 +178,7 @@ pub struct LimitsConfig {
     pub ban: Duration,
     /// Accounts that one address may register per hour (XEP-0077). 0: no limit.
     pub registrations_per_hour: u32,
-    /// Whether that limit also applies to loopback addresses.
+    /// Whether `registrations_per_hour` also applies to loopback addresses.
     pub limit_loopback_registrations: bool,
     /// Maximum bytes queued for a client that does not read. Exceeding it ends the stream with `resource-constraint` (T61).
     pub outgoing_bytes: usize,

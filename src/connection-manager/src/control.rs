@@ -1,4 +1,4 @@
-//! What administration can read and change in a running connection manager.
+//! The administration interface of a running connection manager.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use crate::connection::Shared;
 use crate::manager::certificate_names;
 use crate::{Config, TlsError};
 
-/// See [`Handle::control`](crate::Handle::control).
+/// Changes the hosts and bans of a running manager, and sends its reports. Created by [`Handle::control`](crate::Handle::control).
 #[derive(Clone, Debug)]
 pub struct Control {
     pub(crate) shared: Arc<Shared>,
@@ -20,15 +20,15 @@ pub struct Control {
 }
 
 impl Control {
-    /// Sends a report to every linked router, and returns their responses. `None` if all of them are too old for that.
+    /// Sends a report to every linked router, and returns their responses. `None` if no router's protocol version supports reports.
     pub async fn report(&self, report: Bytes) -> Option<Vec<Bytes>> {
         self.shared.uplink.report_to_routers(report).await
     }
 
-    /// Takes the virtual hosts, their features and their certificates from `config`. Its other values are ignored.
+    /// Reloads the virtual hosts, their features and their certificates from `config`. Other settings are ignored.
     ///
     /// # Errors
-    /// A new host's certificate cannot be loaded. Nothing has changed then.
+    /// Fails without changing anything if a new host's certificate cannot be loaded.
     pub fn set_hosts(&self, config: &Config) -> Result<(), TlsError> {
         self.shared.certificates.set_hosts(&config.tls, &certificate_names(config))?;
         self.shared.set_hosts(config);

@@ -2,8 +2,8 @@
 //! managers and the routers see a steady rate of reconnects instead of a burst.
 //!
 //! ```text
-//! SIGTERM ─► not ready, still accepting ─► accepts no more; waves ─► waits until the sessions go on elsewhere ─► links end
-//!            └──────── settle ────────┘                     └────────────── within ──────────────────────────┘
+//! SIGTERM ─► not ready, still accepting ─► stops accepting; waves ─► waits for the sessions to resume elsewhere ─► links end
+//!            └──────── delay ─────────┘                     └────────────── timeout ─────────────────────────┘
 //! ```
 //!
 //! Every stream ends with `<system-shutdown/>` and its end tag (RFC 6120 §4.9.3.20), whether or not its session is resumable. A resumable
@@ -33,13 +33,13 @@ use crate::uplink::session::Session;
 pub struct Leaving {
     /// The hard limit on the whole drain.
     pub within: Duration,
-    /// How long new connections are still accepted, so that the load balancer can notice the drain. At most half of `within`.
+    /// How long new connections are still accepted, so that the load balancer can notice the drain. At most half of `timeout`.
     pub settle: Duration,
 }
 
 /// The number of waves in a drain.
 const WAVES: u32 = 50;
-/// The fraction of the time after settling that the waves span. The rest lets the last clients reconnect elsewhere.
+/// The fraction of the time after the delay that the waves span. The rest lets the last clients reconnect elsewhere.
 const SPREAD: f64 = 0.7;
 /// The fraction of the total time reserved for closing the remaining streams and the router links.
 const RESERVE: f64 = 0.1;

@@ -14,7 +14,7 @@
 //! | `acme`, `shared_state` | certificates from an ACME server; values and leases that all managers share |
 //! | [`reputation`] | per-address records, local to one manager or shared by all |
 //! | `uplink` | links to routers, and the sessions on them |
-//! | `sweeper`, `drain`, `stranded` | idle peers, draining, and clients whose routers are unreachable |
+//! | `sweeper`, `drain`, `leaderless` | idle peers, draining, and clients whose routers are unreachable |
 
 mod acme;
 mod budgets;

@@ -65,8 +65,8 @@ pub struct Addresses {
 
 impl ConnectionManager {
     /// Starts a connection manager: reads certificates, opens the listeners and connects to the routers. Clients are accepted immediately,
-    /// but are told to retry later until a router answers. `shared` is the reputation store common to all connection managers of a
-    /// cluster. Without it, limits apply to this manager alone.
+    /// but are told to retry later until a router answers. `shared_reputation` is the store common to all connection managers of a cluster.
+    /// Without it, limits apply to this manager alone.
     ///
     /// # Errors
     /// See [`StartError`].
@@ -158,7 +158,7 @@ fn addresses(listeners: &[Listener]) -> Addresses {
     }
 }
 
-/// A running connection manager. Stop it with [`Handle::leave`] or [`Handle::shutdown`].
+/// A running connection manager. Stop it with [`Handle::drain`] or [`Handle::shutdown`].
 #[derive(Debug)]
 pub struct Handle {
     shared: Arc<Shared>,
@@ -195,7 +195,7 @@ impl Handle {
         &self.addresses
     }
 
-    /// Returns the readiness check. The manager is ready if it is not leaving and the shard leaders are known and linked. At first this
+    /// Returns the readiness check. The manager is ready if it is not draining and the shard leaders are known and linked. At first this
     /// requires all shards. Later most are enough, because a leaderless shard is equally unavailable from every other manager.
     pub fn readiness(&self) -> impl Fn() -> bool + Send + Sync + 'static {
         let (shared, leaving, acme) = (self.shared.clone(), self.leaving.clone(), self.acme.clone());
@@ -214,7 +214,7 @@ impl Handle {
         self.shared.uplink.complete().await;
     }
 
-    /// The means to change it at run time.
+    /// Returns the interface for changing hosts and bans at run time.
     pub fn control(&self) -> crate::Control {
         crate::Control { shared: self.shared.clone(), acme: self.acme.clone() }
     }
@@ -267,7 +267,7 @@ impl Handle {
         move || certificates.expiries()
     }
 
-    /// A function that does [`Handle::reload_certificates`].
+    /// Returns a function that reloads changed certificates, like [`Handle::reload_certificates`].
     pub fn certificate_reloader(&self) -> impl Fn() + Send + Sync + 'static {
         let certificates = self.shared.certificates.clone();
         move || certificates.reload_changed()

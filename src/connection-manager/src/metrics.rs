@@ -23,7 +23,7 @@ pub(crate) static ROUTER_LINK: Queue =
 /// The connection manager's bounded queues (P7).
 pub static QUEUES: [&Queue; 4] = [&CLIENT_WINDOW, &CLIENT_OUTPUT, &LOGIN, &ROUTER_LINK];
 
-/// A message that arrives this much before it was sent shows that the nodes' clocks differ.
+/// If a message's arrival time is this much earlier than its send time, the nodes' clocks count as skewed.
 const CLOCK_SKEW: Duration = Duration::from_millis(50);
 const STANZA_KINDS: [&str; 3] = ["message", "presence", "iq"];
 
@@ -89,7 +89,7 @@ pub struct ByTransport {
 /// The outcome of a handshake or an authentication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 pub enum ResultLabel {
-    /// Well.
+    /// The handshake or authentication succeeded.
     Success,
     /// The peer is at fault.
     Failure,
@@ -149,7 +149,7 @@ pub struct ByLimit {
 /// The label of refused resumptions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ByReason {
-    /// Why it was refused.
+    /// Why the resumption was refused.
     pub reason: &'static str,
 }
 

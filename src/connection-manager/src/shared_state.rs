@@ -11,7 +11,7 @@ use crate::random::hex;
 const SUBDOMAIN: &str = "shared-state";
 const NAMESPACE: &str = "urn:vesta:shared-state";
 
-/// The state, which is stored with the first virtual host.
+/// Access to the shared values and leases, which are stored under the first virtual host.
 #[derive(Clone, Copy)]
 pub(crate) struct SharedState<'a> {
     shared: &'a Shared,
@@ -26,12 +26,12 @@ impl<'a> SharedState<'a> {
         Ok(self.call(key, Element::new(NAMESPACE, "get")).await?.map(|value| value.text()))
     }
 
-    /// An empty value removes the key.
+    /// Stores a value. An empty value removes the key.
     pub(crate) async fn put(self, key: &str, value: &str) -> Result<(), StanzaError> {
         self.call(key, Element::new(NAMESPACE, "put").with_text(value)).await.map(drop)
     }
 
-    /// Takes a lease, unless one is running. It can be neither renewed nor returned, so it also limits how often a job is attempted.
+    /// Acquires a lease unless one is active. A lease can be neither renewed nor released, so it also limits how often a job is attempted.
     pub(crate) async fn lease(self, key: &str, duration: Duration) -> Result<bool, StanzaError> {
         let request = Element::new(NAMESPACE, "lease")
             .with("holder", hex(&crate::random::bytes::<8>()))

@@ -1,4 +1,4 @@
-//! What a replica does with a Raft entry that it cannot decode.
+//! Stops the router when a replica cannot decode a Raft entry.
 
 /// Exits, because skipping an undecodable entry would make this replica diverge.
 pub(crate) fn exit(error: &dyn std::fmt::Display) -> ! {

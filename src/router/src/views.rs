@@ -1,4 +1,4 @@
-//! What the administration layer sees of a router's sessions and queues.
+//! Gives the administration layer access to a router's sessions and peer queues.
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -13,20 +13,20 @@ use crate::shard::state::Record;
 
 /// A session of a shard that this router leads.
 pub struct SessionView<'a> {
-    /// The session.
+    /// The engine's record of the session.
     pub session: &'a Session,
-    /// The name of its connection manager.
+    /// The name of the session's connection manager.
     pub manager: &'a str,
-    /// Its shard.
+    /// The shard of the session's account.
     pub shard: ShardId,
-    /// Whether it has stream management with resumption.
+    /// Whether the session has enabled stream management with resumption.
     pub is_resumable: bool,
-    /// Whether it has lost its connection and awaits resumption.
+    /// Whether the session has lost its connection and awaits resumption.
     pub is_detached: bool,
 }
 
 impl Router {
-    /// Visits the sessions of the shards that this router leads, or those of one account. A shard is locked meanwhile.
+    /// Visits the sessions of the shards that this router leads, or those of one account. Each shard is locked while it is visited.
     pub fn visit_sessions(&self, account: Option<&BareJid>, mut visit: impl FnMut(SessionView<'_>)) {
         let leaders = match account {
             Some(account) => self.leading(shard_of(account.as_str(), self.shards())).into_iter().collect(),

@@ -21,8 +21,8 @@ pub(super) fn write_error(out: &mut Vec<u8>, error: &StreamError) {
     out.extend_from_slice(END_TAG);
 }
 
-/// Sends `last`, closes our side and waits for the peer to close, all within `timeout`. Closing a socket with unread input would reset it,
-/// and the peer would never read the error.
+/// Sends `final_bytes`, closes our side and waits for the peer to close, all within `timeout`. Closing a socket with unread input would
+/// reset it, and the peer would never read the error.
 pub(super) async fn close(transport: Transport, last: Vec<u8>, timeout: Duration) {
     // The result is irrelevant, because the connection is closed either way.
     let _ = tokio::time::timeout(timeout, say_and_wait(transport, last)).await;

@@ -55,7 +55,7 @@ impl Established {
         Self { shared, transport, handle, input, output: Output::default(), _admitted: admitted }
     }
 
-    /// Serves the stream to its end.
+    /// Returns the future that serves the stream until it ends.
     pub(super) fn run(self) -> Serving {
         Serving::Established(self)
     }
@@ -128,7 +128,7 @@ impl Future for Serving {
 mod tests {
     use super::*;
 
-    /// Every session holds one such task for its whole lifetime.
+    /// Every session holds a `SessionTask` for its whole lifetime.
     #[test]
     fn the_task_of_an_idle_session_stays_small() {
         let bytes = size_of::<Serving>();

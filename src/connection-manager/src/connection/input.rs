@@ -31,8 +31,8 @@ thread_local! {
     static BUFFER: RefCell<Box<[u8]>> = RefCell::new(vec![0; BUFFER_BYTES].into());
 }
 
-/// Reads once into the thread-local buffer and passes the bytes to `take` before the buffer is reused. An empty slice means that the peer
-/// has closed.
+/// Reads once into the thread-local buffer and passes the bytes to `consume` before the buffer is reused. An empty slice means that the
+/// peer has closed.
 pub(crate) fn poll_read<R>(
     transport: &mut (impl AsyncRead + Unpin),
     cx: &mut Context<'_>,
@@ -191,7 +191,7 @@ fn handle(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<End> {
     }
 }
 
-/// Only messages are traced.
+/// Starts a trace for a message. Other stanzas and errors are not traced.
 fn begin_trace(stanza: &Envelope, sender: &Jid) -> Trace {
     if !matches!(stanza.kind, StanzaType::Message(_)) || stanza.kind.is_error() {
         return Trace::NONE;

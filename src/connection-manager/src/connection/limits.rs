@@ -1,4 +1,4 @@
-//! Admission: which connections are let in, and how their failed logins count (threats T10, T11).
+//! Admission control: decides which connections to accept, and counts their failed logins (threats T10, T11).
 
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
@@ -18,7 +18,7 @@ use crate::config::LimitsConfig;
 use crate::metrics::{ByTransport, LimitLabel, Metrics, TransportLabel};
 use crate::reputation::{Failures, Watch, network_of};
 
-/// Admits connections and counts them per address. [`Watch`] supplies the counts of the other connection managers.
+/// Admits connections and counts them per address. [`ReputationTracker`] supplies the counts of the other connection managers.
 #[derive(Debug)]
 pub(crate) struct Admission {
     limits: LimitsConfig,
@@ -35,7 +35,7 @@ struct Table {
     addresses: PerAddress,
 }
 
-/// An address is reported to the other connection managers once it uses 1/`BUSY_PART` of its connection limit.
+/// An address is reported to the other connection managers once it uses 1/`BUSY_DIVISOR` of its connection limit.
 const BUSY_PART: u32 = 32;
 /// Maximum number of addresses to report. The busiest are chosen.
 const BUSY_MAX: usize = 1024;
@@ -48,7 +48,7 @@ impl Admission {
         Arc::new(Self { limits, metrics, table: Mutex::new(table), registrations, watch, budgets })
     }
 
-    /// Who an address counts as in a pool. An exempt one has no share of its own.
+    /// The key of an address's quota in a pool: its network. `None` for an exempt address, which has no quota.
     pub(crate) fn party(&self, ip: IpAddr) -> Option<IpAddr> {
         (!is_in(&self.limits.exempt, ip)).then(|| network_of(ip))
     }
@@ -104,7 +104,7 @@ impl Admission {
         })
     }
 
-    /// Checks an HTTP request against the bans. One that costs a database read also counts against the address's connection rate.
+    /// Checks an HTTP request against the bans. A request that needs a database read also counts against the address's connection rate.
     pub(crate) fn check_request(&self, ip: IpAddr, is_costly: bool, now: Instant) -> Result<(), LimitLabel> {
         let network = network_of(ip);
         let limit = if is_in(&self.limits.exempt, ip) {
@@ -185,17 +185,17 @@ struct BeforeLogin {
 }
 
 impl Admitted {
-    /// As [`Admission::party`].
+    /// The key of this connection's quota in a pool, as in [`Admission::share_key`].
     pub(crate) fn party(&self) -> Option<IpAddr> {
         (!self.is_exempt).then_some(self.network)
     }
 
-    /// Where the connection's account appears when it has logged in.
+    /// The cell that receives the connection's account at login.
     pub(crate) fn future_account(&self) -> Arc<OnceLock<BareJid>> {
         self.before_login.as_ref().map(|it| it.account.clone()).unwrap_or_default()
     }
 
-    /// The connection no longer counts as a stranger's. `account` is a client's, or the address of a peer's queue.
+    /// Records the login and releases the connection's pre-login quota. `account` is a client's account, or the address of a peer's queue.
     pub(crate) fn logged_in(&mut self, account: &BareJid) {
         if let Some(before) = self.before_login.take() {
             before.account.get_or_init(|| account.clone());
@@ -239,7 +239,7 @@ impl Admitted {
         is_allowed
     }
 
-    /// The registration created no account, so it does not count.
+    /// Returns a registration to the address's quota, because it created no account.
     pub(crate) fn registration_failed(&self, now: Instant) {
         if self.has_registration_limit() {
             self.admission.registrations.lock().refund(self.network, now);

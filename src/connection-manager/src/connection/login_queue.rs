@@ -3,10 +3,10 @@
 //! Each login step needs a slot: a TLS handshake, a router request or a session start. If no slot is free, the step is queued. Later steps
 //! have priority, so started logins finish first. Resumptions go before new sessions, which cost the routers more. Clients are therefore
 //! served in sequence and in time, instead of all timing out together, and they wait before their first step, where they cost almost
-//! nothing. A client that would wait longer than [`LimitsConfig::login_wait`] is refused on arrival ([`LoginQueue::enter`]).
+//! nothing. A client that would wait longer than [`LimitsConfig::login_wait`] is refused on arrival ([`LoginQueue::admit`]).
 //!
 //! A step that stalls on its client or on an unresponsive router loses its slot (T8). That happens once it has held the slot for
-//! [`USUAL_TIMES`] times the recent average for such a step, and for at least [`HELD_MIN`].
+//! [`SLOT_TIME_FACTOR`] times the recent average for such a step, and for at least [`SLOT_TIME_MIN`].
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -142,8 +142,8 @@ impl LoginQueue {
         self.work_if(step, || Some(()), work).await
     }
 
-    /// As [`LoginQueue::work`], for work that a client can stall. Without a `permit`, its address is over its share of the places, and it
-    /// keeps its place only for [`HELD_OVER_SHARE`].
+    /// Like [`LoginQueue::run`], for work that a client can stall. If `permit` returns `None`, the client's address has exceeded its share
+    /// of the slots, and the work keeps its slot only for [`SLOT_TIME_OVER_SHARE`].
     pub(crate) async fn work_if<T, P>(
         &self,
         step: Step,
@@ -288,7 +288,7 @@ mod tests {
 
     /// Holds the only slot until the result is dropped.
     async fn occupied(login_queue: &LoginQueue) -> Place<'_> {
-        login_queue.place(Step::Handshake).await.expect("a place is free")
+        login_queue.place(Step::Handshake).await.expect("a slot is free")
     }
 
     #[tokio::test]
@@ -340,7 +340,7 @@ mod tests {
         assert_eq!(now.elapsed(), Duration::ZERO, "by a paused clock");
         let served = tasks.join_all().await.into_iter().filter(|is_served| *is_served).count();
         assert!((20..=21).contains(&served), "{served} of 200 were served");
-        assert_eq!(login_queue.enter(Step::Handshake).await, Ok(()), "the line is gone");
+        assert_eq!(login_queue.enter(Step::Handshake).await, Ok(()), "the queue is empty");
     }
 
     #[tokio::test(start_paused = true)]

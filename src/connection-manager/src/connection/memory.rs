@@ -19,7 +19,7 @@ pub(super) struct Memory {
 }
 
 impl Memory {
-    /// `limit` is in bytes. `None` uses the container's limit.
+    /// Creates a monitor for `limit` bytes. `None` uses the container's limit.
     pub(super) fn new(limit: Option<u64>) -> Self {
         Self { most: self::limit(limit).map(|bytes| bytes / 10 * 9), answer: Mutex::default() }
     }
@@ -39,7 +39,7 @@ impl Memory {
     }
 }
 
-/// The configured limit in bytes, or else the container's. Version 1 of control groups writes a huge number for none.
+/// The configured limit in bytes, or else the container's. cgroup v1 reports a huge number when there is no limit.
 pub(crate) fn limit(configured: Option<u64>) -> Option<u64> {
     configured.or_else(container).filter(|bytes| *bytes < 1 << 60)
 }
@@ -64,7 +64,7 @@ mod tests {
 
     #[test]
     fn memory_is_reported_low_when_usage_exceeds_the_limit() {
-        let taken = taken().expect("Linux tells");
+        let taken = taken().expect("Linux reports RssAnon");
         assert!(Memory::new(Some(taken / 2)).is_short(Instant::now()));
         assert!(!Memory::new(Some(taken * 100)).is_short(Instant::now()));
     }

@@ -107,12 +107,12 @@ impl Shared {
         })
     }
 
-    /// The virtual hosts, and what new streams are offered.
+    /// The virtual hosts and the stream features offered to new streams.
     pub(crate) fn offer(&self) -> Arc<Offer> {
         self.offer.load_full()
     }
 
-    /// Takes the hosts and their features from `config`, for new streams.
+    /// Reloads the hosts and their features from `config`. Only new streams are affected.
     pub(crate) fn set_hosts(&self, config: &Config) {
         self.host_offers.store(Arc::new(config.host_offers.clone()));
         self.client_cas.store(Arc::new(config.client_cas.clone()));
@@ -133,7 +133,7 @@ impl Shared {
         });
     }
 
-    /// Runs a TLS handshake in its turn.
+    /// Runs a TLS handshake once a login slot is free.
     pub(crate) async fn handshake<T>(
         &self,
         party: Option<std::net::IpAddr>,

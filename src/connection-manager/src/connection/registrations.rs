@@ -1,6 +1,6 @@
 //! The rate limit on in-band registration (XEP-0077): a token bucket per address that holds one hour's quota.
 //!
-//! Each connection manager counts by itself. An address is forgotten when its bucket is full again, so the table is bounded by the
+//! Each connection manager keeps its own counts. An address is removed when its bucket is full again, so the table is bounded by the
 //! accounts that can be created in an hour.
 
 use std::collections::HashMap;
@@ -37,7 +37,7 @@ impl Registrations {
         self.buckets.entry(network).or_insert_with(|| Bucket::new(rate, now)).try_take(rate, now)
     }
 
-    /// Returns a registration that created no account.
+    /// Returns a registration to the quota of `network`, because it created no account.
     pub(super) fn refund(&mut self, network: IpAddr, now: Instant) {
         if let Some(bucket) = self.buckets.get_mut(&network) {
             bucket.take(self.rate, -1.0, now);

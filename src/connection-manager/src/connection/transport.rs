@@ -23,7 +23,7 @@ pub(crate) enum Encryption {
     External,
 }
 
-/// The stream error that a failed read carries, if the client has broken the rules of its framing.
+/// Extracts the stream error from a read that failed because the client violated WebSocket framing.
 pub(super) fn framing_error(error: &io::Error) -> Option<StreamError> {
     error.get_ref()?.downcast_ref().cloned()
 }
@@ -34,7 +34,7 @@ pub(crate) enum Transport {
     Tcp(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
     WebSocket(Box<WebSocket>),
-    /// A BOSH session, or a simulation.
+    /// An in-memory pipe, for a BOSH session or a simulation.
     Memory(tokio::io::DuplexStream),
 }
 
@@ -60,7 +60,7 @@ impl Transport {
         }
     }
 
-    /// Tells a framing that buffers whole elements how large they may be.
+    /// Sets the maximum element size for WebSocket, which buffers whole elements. Other transports ignore it.
     pub(super) fn set_element_limit(&mut self, bytes: usize) {
         if let Transport::WebSocket(stream) = self {
             stream.set_message_limit(bytes);

@@ -10,7 +10,7 @@ use vesta_xmpp::Envelope;
 
 use crate::Rate;
 
-/// What a listener's peers speak.
+/// The kind of peer that a listener accepts, and how TLS starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Listening {
     /// Servers, with STARTTLS.
@@ -23,15 +23,15 @@ pub enum Listening {
     ComponentTls,
 }
 
-/// Who owns which domain, and what they may do.
+/// Tells local domains from remote ones, and supplies the federation policy for each.
 pub trait Domains: std::fmt::Debug + Send + Sync {
-    /// Whether it is a virtual host, a service or a component.
+    /// Whether `domain` is a virtual host, a service or a component of this server.
     fn is_ours(&self, domain: &str) -> bool;
 
-    /// Whether it is another server's, and federation with it is allowed.
+    /// Whether `domain` belongs to another server with which federation is allowed.
     fn is_remote(&self, domain: &str) -> bool;
 
-    /// Whether that server may have an invalid certificate, and then prove its domain by dialback.
+    /// Whether the server of `domain` may present an invalid certificate and authenticate by dialback instead.
     fn allows_dialback(&self, domain: &str) -> bool;
 
     /// The stanzas that a component gets when it connects. `None` if the domain is not a component's.
@@ -49,24 +49,24 @@ pub struct Route {
     pub is_direct_tls: bool,
 }
 
-/// Listeners and policy.
+/// The listeners, policy and limits for streams with other servers and components.
 #[derive(Clone, Debug)]
 pub struct PeersConfig {
     /// The listen addresses.
     pub listeners: Vec<(Listening, SocketAddr)>,
-    /// The domains.
+    /// The local domains and the federation policy.
     pub domains: Arc<dyn Domains>,
     /// The CAs that other servers' certificates must chain to.
     pub trust: super::Trust,
-    /// Replace DNS for a domain and its subdomains.
+    /// Static routes, each of which replaces DNS for a domain and its subdomains.
     pub routes: BTreeMap<String, Route>,
-    /// Private address ranges that DNS may lead to.
+    /// Private address ranges that may be contacted when DNS resolves to them.
     pub private_ranges: Vec<IpNet>,
-    /// The largest stanza.
+    /// Maximum stanza size, in bytes.
     pub stanza_bytes: usize,
-    /// Stanzas per stream from another server. Beyond that, it is read more slowly.
+    /// Stanza rate per stream from another server, above which the stream is throttled.
     pub stanza_rate: Rate,
-    /// Likewise, bytes.
+    /// Byte rate per stream from another server, above which the stream is throttled.
     pub byte_rate: Rate,
     /// A stream with another server is closed after this time without a stanza.
     pub idle_timeout: Duration,

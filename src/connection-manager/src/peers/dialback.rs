@@ -9,7 +9,7 @@ use super::{Env, domain, outgoing, queue_of};
 
 pub(super) const NAMESPACE: &str = "jabber:server:dialback";
 
-/// Many servers recognise these elements only with the prefix `db`.
+/// Writes a dialback element with the prefix `db`, because many servers recognise no other form.
 fn write(xml: &mut Xml, name: &str, (from, to): (&str, &str), id: Option<&str>, verdict: Option<bool>, key: &str) {
     xml.write(&format!("<db:{name}"));
     let verdict = verdict.map(|is_valid| if is_valid { "valid" } else { "invalid" });
@@ -48,14 +48,14 @@ pub(super) async fn prove(xml: &mut Xml, local: &str, remote: &str, key: &str) -
     }
 }
 
-/// A request from the peer: `result` to be authenticated, or `verify` to check a key of this side.
+/// A dialback request from the peer: `result` asks to be authenticated, and `verify` asks this server to check one of its own keys.
 pub(super) struct Request {
     pub(super) local: String,
     pub(super) remote: String,
     /// The stream id that a `verify` asks about.
     verified_id: Option<String>,
     key: String,
-    /// Whether the peer's certificate proves the domain anyway (XEP-0344).
+    /// Whether the peer's certificate already authenticates the domain (XEP-0344).
     pub(super) is_certified: bool,
 }
 
@@ -97,7 +97,7 @@ impl Request {
         self.verified_id.is_none()
     }
 
-    /// `stream_id` is that of the stream that the request came on, and `party` its address.
+    /// Returns the request and whether its key is valid. `stream_id` and `share_key` identify the requesting stream and its address.
     pub(super) async fn check(self, env: Env, stream_id: String, party: Option<std::net::IpAddr>) -> (Self, bool) {
         let check = async {
             match &self.verified_id {

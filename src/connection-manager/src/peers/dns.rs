@@ -1,4 +1,5 @@
-//! Finds a domain's server (RFC 6120 §3.2, XEP-0368) and connects to it (RFC 8305), but to no private address that the operator has not allowed (T56).
+//! Resolves a domain's server (RFC 6120 §3.2, XEP-0368) and connects to it (RFC 8305). Private addresses are refused unless the operator
+//! has allowed them (T56).
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -23,7 +24,7 @@ const STAGGER: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 pub struct Resolver(TokioResolver);
 
-/// A domain as DNS and certificates write it.
+/// Converts a domain to the ASCII form that DNS and certificates use.
 pub fn ascii(domain: &str) -> String {
     let bare = domain.trim_start_matches('[').trim_end_matches(']');
     idna::domain_to_ascii(bare).unwrap_or_else(|_| bare.to_owned())
@@ -33,7 +34,7 @@ impl Resolver {
     /// Reads the system's configuration.
     ///
     /// # Errors
-    /// It is missing or invalid.
+    /// The system's DNS configuration is missing or invalid.
     pub fn new() -> Result<Self, String> {
         let resolver = TokioResolver::builder_tokio().and_then(|mut builder| {
             let options = builder.options_mut();
@@ -68,7 +69,7 @@ impl Resolver {
         Ok(records.collect())
     }
 
-    /// A host's addresses. None if the name does not exist.
+    /// Resolves a host's addresses. The list is empty if the name does not exist.
     ///
     /// # Errors
     /// DNS does not answer.
@@ -83,7 +84,7 @@ impl Resolver {
         }
     }
 
-    /// The places to try, in the order of RFC 2782.
+    /// The endpoints to try for a domain, in the order of RFC 2782.
     pub(super) async fn routes(&self, domain: &str, steps: &mut Vec<String>) -> Result<Vec<Route>, Broken> {
         let fallback = vec![Route { host: format!("{}.", ascii(domain)), port: 5269, is_direct_tls: false }];
         if ascii(domain).parse::<IpAddr>().is_ok() {
@@ -106,7 +107,7 @@ impl Resolver {
                 Err(Broken::NoServer(format!("{domain} says in DNS that it does not federate")))
             };
         }
-        // Exponential waiting times give each record the first place in proportion to its weight.
+        // Weighted shuffle: with exponentially distributed keys, a record comes first with a probability proportional to its weight.
         records.sort_by_cached_key(|(priority, weight, _)| {
             (*priority, (-crate::random::fraction().ln() * 1e9 / (f64::from(*weight) + 0.01)) as u64)
         });

@@ -7,7 +7,7 @@
 //! | `tls`, [`dns`] | certificates; finding and reaching a domain's server |
 //! | `incoming`, `outgoing`, `component` | the three negotiations |
 //! | `session`, `dialback` | an established stream |
-//! | `sender`, `receiver` | its two directions |
+//! | `sender`, `receiver` | the outbound and inbound directions of an established stream |
 
 mod component;
 mod config;
@@ -41,9 +41,9 @@ use crate::Config;
 use crate::connection::Shared;
 use crate::metrics::TransportLabel;
 
-/// From the first byte to authentication, and for a request to a router.
+/// Timeout from a stream's first byte to its authentication. Also the timeout of a request to a router.
 const NEGOTIATION_TIMEOUT: Duration = Duration::from_secs(60);
-/// Outgoing connections that are being set up at a time.
+/// Maximum number of concurrent outgoing connection attempts.
 const DIALS_MAX: usize = 512;
 
 #[derive(Debug)]
@@ -61,17 +61,17 @@ impl Peers {
         Self { config, resolver, dials: Semaphore::new(DIALS_MAX), stop, tasks }
     }
 
-    /// Takes a new policy. Listeners stay as they are.
+    /// Reloads the policy from `config`. The listeners do not change.
     pub(crate) fn configure(&self, config: &Config) {
         if let Some(peers) = &config.peers {
             self.config.store(Some(Arc::new(peers.clone())));
         }
     }
 
-    /// Closes all streams in order. Their queues go to other connection managers.
+    /// Closes all peer streams gracefully. Other connection managers take over their queues.
     pub(crate) async fn stop(&self) {
         if self.config.load().is_some() {
-            // So that the presence of the sessions that have just ended still gets out.
+            // Wait, so that the unavailable presence of the sessions that have just ended is still sent.
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
         self.stop.cancel();
@@ -84,7 +84,7 @@ impl Peers {
     }
 }
 
-/// What every step of a stream needs.
+/// The shared state and the configuration snapshot that a peer stream uses.
 #[derive(Clone)]
 struct Env {
     shared: Arc<Shared>,
@@ -96,7 +96,7 @@ impl Env {
         Some(Self { shared: shared.clone(), config: shared.peers.config.load_full()? })
     }
 
-    /// The dialback key or the component's handshake for a stream id.
+    /// Asks a router for the dialback key or the component's handshake value for a stream id.
     async fn key(&self, queue: &BareJid, stream_id: &str) -> Result<String, Broken> {
         let reply =
             self.shared.uplink.call_queue(queue, NEGOTIATION_TIMEOUT / 2, |_| PeerCall::Key(stream_id.into())).await;
@@ -112,7 +112,7 @@ impl Env {
     }
 }
 
-/// A prepared domain, if the text is one.
+/// Parses and normalizes a domain. `None` if the text is not a domain-only JID.
 fn domain(text: Option<&str>) -> Option<String> {
     Jid::parse(text?).ok().filter(Jid::is_domain).map(|jid| jid.domain().to_owned())
 }
@@ -167,7 +167,7 @@ pub(crate) async fn serve_dials(shared: Arc<Shared>) {
                 Err(error) => {
                     steps.push(format!("failed: {error}"));
                     let (steps, is_permanent): (Arc<str>, _) = (steps.join("\n").into(), error.is_permanent());
-                    // Without an answer, the router gives the attempt up by itself.
+                    // Ignore the result: if the report is lost, the router times the attempt out.
                     shared
                         .uplink
                         .call_queue(&queue, Duration::from_secs(10), |_| PeerCall::Failed {

@@ -1,4 +1,4 @@
-//! Opens a stream to another server. Each step is noted for `vesta ctl federation test`.
+//! Opens a stream to another server. Each step is recorded for `vesta ctl federation test`.
 
 use base64::Engine as _;
 use vesta_xmpp::stream_error::StreamCondition;
@@ -96,14 +96,14 @@ pub(super) async fn open(env: &Env, local: &str, remote: &str, steps: &mut Vec<S
             Err(error) => errors.push(error),
         }
     }
-    // The failure is permanent only if it is so at every route.
+    // The failure is permanent only if every route failed permanently.
     Err(errors.into_iter().max_by_key(|error| !error.is_permanent()).unwrap_or(Broken::Closed))
 }
 
 pub(super) async fn connect(env: &Env, queue: &BareJid, steps: &mut Vec<String>) -> Result<(Xml, Terms), Broken> {
     let (local, remote) = (queue.local().unwrap_or_default(), queue.domain());
     let Opened { mut xml, id, mut features, has_valid_certificate } = open(env, local, remote, steps).await?;
-    // With an invalid certificate, only DNS vouches for the peer. Its own stanzas must then come by dialback.
+    // With an invalid certificate, only DNS authenticates the peer. It must then send its own stanzas on a stream verified by dialback.
     let is_bidi = has_valid_certificate && features.child(BIDI_FEATURE, "bidi").is_some();
     if is_bidi {
         xml.send(&Element::new(BIDI, "bidi"));

@@ -1,5 +1,5 @@
 //! The inbound direction of a stream: checks addresses (T55), and submits stanzas one batch at a time, so that they stay in order
-//! when a batch is repeated.
+//! when a batch is retransmitted.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use super::session::Terms;
 use super::xml::Broken;
 use super::{Env, NEGOTIATION_TIMEOUT};
 
-/// The stream is not read while this many stanzas or bytes wait (P7).
+/// Reading pauses while this many stanzas or bytes await submission to a router (P7).
 const WAITING_MAX: (usize, usize) = (512, 1 << 20);
 
 pub(super) struct Receiver {
@@ -24,10 +24,10 @@ pub(super) struct Receiver {
     pub(super) next_id: Option<String>,
     waiting: Vec<(IngressId, Arc<Envelope>)>,
     bytes: usize,
-    /// The peer's stanzas that were read, and those that are stored or delivered.
+    /// The number of stanzas read from the peer. `accepted` counts those that are stored or delivered.
     pub(super) read: u64,
     pub(super) accepted: u64,
-    /// `read` when stream management began.
+    /// The value of `read` when stream management began.
     uncounted: u64,
 }
 
@@ -40,7 +40,7 @@ impl Receiver {
         self.uncounted = self.read;
     }
 
-    /// XEP-0198's `h`.
+    /// The number of handled stanzas to report in an ack (`h` in XEP-0198).
     pub(super) fn handled(&self) -> u32 {
         self.accepted.saturating_sub(self.uncounted) as u32
     }
@@ -82,7 +82,7 @@ impl Receiver {
         self.waiting.push((key.map_or(ingress(self.stream, self.sequence), |key| ingress(key, 1)), Arc::new(stanza)));
     }
 
-    /// Submits what waits. The future yields the count to accept, or `None` if no router has taken the batch.
+    /// Submits the pending stanzas to a router. The future yields the new value of `accepted`, or `None` if no router took the batch.
     pub(super) fn submit(&mut self, env: &Env, terms: &Terms) -> Option<BoxFuture<'static, Option<u64>>> {
         if self.waiting.is_empty() {
             self.accepted = self.read;

@@ -1,4 +1,4 @@
-//! The outbound direction of a stream: which batches of the queue are written, and which of them the peer has.
+//! The outbound direction of a stream: writes the queue's batches, and tracks which of them the peer has acknowledged.
 
 use std::collections::VecDeque;
 use std::io::Write;
@@ -18,9 +18,9 @@ pub(super) struct Sender {
     /// Stanzas that were written since stream management began, and those that the peer has acknowledged.
     sent: u64,
     acknowledged: u64,
-    /// Each unacknowledged batch, with `sent` after it.
+    /// Each unacknowledged batch's number, with the value of `sent` after it was written.
     batches: VecDeque<(u64, u64)>,
-    /// The last stored message that was written. A new leader sends it again if the acknowledgement has not reached the database.
+    /// The queue position of the last stored message written. A new leader resends that message if the ack has not reached the database.
     position: u64,
 }
 
@@ -59,7 +59,7 @@ impl Sender {
             self.position = self.position.max(queued.position);
             let start = out.len();
             if let Some(id) = queued.id.filter(|_| terms.has_ids) {
-                write!(out, "<id xmlns='{IDS}' value='{id:x}'/>").expect("a vector takes any bytes");
+                write!(out, "<id xmlns='{IDS}' value='{id:x}'/>").expect("writing to a vector cannot fail");
             }
             queued.stanza.write(out, None);
             if terms.peer_stanza_bytes.is_some_and(|limit| out.len() - start > limit) {
@@ -79,18 +79,18 @@ impl Sender {
         too_large
     }
 
-    /// Without stream management, a stanza counts as delivered once the socket has it.
+    /// Marks all written stanzas as acknowledged. Without stream management, a stanza counts as delivered once the socket has it.
     pub(super) fn flushed(&mut self) {
         self.advance(self.sent);
     }
 
-    /// Stream management begins. Stanzas that were written before do not count.
+    /// Resets the counts when stream management begins. Stanzas that were written earlier do not count.
     pub(super) fn begin_counting(&mut self) {
         self.flushed();
         (self.sent, self.acknowledged) = (0, 0);
     }
 
-    /// The peer's `<a/>`.
+    /// Applies the peer's `<a/>`. Fails if it acknowledges more stanzas than were sent.
     pub(super) fn acknowledge(&mut self, handled: u32) -> Result<(), StreamCondition> {
         let count = self.acknowledged + u64::from(handled.wrapping_sub(self.acknowledged as u32));
         if count > self.sent {

@@ -25,10 +25,10 @@ use super::{Env, NEGOTIATION_TIMEOUT, queue_of};
 use crate::connection::limits::Admitted;
 use crate::metrics::LimitLabel;
 
-/// XEP-0288.
+/// The namespace of bidirectional streams (XEP-0288).
 pub(super) const BIDI: &str = "urn:xmpp:bidi";
 pub(super) const BIDI_FEATURE: &str = "urn:xmpp:features:bidi";
-/// Vesta's extension: `<id/>` precedes a message, so that the receiver recognises it on another stream.
+/// The namespace of Vesta's extension in which `<id/>` precedes a message, so that the receiver can deduplicate it across streams.
 pub(super) const IDS: &str = "urn:vesta:federation";
 
 const TICK: Duration = Duration::from_secs(20);
@@ -37,10 +37,10 @@ const KEEPALIVE: Duration = Duration::from_secs(120);
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the peer has to send its end tag after this side's.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Authenticated domains, and dialback requests in progress, per stream.
+/// Per-stream limits on authenticated domains and on dialback requests in progress.
 const SENDERS_MAX: usize = 64;
 const DIALBACKS_MAX: usize = 8;
-/// The stream is not read while the peer leaves this much unread.
+/// Reading pauses while this many bytes are waiting to be written to the peer.
 const OUTPUT_MAX: usize = 8 << 20;
 const ANONYMOUS_OUTPUT_MAX: usize = 8 << 10;
 
@@ -52,11 +52,11 @@ pub(super) struct Terms {
     pub(super) is_incoming: bool,
     /// The domains that the peer may send from.
     pub(super) senders: Vec<String>,
-    /// Whether the stream serves the queue.
+    /// Whether the stream sends the queue's stanzas to the peer.
     pub(super) sends: bool,
-    /// Whether it will, once it is clear whether the peer enables stream management.
+    /// Whether the stream will start sending once it is known whether the peer enables stream management.
     pub(super) may_send: bool,
-    /// This side has sent `<enable/>`.
+    /// Whether this side has sent `<enable/>` and awaits the answer.
     pub(super) awaits_management: bool,
     pub(super) has_ids: bool,
     pub(super) peer_stanza_bytes: Option<usize>,
@@ -64,7 +64,7 @@ pub(super) struct Terms {
     pub(super) dialback: Option<(String, Chain)>,
     /// An element that the negotiation has read and left to the session.
     pub(super) first: Option<Element>,
-    /// Written after a component's `<handshake/>`.
+    /// The stanzas to write after a component's `<handshake/>`.
     pub(super) greeting: Option<Vec<Envelope>>,
 }
 
@@ -103,22 +103,22 @@ struct Session {
     sender: Sender,
     receiver: Receiver,
     is_managed: bool,
-    /// The count of stanzas at the peer's last `<r/>`, until it is answered in full.
+    /// The number of stanzas read at the peer's last `<r/>`. Cleared once all of them are acknowledged.
     requested: Option<u64>,
     submitting: Option<BoxFuture<'static, Option<u64>>>,
     polling: Option<BoxFuture<'static, Option<PeerReply>>>,
     dialbacks: FuturesUnordered<BoxFuture<'static, (Request, bool)>>,
     rates: [Bucket; 2],
     paused_until: Instant,
-    /// The last stanza in either direction, the last progress of the output, and the last keepalive.
+    /// The times of the last stanza in either direction, the last progress of the output, and the last keepalive.
     used_at: Instant,
     progressed_at: Instant,
     pinged_at: Instant,
-    /// Set once this side has sent its end tag.
+    /// The deadline for the peer's end tag. Set once this side has sent its own.
     closes_at: Option<Instant>,
 }
 
-/// `admitted` is `None` for a connection that this side has opened.
+/// Serves a negotiated stream until it ends. `admitted` is `None` for a connection that this side has opened.
 pub(super) async fn run(env: Env, xml: Xml, mut terms: Terms, admitted: Option<Admitted>) {
     let (stream, now) = (crate::random::number(), Instant::now());
     if terms.is_incoming {
@@ -158,7 +158,7 @@ impl Session {
         let (stop, mut tick) = (self.env.shared.peers.stop.clone(), Instant::now() + TICK);
         loop {
             let mut may_read = false;
-            // A component's stanzas wait until it has been told of its handshake.
+            // Do not read a component's stanzas until the reply to its handshake has been written.
             while !may_read
                 && self.receiver.has_room()
                 && self.xml.output.len() < if self.is_anonymous() { ANONYMOUS_OUTPUT_MAX } else { OUTPUT_MAX }
@@ -233,7 +233,7 @@ impl Session {
     fn polled(&mut self, reply: PeerReply) -> Result<(), Broken> {
         if reply.lease == 0 {
             self.terms.sends = false;
-            // A bidirectional stream stays, because the peer may be sending on it.
+            // A bidirectional stream stays open, because the peer may be sending on it.
             match self.terms.is_component() {
                 true => return Err(Broken::refused(StreamCondition::Conflict, "the component has too many instances")),
                 false if self.terms.senders.is_empty() => self.begin_closing(),
@@ -241,7 +241,7 @@ impl Session {
             }
             return Ok(());
         }
-        // Only now do stanzas reach this instance.
+        // Confirm a component's handshake only now that it holds a lease, so that stanzas can reach it.
         if let Some(greeting) = self.terms.greeting.take() {
             self.xml.write("<handshake/>");
             greeting.iter().for_each(|stanza| stanza.write(&mut self.xml.output, None));
@@ -258,11 +258,11 @@ impl Session {
     }
 
     fn item(&mut self, item: Item) -> Result<(), Broken> {
-        // Other elements count only by their bytes.
+        // Non-stanza elements count only against the byte rate.
         self.charge(usize::from(!matches!(item, Item::Element(_))), 0);
         match item {
             Item::Stanza(stanza) => self.receiver.receive(&self.env, &self.terms, stanza)?,
-            // Its sender's address may be the malformed part, so it cannot be answered.
+            // Drop the stanza without an error reply, because the sender's address may be the malformed part.
             Item::Rejected(rejected) if !self.terms.senders.is_empty() => {
                 tracing::debug!(peer = self.terms.queue.domain(), error = %rejected.error, "dropped a malformed stanza");
                 (self.receiver.read, self.receiver.next_id) = (self.receiver.read + 1, None);
@@ -300,7 +300,7 @@ impl Session {
             }
             _ if self.closes_at.is_some() && element.name() != "a" => {}
             _ => match Command::read(element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
-                // Prosody sends it after its first stanzas.
+                // Prosody sends `<enable/>` after its first stanzas.
                 Command::Enable { .. } if is_authenticated && !self.is_managed && self.terms.is_incoming => {
                     management::write_enabled(&mut self.xml.output, None);
                     self.receiver.begin_counting();
@@ -319,7 +319,7 @@ impl Session {
         Ok(())
     }
 
-    /// Reports what is accepted so far, and again later until the request is covered.
+    /// Answers a pending `<r/>` with the current count. The request stays pending until all stanzas before it are accepted.
     fn answer_request(&mut self) {
         if self.requested.is_some() && self.closes_at.is_none() {
             management::write_answer(&mut self.xml.output, self.receiver.handled());
@@ -350,7 +350,7 @@ impl Session {
         Ok(())
     }
 
-    /// Components are trusted, and have no rate limit.
+    /// Charges input to the rate limits, and pauses reading if one is exceeded. Components are trusted and never paused.
     fn charge(&mut self, stanzas: usize, bytes: usize) {
         let (now, [stanza_bucket, byte_bucket]) = (Instant::now(), &mut self.rates);
         let wait = stanza_bucket.take(self.env.config.stanza_rate, stanzas as f64, now);
@@ -388,7 +388,7 @@ impl Session {
         Ok(())
     }
 
-    /// Stanzas that the peer has sent meanwhile are still processed (RFC 6120 §4.4).
+    /// Sends this side's end tag. Stanzas that the peer has sent meanwhile are still processed (RFC 6120 §4.4).
     fn begin_closing(&mut self) {
         if self.is_managed {
             management::write_answer(&mut self.xml.output, self.receiver.handled());
@@ -413,10 +413,10 @@ impl Session {
                 },
                 _ => PeerCall::Poll(Poll { is_closed: true, is_rejected, ..self.sender.poll.clone() }),
             };
-            // Without an answer, the router gives the stream up by itself.
+            // Ignore the result: if the call is lost, the router times the stream out.
             self.env.shared.uplink.call_queue(&self.terms.queue, CLOSE_TIMEOUT, |_| call.clone()).await;
         }
-        // A peer without stream management will not send these again.
+        // Submit the remaining stanzas, because a peer without stream management will not resend them.
         while let Some(batch) = self.submitting.take().or_else(|| self.receiver.submit(&self.env, &self.terms)) {
             let Some(accepted) = batch.await else {
                 return tracing::warn!(queue = %self.terms.queue, "no router has taken a peer's last stanzas; they may be lost");

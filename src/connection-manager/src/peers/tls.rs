@@ -1,5 +1,5 @@
 //! TLS with other servers. The handshake accepts any certificate whose key the peer holds. The chain is checked afterwards, when the
-//! peer's domain and so its policy are known (T53).
+//! peer's domain, and therefore its policy, is known (T53).
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub struct Trust {
 }
 
 impl Trust {
-    /// The system's CAs, and those in these PEM files.
+    /// Loads the system's CAs and those in these PEM files.
     ///
     /// # Errors
     /// A file is unreadable, or has no usable certificate.
@@ -53,7 +53,7 @@ impl Trust {
         })
     }
 
-    /// Checks a chain as a server's, also if the peer was the TLS client: public CAs issue no client certificates.
+    /// Verifies a chain as a server certificate, even if the peer was the TLS client, because public CAs issue no client certificates.
     pub(super) fn verify(&self, chain: &Chain, domain: &str) -> Result<(), String> {
         let (own, intermediates) = chain.split_first().ok_or("there is none")?;
         let verifier = self.verifier.as_ref().ok_or("this system trusts no CA; set federation.ca")?;
@@ -72,7 +72,7 @@ fn failed(error: impl std::fmt::Display) -> Broken {
     Broken::Lost(format!("the TLS handshake has failed: {error}"))
 }
 
-/// The handshake as server. Without `local`, the peer's SNI chooses the certificate.
+/// Runs the handshake as the TLS server. Without `local`, the peer's SNI chooses the certificate.
 pub(super) async fn accept(env: &Env, xml: &mut Xml, local: Option<&str>) -> Result<Chain, Broken> {
     let started = LazyConfigAcceptor::new(Acceptor::default(), xml.take_io().await?).await.map_err(failed)?;
     let (hello, provider) = (started.client_hello(), &env.config.trust.provider);
@@ -93,7 +93,7 @@ pub(super) async fn accept(env: &Env, xml: &mut Xml, local: Option<&str>) -> Res
     Ok(chain)
 }
 
-/// The handshake as client, with the certificate of `local`.
+/// Runs the handshake as the TLS client, with the certificate of `local`.
 pub(super) async fn connect(
     env: &Env,
     xml: &mut Xml,

@@ -18,7 +18,7 @@ pub(super) trait Io: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync> Io for T {}
 
-/// Why a stream has ended, or has not begun.
+/// Why a stream has ended or could not be opened.
 #[derive(Debug)]
 pub(super) enum Broken {
     /// The peer has sent its end tag.
@@ -27,7 +27,7 @@ pub(super) enum Broken {
     Peer(StreamError),
     /// This side sends this error.
     Refused(StreamError),
-    /// There is no connection any more.
+    /// The connection failed or was lost, for this reason.
     Lost(String),
     /// The domain has no server that may be contacted.
     NoServer(String),
@@ -153,8 +153,8 @@ impl Xml {
         std::future::poll_fn(|cx| self.poll_flush(cx)).await
     }
 
-    /// Writes and reads at once, until the output is flushed or, with `may_read`, there is input to [scan](Xml::scan). Returns how
-    /// many bytes it has read. It can be cancelled.
+    /// Writes and reads concurrently, until the output is flushed or, with `may_read`, there is input to [scan](XmlStream::scan). Returns
+    /// the number of bytes read. This method is cancel safe.
     pub(super) async fn transfer(&mut self, may_read: bool) -> Result<usize, Broken> {
         std::future::poll_fn(|cx| {
             if !self.output.is_empty() && self.poll_flush(cx)?.is_ready() {
@@ -174,7 +174,7 @@ impl Xml {
         .await
     }
 
-    /// The next item in the input. It must have returned `None` before more is read.
+    /// Parses the next item from the buffered input. Call it until it returns `None` before reading more.
     pub(super) fn scan(&mut self) -> Result<Option<Item>, Broken> {
         let mut rest = &self.input.0[self.input.1..];
         let item = self.scanner.next(&mut rest).map_err(|error| Broken::Refused(error.into()))?;
@@ -234,7 +234,7 @@ impl Xml {
         }
     }
 
-    /// Reads on for a moment, because a socket that is closed with unread input is reset, and the peer would miss the error.
+    /// Shuts down the write side and briefly discards input. A socket closed with unread input is reset, and the peer would miss the error.
     pub(super) async fn shut_down(&mut self) {
         let farewell = async {
             self.flush().await?;
@@ -244,7 +244,7 @@ impl Xml {
             }
             Ok::<_, Broken>(())
         };
-        // The connection is over in any case.
+        // The result is irrelevant, because the connection is closed either way.
         let _ = tokio::time::timeout(Duration::from_secs(2), farewell).await;
     }
 }

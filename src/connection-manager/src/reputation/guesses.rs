@@ -159,7 +159,7 @@ mod tests {
         let later = now + FORGOTTEN_AFTER;
         assert_eq!(guesses.failures(HOME, &juliet, later).delay(), Duration::ZERO);
         guesses.failed(HOME, &juliet, later);
-        assert_eq!(guesses.failures(HOME, &juliet, later).delay(), Duration::ZERO, "it starts anew");
+        assert_eq!(guesses.failures(HOME, &juliet, later).delay(), Duration::ZERO, "the count restarts");
     }
 
     #[test]

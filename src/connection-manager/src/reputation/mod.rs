@@ -2,11 +2,11 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `guesses` | counting and expiry of failed logins |
-//! | `own` | this process's local store |
-//! | `watch` | uses the store shared by all connection managers, or the local one while that is unavailable |
+//! | `failed_logins` | counting and expiry of failed logins |
+//! | `local` | this process's local store |
+//! | `tracker` | uses the store shared by all connection managers, or the local one while that is unavailable |
 //!
-//! [`Reputation`] is a port: the code that assembles the server may supply a shared store. The store need not be durable, and nothing
+//! [`ReputationStore`] is a port: the code that assembles the server may supply a shared store. The store need not be durable, and nothing
 //! blocks on it. Connections are admitted from the most recently exchanged data, and a login falls back to the local store when the shared
 //! one is slow.
 
@@ -44,7 +44,7 @@ pub trait Reputation: fmt::Debug + Send + Sync {
     /// Publishes this manager's per-address connection counts, and returns the other managers' recent reports.
     async fn exchange(&self, here: &[(IpAddr, u32)]) -> Result<News, Unavailable>;
 
-    /// Bans an address for `lasts`. An existing ban is reset to last that long from now.
+    /// Bans an address for `duration`. An existing ban is reset to last that long from now.
     async fn ban(&self, address: IpAddr, lasts: Duration) -> Result<(), Unavailable>;
 
     /// Ends a ban.

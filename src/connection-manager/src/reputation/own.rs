@@ -30,7 +30,7 @@ impl Default for OwnReputation {
 }
 
 impl OwnReputation {
-    /// Creates an empty store whose failed logins expire `forgotten_after` after the first one.
+    /// Creates an empty store whose failed logins expire `ttl` after the first one.
     pub fn new(forgotten_after: Duration) -> Self {
         Self { guesses: Guesses::new(forgotten_after), bans: Mutex::default() }
     }

@@ -1,8 +1,8 @@
 //! Chooses the reputation store: the shared one while it responds, otherwise the local one.
 //!
-//! Managers exchange their data once a second ([`Watch::run`]). The exchange also detects when the shared store fails or recovers.
-//! Connection admission uses the result of the last exchange. Only logins query the shared store directly, and they fall back to the local
-//! one after [`LOOKUP_TIMEOUT`].
+//! Managers exchange their data once a second ([`ReputationTracker::run`]). The exchange also detects when the shared store fails or
+//! recovers. Connection admission uses the result of the last exchange. Only logins query the shared store directly, and they fall back to
+//! the local one after [`LOOKUP_TIMEOUT`].
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -44,7 +44,7 @@ impl Watch {
         Self { own: OwnReputation::default(), shared, is_there: Mutex::default(), elsewhere: Mutex::default(), metrics }
     }
 
-    /// Exchanges data with the other managers until `stop`. `here` returns the connection counts of the busiest local addresses.
+    /// Exchanges data with the other managers until `stop`. `local_connections` returns the counts of the busiest local addresses.
     pub(crate) async fn run(&self, here: impl Fn() -> Vec<(IpAddr, u32)>, stop: CancellationToken) {
         let Some(shared) = &self.shared else { return };
         let mut ticks = tokio::time::interval(EXCHANGE_EVERY);
@@ -227,13 +227,13 @@ mod tests {
 
         shared.sleeps.store(true, Ordering::Relaxed);
         let asked = Instant::now();
-        assert_eq!(two.failures(HOME, &juliet()).await.at_account, 1, "what it has seen itself");
+        assert_eq!(two.failures(HOME, &juliet()).await.at_account, 1, "only the local count");
         assert_eq!(asked.elapsed(), LOOKUP_TIMEOUT, "by a paused clock");
         two.exchange(shared.as_ref(), Vec::new()).await;
         assert_eq!(two.metrics.limits_shared.get(), 0);
         let asked = Instant::now();
         two.failed(HOME, &juliet()).await;
-        assert_eq!(asked.elapsed(), Duration::ZERO, "nobody waits for what is known to be away");
+        assert_eq!(asked.elapsed(), Duration::ZERO, "no login waits for a store that is known to be unavailable");
 
         shared.sleeps.store(false, Ordering::Relaxed);
         two.exchange(shared.as_ref(), Vec::new()).await;

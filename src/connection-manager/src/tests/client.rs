@@ -13,7 +13,7 @@ use tokio_rustls::client::TlsStream;
 
 use super::{HOSTS, World};
 
-/// TCP or TLS.
+/// A TCP or TLS connection.
 pub(super) trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 
@@ -24,7 +24,7 @@ pub(super) struct Client<S = Box<dyn Io>> {
     read: String,
 }
 
-/// Trusts the certificates that the manager made for its hosts, and nothing else.
+/// A TLS configuration that trusts only the certificates that the manager generated for its hosts.
 pub(super) fn tls_config(world: &World) -> ClientConfig {
     let mut roots = RootCertStore::empty();
     for host in HOSTS {
@@ -40,7 +40,7 @@ pub(super) fn tls_config(world: &World) -> ClientConfig {
     config
 }
 
-/// A TLS handshake as client.
+/// Runs a TLS handshake as the client.
 pub(super) async fn handshake(
     tcp: TcpStream,
     config: ClientConfig,
@@ -97,7 +97,7 @@ impl Clear {
         Self { io: TcpStream::connect(address).await.expect("a connection"), read: String::new() }
     }
 
-    /// The socket, with nothing left unread.
+    /// Returns the socket, and asserts that no input is left unread.
     pub(super) fn into_inner(self) -> TcpStream {
         assert_eq!(self.read, "");
         self.io

@@ -419,7 +419,7 @@ fn t61_unread_responses_apply_backpressure_to_the_client() {
             }
         };
         let (_writer, answers) = tokio::join!(send, receive);
-        // The extra one is the final response.
+        // The extra `<a/>` is the one that the manager sends before it closes the stream.
         assert_eq!(answers, REQUESTS + 1);
         assert!(most <= OUTGOING + 1024, "{most}");
     });

@@ -38,7 +38,7 @@ impl Talk {
         let managers = [Manager::attach(&world, "cm-1").await, Manager::attach(&world, "cm-2").await];
         let jid = |number: u32| BareJid::parse(&format!("room{number}@rooms.example.com")).expect("a JID");
         let is_at_verona = |room: &BareJid| world.leader(shard_of(room.as_str(), SHARDS)) == Some(NAMES[0]);
-        let room = (0..1000).map(jid).find(is_at_verona).expect("Verona leads something");
+        let room = (0..1000).map(jid).find(is_at_verona).expect("Verona leads a shard");
         let mut talk = Self { world, room, managers, occupants: Vec::new() };
         for name in NAMES {
             for account in talk.world.accounts_at(name).await {
@@ -80,7 +80,7 @@ impl Talk {
         self.managers[at].says(session, &presence);
     }
 
-    /// The occupant JID.
+    /// The occupant's JID in the room.
     fn address(&self, occupant: usize) -> FullJid {
         let (at, session, _) = self.occupants[occupant];
         let nick = self.managers[at].jid(session).local().expect("a localpart");
@@ -99,9 +99,9 @@ impl Talk {
         let of_router = |name| {
             let (mut registry, mut text) = (Registry::default(), String::new());
             self.world.router(name).metrics.register(&mut registry);
-            encode(&mut text, &registry).expect("a string takes everything");
+            encode(&mut text, &registry).expect("writing to a string cannot fail");
             let value = text.lines().find_map(|line| line.strip_prefix("vesta_router_stanzas_spread_copies_total "));
-            value.and_then(|value| value.parse::<u64>().ok()).expect("it is counted")
+            value.and_then(|value| value.parse::<u64>().ok()).expect("the metric exists")
         };
         NAMES.into_iter().map(of_router).sum()
     }
@@ -112,7 +112,7 @@ impl Talk {
         for (at, session, _) in &self.occupants {
             let inbox = self.managers[*at].take_inbox(*session);
             let of_occupant = |it: &&Envelope| it.from.as_ref().is_some_and(|from| *from == *address);
-            let last = inbox.iter().rfind(of_occupant).map(printed).expect("they have heard of it");
+            let last = inbox.iter().rfind(of_occupant).map(printed).expect("the occupant's presence has arrived");
             assert!(last.contains(show), "{last}");
         }
     }
@@ -141,7 +141,7 @@ impl Talk {
                 }
             }
             let first = first.get_or_insert_with(|| heard.clone());
-            assert_eq!(heard, *first, "all hear the same");
+            assert_eq!(heard, *first, "all occupants receive the same messages");
         }
         let heard = first.expect("there are occupants");
         for (number, (.., said)) in self.occupants.iter().enumerate() {

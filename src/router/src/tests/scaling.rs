@@ -72,7 +72,7 @@ async fn routers_come_and_go_and_every_stanza_arrives_once_and_in_order() {
     manager.nothing_more(receiving).await;
 }
 
-/// F7. No election follows that would reveal the leader to the router, so rebalancing would stall.
+/// F7: a router that forgets a shard's leader must find it again without an election, or rebalancing would stall.
 #[tokio::test(start_paused = true)]
 async fn router_rediscovers_a_leader_without_an_election() {
     let world = World::of_three().await;
@@ -183,7 +183,7 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
         manager.nothing_more(session).await;
     }
     let later = manager.bind_as(&recipient, Some("tablet")).await;
-    assert!(later.number > 1 << 32, "logs remember what came from the sessions before");
+    assert!(later.number > 1 << 32, "stored deduplication keys still refer to earlier session numbers");
 }
 
 /// RFC 6121 §4.5.2: only the connection managers still know the lost sessions, and none of those may keep appearing online to contacts.
@@ -202,7 +202,7 @@ async fn contacts_get_unavailable_presence_when_a_shard_loses_all_voters() {
     assert_eq!(manager.closed(balcony).await, StreamCondition::Reset);
 }
 
-/// Delays in milliseconds, from when a router has persisted the order to recover a shard until shortly after the recovery.
+/// Delays in milliseconds that span the time from a router persisting a recovery command until shortly after the recovery.
 const MOMENTS: std::ops::Range<u64> = 0..20;
 
 /// Starts a cluster with disks and two online accounts in its first two shards. Every router knows both sessions.
@@ -223,7 +223,7 @@ async fn router_restart_during_quorum_recovery_loses_no_sessions() {
     for moment in MOMENTS.step_by(4) {
         let last = NAMES[moment as usize % NAMES.len()];
         open_anew(&world, ShardId(0), world.router(last).node()).await;
-        // A commit is persisted with the entries that follow it. Only then does the router see it on restart.
+        // A commit is persisted only with later entries, so append some. The router then sees the commit on restart.
         for _ in 0..2 {
             decide(&world, &MetaCommand::Resize(None)).await;
         }
@@ -253,7 +253,7 @@ async fn two_consecutive_quorum_recoveries_lose_no_sessions() {
         manager.while_waiting("everything is in its place", world.settled()).await;
         // Longer than the timeout for unannounced sessions.
         manager.take_frames_for(Duration::from_secs(45)).await;
-        assert_eq!(manager.is_closed(receiving), None, "opened anew after {moment} ms");
+        assert_eq!(manager.is_closed(receiving), None, "recovered again after {moment} ms");
     }
 }
 

@@ -40,7 +40,7 @@ async fn world_with_accounts() -> World {
     world
 }
 
-/// Waits for unavailable presence from `who`.
+/// Waits for unavailable presence from `sender`.
 async fn sees_leave(manager: &mut Manager, session: SessionId, who: &str) {
     manager
         .until(session, |stanza| {
@@ -67,7 +67,7 @@ async fn request_that_needs_a_commit_waits_for_quorum() {
     assert_eq!(manager.next(session).await.kind, StanzaType::Iq(IqType::Result));
 }
 
-/// RFC 4616; T14.
+/// The leader of the account's shard checks a PLAIN password (RFC 4616, T14).
 #[tokio::test(start_paused = true)]
 async fn a_login_is_answered_by_the_leader_of_the_account() {
     let world = World::of_one().await;
@@ -93,7 +93,7 @@ async fn a_login_is_answered_by_the_leader_of_the_account() {
     }
 }
 
-/// RFC 6120 §7.6, §7.7.
+/// Resource binding with a server-generated and with a client-chosen resource (RFC 6120 §7.6, §7.7).
 #[tokio::test(start_paused = true)]
 async fn bind_uses_the_requested_resource_or_generates_one() {
     let world = world_with_accounts().await;
@@ -133,7 +133,7 @@ async fn resource_conflict_closes_the_older_stream_on_any_manager() {
     other.nothing_more(contact).await;
 }
 
-/// RFC 6121 §4.5.2.
+/// RFC 6121 §4.5.2: the server broadcasts unavailable presence for a client that disconnects.
 #[tokio::test(start_paused = true)]
 async fn client_disconnect_is_acked_and_contacts_get_unavailable_presence() {
     let world = World::of_one().await;
@@ -317,8 +317,8 @@ async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
     assert_eq!(leading.state.read(|state| state.all_departed().count()), 0, "and then it is forgotten");
 }
 
-/// P1: such an unnotified end must not lose a message that a second session also held, if that session ends before the first end is
-/// noticed.
+/// P1: two sessions hold a message. The first ends without notification, and the second ends before the leader notices the first end. The
+/// message must not be lost.
 #[tokio::test(start_paused = true)]
 async fn message_held_by_two_sessions_that_end_together_reaches_a_later_session() {
     let world = world_with_accounts().await;

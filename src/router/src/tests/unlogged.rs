@@ -28,7 +28,7 @@ async fn message_held_only_by_the_leader_stays_unacked_and_arrives_after_failove
     second.set_deaf(true);
     first.says(sending, &chat(&recipient, "has not"));
     tokio::join!(second.take_frames_for(A_WHILE), first.take_frames_for(A_WHILE));
-    assert_eq!(first.unaccepted(sending), 2, "the leader has heard of neither");
+    assert_eq!(first.unaccepted(sending), 2, "the leader has a receipt for neither message");
 
     world.kill(RECIPIENT_S);
     second.leader_but(receiving.shard, RECIPIENT_S).await;
@@ -132,13 +132,13 @@ async fn message_held_only_by_a_partitioned_leader_bounces_to_its_sender() {
     assert_eq!(cut_off_with_a_message(true).await, ["1"]);
 }
 
-/// P2.
+/// P2: the old leader creates no duplicate when the partition heals.
 #[tokio::test(start_paused = true)]
 async fn partitioned_leader_neither_resends_nor_bounces_a_message_a_manager_acked() {
     assert_eq!(cut_off_with_a_message(false).await, [""; 0]);
 }
 
-/// How many messages the shard keeps for a session.
+/// The number of unacked messages that the shard has replicated for a session.
 fn deposited(world: &World, session: SessionId) -> usize {
     let router = world.router(world.leader(session.shard).unwrap_or(SENDER_S));
     router.group(session.shard).expect("each router has each shard").read(|machine| {

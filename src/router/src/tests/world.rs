@@ -53,7 +53,7 @@ pub(super) const LATER: [&str; 2] = ["ferrara", "venice"];
 pub(super) const GUEST: &str = "milan";
 /// The number of shards in a test cluster.
 pub(super) const SHARDS: u32 = 6;
-/// How long a manager may be unavailable.
+/// How long a manager may be unavailable before its sessions end.
 pub(super) const GRACE: Duration = Duration::from_secs(5);
 
 /// Waits for an event that must happen.
@@ -81,9 +81,9 @@ pub(super) struct Node {
 pub(super) struct Wires {
     nodes: Mutex<HashMap<String, Node>>,
     cut: Mutex<HashSet<String>>,
-    /// Nodes that receive everything, but whose own traffic does not arrive.
+    /// Nodes that receive traffic, but whose outgoing traffic is dropped.
     mute: Mutex<HashSet<String>>,
-    /// Ends the links of a node when it is cut off.
+    /// Per node, the token that ends its links when it is partitioned.
     links: Mutex<HashMap<String, CancellationToken>>,
     /// A planted bug that makes old epochs indistinguishable from new ones.
     pub(super) epochs: OnceLock<Arc<Epochs>>,
@@ -91,14 +91,14 @@ pub(super) struct Wires {
     pub(super) members: Members,
     /// Returns the delay for a frame, which also holds up the frames after it. There is no delay if unset.
     pub(super) hesitation: OnceLock<Box<dyn Fn() -> Duration + Send + Sync>>,
-    /// Two names between which a frame takes [`LATE`].
+    /// The two nodes between which each frame takes [`SLOW_LINK_LATENCY`].
     late: Mutex<Option<[String; 2]>>,
     tasks: TaskTracker,
 }
 
 /// The latency of a slow link.
 const LATE: Duration = Duration::from_millis(20);
-/// A real link breaks after this much silence, because its HTTP/2 ping is not answered.
+/// A real link breaks after this time without traffic, because its HTTP/2 ping is not answered.
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_millis(4_500);
 
 impl Wires {
@@ -126,12 +126,13 @@ impl Wires {
         self.heal(name);
     }
 
-    /// From now on nobody hears a node, which hears them all: its frames wait until their link breaks, its questions and answers are lost.
+    /// Starts a one-way partition. The node still receives, but its frames wait until their link breaks, and its RPC requests and responses
+    /// are lost.
     pub(super) fn silence(&self, name: &str) {
         self.mute.lock().insert(name.to_owned());
     }
 
-    /// Ends the one-way partition started by `silence`.
+    /// Ends the one-way partition started by `mute`.
     pub(super) fn give_voice(&self, name: &str) {
         self.mute.lock().remove(name);
     }
@@ -153,7 +154,7 @@ impl Wires {
         self.links.lock().entry(name.to_owned()).or_default().clone()
     }
 
-    /// A link between two names that breaks when one of them is cut off.
+    /// Creates a link between two nodes that breaks when either is partitioned.
     fn link<A: Send + 'static, B: Send + 'static>(self: &Arc<Self>, from: &str, to: &str) -> (Link<A, B>, Link<B, A>) {
         let (near, relay_near) = link::pair();
         let (relay_far, far) = link::pair();
@@ -170,7 +171,7 @@ impl Wires {
         (near, far)
     }
 
-    /// Relays frames in one direction, from the end with index `speaks`, until either end closes.
+    /// Relays frames in one direction, from the end at `sender_index`, until either end closes.
     async fn carry<T>(&self, ends: &[String; 2], speaks: usize, mut from: mpsc::Receiver<T>, to: mpsc::Sender<T>) {
         while let Some(frame) = from.recv().await {
             let dead_at = tokio::time::Instant::now() + KEEPALIVE_TIMEOUT;
@@ -192,7 +193,7 @@ impl Wires {
         }
     }
 
-    /// A connection manager attaches.
+    /// Opens a link from a connection manager to a router.
     pub(super) fn attach(self: &Arc<Self>, manager: &str, router: &str) -> Result<ManagerLink, LinkError> {
         let node = self.find(manager, router)?;
         let (near, far) = self.link(manager, router);
@@ -336,7 +337,7 @@ impl ClusterDialer for Wire {
     }
 }
 
-/// A cluster.
+/// A test cluster: the routers with their network, store and disks.
 pub(super) struct World {
     pub(super) wires: Arc<Wires>,
     pub(super) store: Arc<MemoryStore>,
@@ -369,7 +370,7 @@ impl World {
         Self::of(&NAMES, None, false).await
     }
 
-    /// A cluster of three routers that run these modules in place of the test's own.
+    /// A cluster of three routers that run these modules instead of the test module.
     pub(super) async fn with_modules(modules: Vec<Arc<dyn Module>>) -> Self {
         Self::of(&NAMES, Some(modules), false).await
     }
@@ -432,7 +433,7 @@ impl World {
         has_come && has_gone && plan::unsettled(&situation) == 0
     }
 
-    /// The names of all routers ever started, in order, except the guest.
+    /// The names of all routers ever started, in order, except [`TEMPORARY_ROUTER`].
     pub(super) fn residents(&self) -> Vec<&'static str> {
         self.names.lock().iter().copied().filter(|name| *name != GUEST).collect()
     }
@@ -453,7 +454,7 @@ impl World {
         soon("joining", join(node.router, node.raft)).await
     }
 
-    /// A router that is in no cluster yet.
+    /// Creates a router that has not joined a cluster yet.
     pub(super) fn make(&self, name: &str) -> Node {
         let death = CancellationToken::new();
         let wire = Arc::new(Wire { from: name.to_owned(), wires: self.wires.clone(), death: death.clone() });
@@ -495,7 +496,7 @@ impl World {
         }
     }
 
-    /// Has the leader of `meta` execute a command, retrying until there is a leader.
+    /// Runs a command on the leader of `meta`, retrying until there is a leader.
     pub(super) async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
         loop {
             for router in self.living() {
@@ -529,7 +530,7 @@ impl World {
         self.store.lose(|fence| fences.contains(&fence));
     }
 
-    /// Stops a router as an operator does.
+    /// Stops a router gracefully, after handing over its leaderships.
     pub(super) async fn stop(&self, name: &str) {
         let node = self.node(name);
         hand_over(&node.router).await;
@@ -602,7 +603,7 @@ impl World {
         self.store.write(FENCE, account, vec![Change::Log(entry)]).await.expect("the store works");
     }
 
-    /// Lets each of two accounts see the other's presence.
+    /// Creates two accounts with a mutual presence subscription.
     pub(super) async fn befriend(&self, one: &BareJid, other: &BareJid) {
         for (owner, contact) in [(one, other), (other, one)] {
             self.make_account(owner).await;

@@ -27,12 +27,12 @@ pub(super) struct Login {
     /// Why the last authentication failed.
     denied: Option<SaslCondition>,
     is_resumed: bool,
-    /// The credential generation in which the stream has authenticated. The router checks it before it gives a session.
+    /// The credential generation at the time of authentication. The router checks it before it grants a session.
     generation: Option<u64>,
 }
 
 impl Negotiation {
-    /// Tells the machine about the TLS connection, and the accounts that its client certificate proves.
+    /// Passes the TLS connection's properties to the state machine, with the accounts that the client certificate authenticates.
     pub(super) fn set_channel(&mut self, certified: Vec<BareJid>) {
         let (tls, mut channel) = (self.transport.as_ref().and_then(Transport::tls), Channel::default());
         let group = tls.and_then(|tls| tls.negotiated_key_exchange_group()).map(|group| group.name());
@@ -46,7 +46,7 @@ impl Negotiation {
         StreamDetails { login: self.describe_login(), flags, generation: self.login.generation }
     }
 
-    /// [`StreamDetails::login`].
+    /// Builds [`StreamDetails::login`]: the SASL mechanism, TLS version, key exchange group and device, separated by spaces.
     fn describe_login(&self) -> Bytes {
         let tls = self.transport.as_ref().and_then(Transport::tls);
         let version =
@@ -55,7 +55,7 @@ impl Negotiation {
         [self.machine.mechanism(), version, group, self.machine.device().unwrap_or_default()].join(" ").into()
     }
 
-    /// The hash functions for which an imported account has no verifier. None, if the routers cannot tell now.
+    /// The hash functions for which an imported account has no verifier. Empty if the routers give no definite answer.
     pub(super) async fn missing_verifiers(&self, account: BareJid) -> Vec<Hash> {
         let mut missing = Vec::new();
         for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
@@ -75,7 +75,7 @@ impl Negotiation {
         self.flush().await?;
         let (account, is_upgrade) = (attempt.account.clone(), matches!(attempt.credential, Credential::Upgrade { .. }));
         if !matches!(attempt.credential, Credential::Question(Question::Salt { .. })) {
-            // Before the request, so that right and wrong guesses wait alike (T11).
+            // Delay before the request, so that right and wrong passwords wait equally long (T11).
             let delay = self.admitted.delay(&account).await;
             if !delay.is_zero() {
                 sleep(delay).await;
@@ -86,7 +86,7 @@ impl Negotiation {
         }
         let verdict = match self.enter(Step::Authenticate).await {
             Ok(()) => {
-                // The older request cannot add verifiers after a PLAIN login.
+                // The request of the older protocol cannot add verifiers after a PLAIN login.
                 let only_verifies = self.machine.policy().scram && !self.machine.policy().partial_verifiers;
                 let verdict = self.shared.uplink.verify(attempt, only_verifies, self.login.trace);
                 self.shared.login_queue.work(Step::Authenticate, verdict).await
@@ -94,13 +94,13 @@ impl Negotiation {
             Err(crowded) => Err(crowded),
         };
         let (verdict, generation) = verdict.unwrap_or((Verdict::Denied(SaslCondition::TemporaryAuthFailure), None));
-        // An upgrade proves no credential.
+        // An upgrade does not authenticate, so keep the generation of the original login.
         if !is_upgrade {
             self.login.generation = generation;
         }
         self.login.denied = if let Verdict::Denied(condition) = verdict { Some(condition) } else { None };
         let result = match &verdict {
-            // Neither has tested a password.
+            // No password was checked, so this counts as neither success nor failure.
             Verdict::Salt { .. } | Verdict::Denied(SaslCondition::InvalidMechanism) => return Ok(verdict),
             Verdict::Granted(grant) => {
                 self.authenticated = true;

@@ -51,7 +51,7 @@ pub(super) struct Negotiation {
     transport: Option<Transport>,
     scanner: Scanner,
     machine: Receiving,
-    /// The bytes read. The scanner has consumed the first `taken` of them.
+    /// The bytes read. The scanner has processed the first `consumed` of them.
     input: Vec<u8>,
     taken: usize,
     /// Whether the scanner has seen no byte of the current stream yet.
@@ -133,7 +133,7 @@ impl Negotiation {
             () = stop.cancelled() => Err(Over::Failed(StreamCondition::SystemShutdown.into())),
         };
         self.trace_outcome(&outcome);
-        // Port scanners send nothing, and are not worth a line.
+        // Log only attempted logins, not port scanners that send nothing.
         if self.has_entered && matches!(&outcome, Err(Over::Failed(error)) if *error == too_late()) {
             tracing::info!(
                 "login timed out; the client may have asked its user for a password or about the certificate. See limits.login_timeout"
@@ -183,7 +183,7 @@ impl Negotiation {
 
     fn establish(self) -> Option<Established> {
         let (mut transport, bound) = (self.transport?, self.bound?);
-        // Only now, because the limit on an account's sessions is what bounds its large buffers.
+        // Raise the limits only after binding, because the session limit per account bounds the number of large buffers.
         transport.set_element_limit(self.shared.limits.stanza_bytes_after);
         let mut scanner = self.scanner;
         scanner.set_limits(self.shared.limits_after());
@@ -401,7 +401,7 @@ impl Negotiation {
         Ok(bindings)
     }
 
-    /// The virtual host of a handshake with its CA, if it accepts client certificates.
+    /// The virtual host that a handshake addresses and its client CA, if that host accepts client certificates.
     fn client_ca(&self, server_name: Option<&str>) -> Option<(String, crate::ClientCa)> {
         let is_meant = |host: &str| match (self.machine.host(), server_name) {
             (Some(addressed), _) => addressed.as_str() == host,
@@ -418,7 +418,7 @@ impl Negotiation {
 
     async fn register(&mut self, mut stanza: Envelope) -> Result<Envelope, Over> {
         self.flush().await?;
-        // The machine has checked that a `to` names the stream's host.
+        // The state machine has checked that any `to` names the stream's host.
         let host = self.machine.host().cloned().ok_or(Over::Lost)?;
         let account = named_account(&host, &stanza).unwrap_or(host);
         self.enter(Step::Authenticate).await.map_err(|Overloaded| Over::Failed(crowded()))?;

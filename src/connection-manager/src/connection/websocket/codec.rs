@@ -1,4 +1,4 @@
-//! WebSocket frames (RFC 6455 §5) to and from the bytes of an XML stream.
+//! Converts between WebSocket frames (RFC 6455 §5) and the bytes of an XML stream.
 //!
 //! tungstenite encodes and decodes the frame headers. Its connection type is not used, because it keeps its buffers, and an idle
 //! session must own none.
@@ -11,27 +11,27 @@ use vesta_xmpp::StreamError;
 use vesta_xmpp::framing::{self, Part};
 use vesta_xmpp::stream_error::StreamCondition;
 
-/// RFC 6455 §5.5.
+/// Maximum payload of a control frame (RFC 6455 §5.5).
 const CONTROL_BYTES_MAX: u64 = 125;
-/// A ping gets no pong while this much waits for a client that does not read.
+/// Pings are not answered while this many bytes are queued for a client that does not read.
 const PONG_BACKLOG_MAX: usize = 64 * 1024;
 
-/// The frames of one connection, without I/O.
+/// The frame encoder and decoder of one connection. It does no I/O.
 #[derive(Debug, Default)]
 pub(super) struct Codec {
     pub(super) message_limit: usize,
-    /// The beginning of a frame.
+    /// The received bytes of an incomplete frame.
     partial: Vec<u8>,
     /// The fragments of a message, while one is incomplete.
     fragments: Option<Vec<u8>>,
-    /// Stream bytes that the reader has not taken.
+    /// Decoded stream bytes that the reader has not consumed yet.
     pub(super) decoded: Vec<u8>,
     /// Frames to send, of which `sent` bytes are written.
     pub(super) encoded: Vec<u8>,
     pub(super) sent: usize,
-    /// Set when the input has ended, to the code of our close frame. Further input is discarded.
+    /// The code for our close frame, set when the input has ended. Further input is discarded.
     pub(super) ended: Option<CloseCode>,
-    /// Reported to the reader after the bytes that came before it.
+    /// A framing error. The reader gets it after the bytes that preceded it.
     pub(super) error: Option<StreamError>,
     has_sent_close: bool,
 }
@@ -104,7 +104,7 @@ impl Codec {
                 }
             }
         }
-        // Frames without XML become whitespace, so that they count as signs of life and against the byte rate.
+        // Frames without XML become whitespace, so that they reset the idle timer and count against the byte rate limit.
         let overhead = if matches!(header.opcode, OpCode::Control(_)) { end } else { start };
         self.decoded.resize(self.decoded.len() + overhead, b' ');
         Ok(Some(end))
@@ -137,7 +137,7 @@ impl Codec {
         let (mut rest, mut document) = (bytes, Vec::new());
         self.encoded.reserve(bytes.len() + bytes.len() / 4 + 32);
         while let Some(part) = framing::next_part(&mut rest) {
-            // §3.8: pings take the place of whitespace keepalives.
+            // RFC 7395 §3.8: pings replace whitespace keepalives.
             let opcode =
                 if part == Part::Whitespace { OpCode::Control(Control::Ping) } else { OpCode::Data(Data::Text) };
             document.clear();

@@ -20,7 +20,7 @@ pub(crate) struct WebSocket {
 }
 
 impl WebSocket {
-    /// `received` is what the HTTP server has read beyond the request.
+    /// Wraps an upgraded connection. `received` holds the bytes that the HTTP server has read beyond the request.
     pub(crate) fn new(inner: Transport, received: &[u8], message_limit: usize) -> Self {
         let mut codec = Codec::new(message_limit);
         codec.receive(&mut received.to_vec());
@@ -52,7 +52,7 @@ impl AsyncRead for WebSocket {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         loop {
-            // Pongs and the answer to a close frame. Reading does not wait for them.
+            // Flush pongs and the reply to a close frame, without blocking the read.
             if !this.codec.encoded.is_empty()
                 && let Poll::Ready(Err(error)) = Pin::new(&mut *this).poll_flush(cx)
             {

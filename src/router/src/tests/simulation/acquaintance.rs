@@ -131,7 +131,7 @@ impl Acquaintance {
     fn keeps_roster(&mut self, stanza: &Envelope) {
         let roster = stanza.payload_element().ok().flatten().and_then(|payload| Roster::parse(&payload).ok());
         for item in roster.unwrap_or_default().items {
-            self.roster.insert(number_of(item.jid.as_str()).expect("somebody of the play"), item.subscription);
+            self.roster.insert(number_of(item.jid.as_str()).expect("a simulated account"), item.subscription);
         }
     }
 }

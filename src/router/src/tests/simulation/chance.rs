@@ -22,7 +22,7 @@ impl Chance {
         mixed ^ (mixed >> 31)
     }
 
-    /// A random number in `0..many`.
+    /// A random number in `0..bound`.
     pub(super) fn of(&mut self, many: usize) -> usize {
         (self.number() % many as u64) as usize
     }

@@ -97,12 +97,12 @@ impl Client {
         Self { account, connection: None, forsaken: None, resumption: None, counted: 0, uncounted, news }
     }
 
-    /// The manager that it is connected to.
+    /// The number of the manager that the client is connected to.
     pub(super) fn manager(&self) -> Option<usize> {
         self.connection.as_ref().map(|connection| connection.manager)
     }
 
-    /// Whether it can send stanzas.
+    /// Whether the client has a session and can send stanzas.
     pub(super) fn is_up(&self) -> bool {
         self.resumption.is_some() && self.connection.as_ref().is_some_and(|it| it.negotiation.is_none())
     }
@@ -151,7 +151,7 @@ impl Client {
         }
     }
 
-    /// Ends its session.
+    /// Closes the stream, which ends the session.
     pub(super) fn logs_out(&mut self) {
         self.writes(b"</stream:stream>");
         self.resumption = None;
@@ -164,7 +164,7 @@ impl Client {
         self.is_missed();
     }
 
-    /// Abandons the connection. The manager does not notice until [`Client::is_missed`].
+    /// Abandons the connection, as on a network change. The manager does not notice until [`Client::close_abandoned`].
     pub(super) fn changes_network(&mut self) {
         self.forsaken = self.connection.take();
         self.news.push_back(News::Disconnected);
@@ -182,7 +182,7 @@ impl Client {
     fn writes(&mut self, bytes: &[u8]) {
         let stream = &mut self.connection.as_mut().expect("it is connected").stream;
         // Ignore write errors: the next read detects a connection that the manager has closed.
-        let _written = unconstrained(stream.write_all(bytes)).now_or_never().expect("the connection has room");
+        let _written = unconstrained(stream.write_all(bytes)).now_or_never().expect("the pipe's buffer is not full");
     }
 }
 
@@ -255,7 +255,7 @@ impl Client {
     fn count_up_to(&mut self, handled: u32) {
         assert!(handled >= self.counted, "the count of {} goes back to {handled}", self.account);
         for _ in std::mem::replace(&mut self.counted, handled)..handled {
-            let stanza = self.uncounted.pop_front().expect("no more is counted than was sent");
+            let stanza = self.uncounted.pop_front().expect("the server acks only stanzas that were sent");
             self.news.push_back(News::Counted(stanza));
         }
     }

@@ -13,7 +13,7 @@ use vesta_wire::link::{AttachDialer, LinkError, ManagerLink};
 
 use crate::tests::world::{HOST, NAMES, Wires};
 
-/// Longer than any run.
+/// An interval that is longer than any run.
 const NEVER: Duration = Duration::from_secs(86_400);
 
 /// The simulation's connection managers. Their numbers are never reused.
@@ -24,7 +24,7 @@ pub(super) struct Managers {
     /// The tasks of managers that are shutting down.
     ending: JoinSet<()>,
     certificates: TempDir,
-    /// How long their sessions wait for a resumption.
+    /// How long a detached session stays resumable.
     resume_timeout: Duration,
 }
 

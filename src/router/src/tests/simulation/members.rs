@@ -1,4 +1,4 @@
-//! Checks that a Raft member never forgets (P6): a router keeps every entry that it has acked for as long as it has the same Raft id.
+//! Checks Raft log durability (P6): a router keeps every entry that it has acked for as long as it has the same Raft id.
 //! Quorums depend on that. The check watches the network traffic of `meta` only, because a shard's replica may be dropped and recreated.
 
 use std::collections::BTreeMap;

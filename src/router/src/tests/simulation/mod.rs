@@ -8,20 +8,20 @@
 //! | file | subject |
 //! |---|---|
 //! | [`runs`] | one process per run, and the run's outcome |
-//! | [`chance`], [`system`] | seeded randomness, for our code and for libraries |
-//! | [`stage`], [`managers`], [`client`] | the setup of all scenarios: the real connection managers, and XMPP clients |
-//! | [`accounts`], [`rooms`], [`talker`] | two scenarios with messages, and their simulated user |
-//! | [`contacts`], [`acquaintance`] | a scenario with subscriptions, presence and IQs, and its simulated user |
+//! | [`rng`], [`os_random`] | seeded randomness, for our code and for libraries |
+//! | [`harness`], [`managers`], [`client`] | the setup of all scenarios: the real connection managers, and XMPP clients |
+//! | [`accounts`], [`rooms`], [`chat_user`] | two scenarios with messages, and their simulated user |
+//! | [`contacts`], [`roster_user`] | a scenario with subscriptions, presence and IQs, and its simulated user |
 //! | [`phones`] | a scenario with sessions that hibernate, and managers that die during hand-overs |
 //! | [`nemesis`] | fault injection behind the managers |
 //! | [`leaders`], [`members`] | checks of leadership and of followers' logs |
-//! | [`one_order`], [`occupants`], [`visits`] | checks of rooms: message order, occupancy, and joins and leaves |
+//! | [`message_order`], [`occupants`], [`visits`] | checks of rooms: message order, occupancy, and joins and leaves |
 //! | [`bugs`], [`epochs`] | planted bugs that the simulation must find |
 //!
-//! `VESTA_SIMULATION_SEEDS=300..400 tests/run account_invariants --no-capture` runs other seeds. With `VESTA_SIMULATION_BUG=NoFence`, it runs
-//! them until one finds that bug. `VESTA_SIMULATION_LOG=vesta_router=debug` shows the routers' logs. To run another scenario, replace
-//! `promises_hold` with `rooms_hold` (rooms), `contacts_are_told` (contacts), `phones_keep` (phones) or `no_archive_come` (accounts
-//! without archives).
+//! `VESTA_SIMULATION_SEEDS=300..400 tests/run account_invariants --no-capture` runs other seeds. With `VESTA_SIMULATION_BUG=NoFence`, it
+//! runs them until one finds that bug. `VESTA_SIMULATION_LOG=vesta_router=debug` shows the routers' logs. To run another scenario, replace
+//! `account_invariants` with `room_invariants` (rooms), `presence_invariants` (contacts), `phones_keep` (phones) or `delivery_invariants`
+//! (accounts without archives).
 //!
 //! A hash map's seed depends on how many maps were created before it. Adding a map to code that every run executes therefore changes the
 //! run of every seed, and the seeds that find the planted bugs must be searched for again.
@@ -69,7 +69,7 @@ const PHONES: &str = "tests::simulation::one_seed_with_phones";
 /// The minimum number of acked stanzas for a run to be meaningful.
 const TELLING: usize = 100;
 
-/// Seed 0 by default. `tests/run --full simulation` asks for more.
+/// The seeds in `VESTA_SIMULATION_SEEDS`, or only seed 0. `tests/run --full simulation` sets more.
 fn seeds() -> Range<u64> {
     let Ok(text) = std::env::var("VESTA_SIMULATION_SEEDS") else { return 0..1 };
     let (first, end) = text.split_once("..").unwrap_or((&text, ""));
@@ -103,7 +103,7 @@ fn perform<P: Future<Output = Outcome> + 'static>(play: impl FnOnce(u64) -> P + 
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
         runtime.expect("a runtime").block_on(play(seed)).report();
     });
-    run.join().expect("the run comes to its end");
+    run.join().expect("the run does not panic");
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn hold(play: &str) {
         println!("seed {seed}: {}", hours(run.passed));
         passed += run.passed;
         assert!(run.broken.is_empty(), "seed {seed} breaks {:?} after {}: {}", run.broken, hours(passed), run.told);
-        assert!(run.counted >= TELLING, "seed {seed} shows nothing");
+        assert!(run.counted >= TELLING, "seed {seed} has too few acked stanzas");
     }
     println!("{} seeds, {}", seeds.count(), hours(passed));
 }
@@ -175,7 +175,8 @@ fn phones_keep_their_sessions_across_seeds() {
     hold(PHONES);
 }
 
-/// A change to the code can give a seed a different run, so these seeds may not replay their bugs. `tests::regressions` does.
+/// Asserts that seeds which once failed break no rule. A code change can alter a seed's run, so they may no longer reproduce their bugs.
+/// `tests::regressions` reproduces those deterministically.
 fn hold_again(play: &str, once_failed: &[u64]) {
     for seed in once_failed {
         let run = run(play, *seed, None);
@@ -183,7 +184,7 @@ fn hold_again(play: &str, once_failed: &[u64]) {
     }
 }
 
-/// A handover before a manager is linked, and one just after a broken link.
+/// Covers a leadership handover before a manager is linked, and one just after a broken link.
 #[test]
 fn presence_invariants_hold_for_regression_seeds() {
     hold_again(CONTACTS, &[107, 171]);

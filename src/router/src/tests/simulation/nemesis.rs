@@ -19,7 +19,7 @@ use crate::tests::world::{GUEST, SHARDS, World, decommission, soon};
 /// A fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
-    /// A router crashes, and comes back with what its disk had synced.
+    /// A router crashes, and restarts with only the data that it had synced to disk.
     Crash,
     /// A router is stopped gracefully and started again.
     Restart,
@@ -70,7 +70,7 @@ pub(super) const ONE_AT_A_TIME: Rows = [
 
 /// The minimum number of faults per sequence.
 const LEAST: usize = 4;
-/// After this time, `TELLING` stanzas are enough to end the faults.
+/// After this time, `ACKED_STANZAS_MIN` sent stanzas are enough to end the faults.
 const LONG: Duration = Duration::from_secs(60);
 /// After this time, the faults end however few stanzas were sent, because much later retransmissions are no longer deduplicated (P2).
 const LONGEST: Duration = Duration::from_secs(200);
@@ -81,7 +81,7 @@ const SUCCESSION: Duration = Duration::from_secs(5);
 /// How many stanzas should be sent during the faults.
 const ENOUGH: usize = 200;
 
-/// Runs both fault sequences concurrently until enough stanzas were sent, then prints the faults. Meanwhile calls `moves` repeatedly, each
+/// Runs both fault sequences concurrently until enough stanzas were sent, then prints the faults. Meanwhile calls `act` repeatedly, each
 /// time after a random pause from `pauses`, in milliseconds.
 pub(super) async fn during<P: Person>(
     rows: Rows,
@@ -97,16 +97,16 @@ pub(super) async fn during<P: Person>(
     both.spawn(async move { tokio::join!(routers, around) });
     loop {
         if let Some(suffered) = both.try_join_next() {
-            return println!("seed {seed}: {:?}", suffered.expect("the nemesis lives to the end"));
+            return println!("seed {seed}: {:?}", suffered.expect("the fault task does not panic"));
         }
-        assert!(begun.elapsed() < ENDLESS, "the faults find no end: the routers never come right");
+        assert!(begun.elapsed() < ENDLESS, "the faults timed out: the routers never recover");
         let pause = stage.chance.milliseconds(pauses.clone());
         stage.passes(pause).await;
         moves(stage);
     }
 }
 
-/// Injects one fault after another until `said` has counted enough stanzas. Returns the injected faults.
+/// Injects one fault after another until `sent` has counted enough stanzas. Returns the injected faults.
 async fn torment(
     world: Arc<World>,
     faults: &'static [Fault],
@@ -146,7 +146,7 @@ async fn strike(world: &World, fault: Fault, router: &'static str, chance: &mut 
             world.crash(router);
             world.platter(router).replace();
             sleep(chance.milliseconds(1..10_000)).await;
-            world.start(router).await.expect("it is admitted in its own place");
+            world.start(router).await.expect("it replaces its old node");
             // Wait before the next fault, because data that a majority has lost cannot be recovered.
             soon("the new disk has everything", world.settled()).await;
         }

@@ -11,7 +11,7 @@ pub(super) struct Movement {
     pub(super) enters: bool,
 }
 
-/// Returns the unexpected joins and leaves in a room. `moving` lists the users that may join or leave: visitors, and users whose session
+/// Returns the unexpected joins and leaves in a room. `allowed` lists the users that may join or leave: visitors, and users whose session
 /// ended.
 pub(super) fn moved(seen: &[Movement], room: u32, moving: &[u32]) -> Vec<String> {
     let strange = seen.iter().filter(|it| it.room == room && !moving.contains(&it.who));

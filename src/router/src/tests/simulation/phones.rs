@@ -1,5 +1,5 @@
-//! Phones with push notifications (P4). They sleep for longer than `clients.resume_timeout`, while routers and managers fail one at a time
-//! and managers die during hand-overs. Each phone must keep its first session.
+//! A seeded simulation of phones with push notifications (P4). They sleep for longer than `clients.resume_timeout`, while routers and
+//! managers fail one at a time and managers die during hand-overs. Each phone must keep its first session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,11 +24,11 @@ const CALM: Duration = Duration::from_secs(15);
 
 struct Phones {
     stage: Stage<Talker>,
-    /// Until when each sleeps.
+    /// The time until which each phone stays disconnected.
     asleep_until: Vec<Instant>,
 }
 
-/// Plays one seed. Accounts have archives under even seeds.
+/// Runs the scenario with one seed. Accounts have archives if the seed is even.
 pub(super) async fn play(seed: u64) -> Outcome {
     let (begun, archives) = (Instant::now(), if seed.is_multiple_of(2) { Archives::Kept } else { Archives::None });
     let mut modules: Vec<Arc<dyn Module>> = vec![

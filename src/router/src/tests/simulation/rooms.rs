@@ -33,7 +33,7 @@ const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
 const FIRST: u32 = 1_000;
 const ROOMS: usize = 2;
 const OCCUPANTS: usize = 6;
-/// The first `STEADY` occupants never lose their connection.
+/// The first `STABLE_OCCUPANTS` occupants never lose their connection.
 const STEADY: usize = 4;
 /// The numbers of the users that join and leave without sending messages. They also keep their connections.
 const VISITORS: Range<usize> = OCCUPANTS..OCCUPANTS + 2;

@@ -23,7 +23,7 @@ const REPORT: &str = "the run's report:";
 pub(super) struct Breach {
     /// The name of a ledger rule or of one of the simulation's own rules.
     pub(super) rule: String,
-    /// How.
+    /// A description of the violation.
     pub(super) what: String,
 }
 
@@ -55,7 +55,7 @@ pub(super) struct Outcome {
 }
 
 impl Outcome {
-    /// Builds the outcome of a run that started at `begun` and observed `seen`. Prints the violations.
+    /// Builds the outcome of a run that began at `start` and observed `seen`. Prints the violations.
     pub(super) fn of(seed: u64, begun: Instant, breaches: Vec<Breach>, counted: usize, seen: &impl Debug) -> Self {
         breaches.iter().for_each(|Breach { rule, what }| println!("seed {seed} breaks {rule}: {what}"));
         let mut trace = DefaultHasher::new();
@@ -109,7 +109,7 @@ pub(super) fn seed() -> u64 {
 /// clock.
 const SECONDS_MAX: u32 = 180;
 
-/// Runs the test `play` with `seed` in a child process.
+/// Runs the test `test_name` with `seed` in a child process.
 pub(super) fn run(play: &str, seed: u64, bug: Option<Bug>) -> Outcome {
     let mut command = Command::new("sh");
     command.args(["-c", &format!("ulimit -t {SECONDS_MAX} && exec \"$0\" \"$@\"")]);

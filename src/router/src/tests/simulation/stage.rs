@@ -21,7 +21,7 @@ use super::runs::Breach;
 use super::talker;
 use crate::tests::world::{FENCE, HOST, LATER, NAMES, World, shard};
 
-/// How many connection managers there should be.
+/// The number of connection managers that a scenario keeps running.
 pub(super) const MANAGERS: usize = 2;
 /// Timeout for all stanzas to be acked after the faults have healed.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(300);
@@ -67,12 +67,12 @@ pub(super) struct Stage<P> {
 }
 
 impl<P: Person> Stage<P> {
-    /// Creates a stage without users. Enables random frame delays and plants `bug`, if given.
+    /// Creates a harness without users. Enables random frame delays and plants `bug`, if given.
     pub(super) fn set(world: World, seed: u64, bug: Option<Bug>) -> Self {
         Self::with_resume_timeout(world, seed, bug, Duration::from_secs(300))
     }
 
-    /// The same with another `clients.resume_timeout`.
+    /// Like [`Harness::new`], with the given `clients.resume_timeout`.
     pub(super) fn with_resume_timeout(world: World, seed: u64, bug: Option<Bug>, resume_timeout: Duration) -> Self {
         let hesitates = Mutex::new(Chance::new(seed, 4));
         let hesitation = move || hesitates.lock().hesitation();
@@ -111,7 +111,7 @@ impl<P: Person> Stage<P> {
         }
     }
 
-    /// Whether a user can send. A disconnected user connects to a random manager.
+    /// Connects a disconnected user to a random manager. Returns whether the user can send.
     pub(super) fn is_up(&mut self, which: usize) -> bool {
         let client = self.people[which].client();
         if client.manager().is_none() {
@@ -130,7 +130,7 @@ impl<P: Person> Stage<P> {
             let mut open: Vec<_> = (0..self.people.len()).collect();
             open.retain(|&which| !(self.is_up(which) && self.people[which].client().is_done()));
             let Some(&first) = open.first() else { return };
-            assert!(Instant::now() < end, "what was sent is never counted: {:?}", self.people[first].client());
+            assert!(Instant::now() < end, "sent stanzas are never acked: {:?}", self.people[first].client());
         }
     }
 

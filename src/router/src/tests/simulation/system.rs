@@ -14,8 +14,7 @@ thread_local! {
     static REPEATED: Cell<Option<Chance>> = const { Cell::new(None) };
 }
 
-/// Makes this thread's randomness follow from `chance`. Call it on a new thread, because generators that are already seeded keep their
-/// seed.
+/// Makes this thread draw all randomness from `rng`. Call it on a new thread, because generators that are already seeded keep their seed.
 pub(super) fn repeat(chance: Chance) {
     REPEATED.set(Some(chance));
     vesta_connection_manager::repeat_chance(|| crate::clock::random::<1>()[0]);

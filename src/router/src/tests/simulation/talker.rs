@@ -25,7 +25,7 @@ pub(super) struct Talker {
     /// How many sessions the user has had.
     sessions: u32,
     sequences: HashMap<u32, u32>,
-    /// Accounts that are available.
+    /// The accounts whose last presence was available.
     sees: HashSet<u32>,
     pub(super) events: Vec<Event>,
     /// The joins and leaves that rooms have announced to this user.

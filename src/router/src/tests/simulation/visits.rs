@@ -38,7 +38,7 @@ impl Stay {
     }
 }
 
-/// Whether `who` is in the room, according to its last join or leave in `seen`.
+/// Whether `user` is in the room, according to its last join or leave in `seen`.
 pub(super) fn is_shown(seen: &[Movement], room: u32, who: u32) -> bool {
     seen.iter().rfind(|it| (it.room, it.who) == (room, who)).is_some_and(|it| it.enters)
 }
