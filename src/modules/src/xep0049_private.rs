@@ -55,7 +55,7 @@ pub struct PrivateStorage {
     view: Option<Arc<dyn View>>,
 }
 
-/// Another module that keeps one of the elements.
+/// Another module that provides the content of one private element, such as bookmarks.
 #[async_trait]
 pub(crate) trait View: Send + Sync {
     fn covers(&self, element: &Element) -> bool;
@@ -75,7 +75,7 @@ impl PrivateStorage {
         Self { view, ..self }
     }
 
-    /// The view, if it keeps one of these elements.
+    /// The provider, if it is responsible for one of these elements.
     fn view_of(&self, private: &Private) -> Option<&Arc<dyn View>> {
         self.view.as_ref().filter(|view| private.elements.iter().any(|element| view.covers(element)))
     }
@@ -95,7 +95,7 @@ impl PrivateStorage {
         }
         let mut elements: Vec<Element> = Vec::new();
         for asked in asked.elements {
-            // Each once, or a short request would have a huge answer.
+            // Return each element once, or a short request could produce a huge answer.
             if !elements.iter().any(|element| same(element, &asked)) {
                 let found = stored.elements.iter().find(|element| same(element, &asked)).cloned();
                 elements.push(found.unwrap_or_else(|| asked.without_content()));
@@ -118,7 +118,7 @@ impl PrivateStorage {
             }
             stored.elements.push(element);
         }
-        // The element is stored here too, for the quota and for a time when the other module is off.
+        // A provider's element is stored here too, so that it counts towards the quota and survives if the provider is disabled.
         let change = self.change(&stored)?;
         if let Some((view, element)) = view.zip(viewed) {
             view.set(context, element).await?;

@@ -23,7 +23,7 @@ use crate::paging;
 use crate::refusal::{Refusal, respond};
 use crate::xep0054_vcard::{self, Extension};
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 55,
     title: "Jabber Search",
@@ -37,7 +37,7 @@ const NAMESPACE: &str = "jabber:iq:search";
 const SUBDOMAIN: &str = "search";
 const CHANGED: &str = "search";
 const VALUE_CHARS_MAX: usize = 128;
-/// The name, the label, and the path in a vCard. The last is the form's alone.
+/// The searchable fields: name, label, and path in a vCard. The last field is offered only in the data form.
 const FIELDS: [(&str, &str, &[&str]); 5] = [
     ("first", "Given name", &["N", "GIVEN"]),
     ("last", "Family name", &["N", "FAMILY"]),

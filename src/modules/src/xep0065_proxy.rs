@@ -24,7 +24,7 @@ use vesta_xmpp::{Element, Envelope, Jid, StanzaError, StanzaType, ns};
 use crate::entity::address;
 use crate::refusal::respond;
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 65,
     title: "SOCKS5 Bytestreams",
@@ -38,14 +38,14 @@ const PAIRING_MS: u64 = 60_000;
 /// The most streams that wait for their activation at one router (P7).
 const PAIRINGS_MAX: usize = 10_000;
 
-/// What the server's table `[proxy]` says.
+/// The settings from the server's `[proxy]` table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Config {
     /// The virtual host whose subdomain `proxy` serves all hosts.
     pub domain: String,
     /// The host that clients connect to.
     pub host: String,
-    /// The port there.
+    /// The port that clients connect to.
     pub port: u16,
 }
 

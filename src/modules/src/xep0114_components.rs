@@ -11,7 +11,7 @@ use vesta_xmpp::{Element, Envelope, Jid, MessageType, StanzaType};
 
 use crate::xep0356_privilege::Privileges;
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 114,
     title: "Jabber Component Protocol",
@@ -38,14 +38,14 @@ impl Default for Config {
     }
 }
 
-/// An external component, and what its host grants it.
+/// An external component, with the privileges and delegations that its host grants it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Component {
     /// The component's domain.
     pub address: Jid,
-    /// XEP-0356.
+    /// The component's privileges (XEP-0356).
     pub privileges: Privileges,
-    /// XEP-0355: the namespaces whose requests it answers.
+    /// The namespaces whose requests are delegated to the component (XEP-0355).
     pub delegations: Vec<String>,
 }
 
@@ -84,13 +84,13 @@ impl Module for Components {
     }
 }
 
-/// A stanza inside `<forwarded/>` inside an element of its own.
+/// Wraps a stanza in `<forwarded/>`, inside an element with this namespace and name.
 pub(crate) fn wrap(namespace: &str, name: &str, stanza: &Envelope) -> Option<Element> {
     let forwarded = Element::new(vesta_xmpp::ns::FORWARD, "forwarded").with_child(stanza.to_element().ok()?);
     Some(Element::new(namespace, name).with_child(forwarded))
 }
 
-/// The first child of `parent` as a stanza. Components write it in the namespace of clients or in their own.
+/// Parses the first stanza among the children of `parent`. Components may use the client or the component namespace.
 pub(crate) fn inner_stanza(parent: &Element) -> Option<Envelope> {
     use vesta_xmpp::ns::{CLIENT, COMPONENT};
     let stanza = parent.children().find(|child| [CLIENT, COMPONENT].contains(&child.namespace()))?;

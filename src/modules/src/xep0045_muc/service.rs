@@ -200,7 +200,7 @@ impl Rooms {
         self.make(context, Some(&maker)).await
     }
 
-    /// Checks that `maker` may create another room.
+    /// Checks that `creator` may create another room.
     async fn check_rooms_of(&self, context: &Context<'_>, maker: &BareJid) -> Outcome {
         let most = self.config.limits.rooms_per_account as usize;
         let (key, domain, generation) = (made_by(maker), context.account.jid.domain(), context.generation());
@@ -281,7 +281,7 @@ impl Rooms {
 /// The maximum size of an IQ result in bytes (P7). A room's lists may have 50,000 entries, which is more than a session or a link between
 /// routers accepts.
 const ANSWER_BYTES_MAX: usize = 3 * 1024 * 1024;
-/// A retraction also removes the corrections among this many following messages.
+/// How many messages after a retracted one are searched for its corrections, which are retracted too.
 const CORRECTIONS_WITHIN: u32 = 250;
 /// The page size of the store query that counts an account's rooms.
 const ROOMS_AT_ONCE: u32 = 256;
@@ -305,7 +305,7 @@ fn of_room_that_went(kind: PresenceType, stanza: &Envelope) -> Option<Envelope> 
     let occupant = stanza.to.clone().filter(|to| to.resource().is_some())?;
     match kind {
         PresenceType::Probe => Some(not_there(occupant, Affiliation::None)),
-        // The first copy of this very stanza may have ended the room. See `Room::leave_again`.
+        // If this stanza is a retransmission, its first copy may have ended the room. See `Room::handle_repeated_leave`.
         _ => stanza.flags.has(Flags::REPEATED).then(|| has_left(occupant, Affiliation::None)),
     }
 }
@@ -335,7 +335,7 @@ fn present(
         {
             room.leave_again(from, nick)
         }
-        // Nobody can be kept from leaving.
+        // Leaving always succeeds, even if the presence is too large.
         (PresenceType::Unavailable, _) => Ok(room.leave(from, presence.unwrap_or_default(), &[])),
         (PresenceType::Probe, Some(nick)) => room.answer_probe(from, nick),
         (PresenceType::Error, _) => Ok(unreachable(room, from, stanza)),

@@ -26,7 +26,7 @@ pub struct Config {
     pub limits: Limits,
 }
 
-/// How much may be done in a room, and how much is told of it.
+/// Rate and size limits for rooms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
@@ -61,7 +61,7 @@ impl Default for Limits {
     }
 }
 
-/// Who may make rooms.
+/// Who may create rooms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Creation {
@@ -69,7 +69,7 @@ pub enum Creation {
     Anyone,
     /// Users of the virtual host.
     Local,
-    /// Nobody: there are only those that there are.
+    /// Only administrators.
     Nobody,
 }
 

@@ -41,7 +41,7 @@ pub struct Profile {
     pub title: Option<String>,
 }
 
-/// The element of each field of [`Profile`], and the child that has its text.
+/// For each field of [`Profile`]: its vCard element, and the child element that holds its text, if any.
 const VCARD_FIELDS: [(&str, Option<&str>); 6] = [
     ("FN", None),
     ("NICKNAME", None),
@@ -73,14 +73,14 @@ impl Profile {
         Self { name, nickname, email, phone, organisation, title }
     }
 
-    /// From the database, so also while the module is disabled.
+    /// Reads the profile directly from the database, which also works while the module is disabled.
     pub async fn stored(call: &Call, account: &BareJid) -> Result<Self> {
         let card = call.database().data(account, KEY).await?.map(|value| stored(&value)).transpose()?;
         Ok(card.as_ref().map(Self::of).unwrap_or_default())
     }
 }
 
-/// Keeps the rest of the vCard.
+/// Writes the profile's fields into the account's vCard, and leaves the vCard's other fields unchanged.
 pub async fn save(call: &Call, account: &BareJid, profile: Profile) -> Result<()> {
     let Profile { name, nickname, email, phone, organisation, title } = profile;
     let mut card = vcard(call, account).await?;

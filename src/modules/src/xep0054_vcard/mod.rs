@@ -46,18 +46,18 @@ pub struct VCards {
     extensions: Vec<Arc<dyn Extension>>,
 }
 
-/// Another module's part in vCards.
+/// Hooks through which another module observes or changes vCards.
 #[async_trait]
 pub(crate) trait Extension: Send + Sync {
-    /// A vCard is about to be stored.
+    /// Called before a vCard is stored.
     async fn saving(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError>;
 
-    /// A vCard is too large. Removes the parts that [`Extension::reading`] adds anyway.
+    /// Called if a vCard is too large to store. Removes the parts that [`Extension::before_send`] adds back.
     async fn shorten(&self, _: &mut Context<'_>, _card: &mut Element) -> Result<(), StanzaError> {
         Ok(())
     }
 
-    /// A vCard is about to be sent to `reader`, and may be changed.
+    /// Called before a vCard is sent to `reader`. May change the vCard.
     async fn reading(
         &self,
         _: &mut Context<'_>,

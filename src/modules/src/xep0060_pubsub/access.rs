@@ -1,4 +1,4 @@
-//! Who may do what (§4.1, §4.5), as tables. The first row that matches decides.
+//! The access rules for nodes (§4.1, §4.5), as tables. The first row that matches decides.
 
 /// A node's access model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,13 +55,13 @@ pub(super) enum Access {
 
 use Affiliation::{Member, Outcast, Owner, PublishOnly, Publisher};
 
-/// Affiliations, models, a condition, and the outcome. `None` matches anything.
+/// A rule: the affiliations, models and condition that it matches, and its outcome. `None` matches anything.
 type Row<Models, Outcome> = (&'static [Affiliation], Models, Option<bool>, Outcome);
 
 const ANY_MODEL: &[Model] = &[Model::Open, Model::Presence, Model::Roster, Model::Authorize, Model::Whitelist];
 
-/// `qualifies`: the requester meets the model's own condition. It sees an owner's presence, is in an allowed roster group, or has an
-/// approved subscription.
+/// The rules for subscribing and retrieving items. `qualifies` means that the requester meets the access model's condition: it sees an
+/// owner's presence, is in an allowed roster group, or has an approved subscription.
 #[rustfmt::skip]
 const READING: &[Row<&[Model], Access>] = &[
     // affiliation                   access model         qualifies
@@ -82,13 +82,13 @@ pub(super) fn reading(affiliation: Affiliation, model: Model, qualifies: bool) -
     row.map_or(Access::Forbidden, |row| row.3)
 }
 
-/// What someone may do to a node's items.
+/// A user's permission to change a node's items.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Writing {
     Nothing,
-    /// Publish, and replace or retract what they have published.
+    /// May publish, and replace or retract their own items.
     OwnItems,
-    /// Also replace, retract and purge other publishers' items.
+    /// May also replace, retract and purge other publishers' items.
     AllItems,
 }
 

@@ -16,7 +16,7 @@ macro_rules! features {
     ($($name:literal)*) => { &[ns::PUBSUB, $(concat!("http://jabber.org/protocol/pubsub#", $name)),*] };
 }
 
-/// What the service and PEP both support (§10).
+/// The pubsub features that both the service and PEP support (§10).
 pub(crate) const FEATURES: &[&str] = features!(
     "access-authorize" "access-open" "access-presence" "access-roster" "access-whitelist" "auto-create" "config-node" "config-node-max"
     "create-and-configure" "create-nodes" "delete-items" "delete-nodes" "instant-nodes" "item-ids" "last-published" "leased-subscription"
@@ -43,7 +43,7 @@ impl Transaction<'_> {
     ) -> Result<Element, Refusal> {
         let name = query.attribute("node").unwrap_or_default();
         if query.namespace() == ns::DISCO_INFO {
-            // Those who may ask for a subscription may see what they ask for.
+            // A user who may request a subscription may also see the node's metadata.
             if self.access(context, name, from).await? != Access::NeedsApproval {
                 self.check_access(context, name, from).await?;
             }

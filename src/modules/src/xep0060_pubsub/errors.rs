@@ -5,12 +5,12 @@ use vesta_xmpp::{Element, StanzaError, ns};
 
 use crate::refusal::Refusal;
 
-/// A general condition with one of pubsub's own.
+/// Builds an error from a general stanza condition and the pubsub-specific condition `name`.
 pub(super) fn error(condition: Condition, name: &str) -> Refusal {
     Refusal::new(condition, Element::new(ns::PUBSUB_ERRORS, name))
 }
 
-/// The same with the type `cancel`, where that is not the condition's usual type.
+/// Like [`error`], but with the type `cancel` instead of the condition's default type.
 pub(super) fn cancel(condition: Condition, name: &str) -> Refusal {
     Refusal::new(StanzaError::new(condition).with_type(ErrorType::Cancel), Element::new(ns::PUBSUB_ERRORS, name))
 }
@@ -30,7 +30,7 @@ pub(super) fn quota(text: String) -> Refusal {
     Refusal::from(Condition::PolicyViolation).with_text(text)
 }
 
-/// What someone without a presence subscription is told, whether or not the account or the node exists (T14).
+/// The error for a requester without a presence subscription. It is the same whether or not the account or the node exists (T14).
 pub(crate) fn stranger() -> Refusal {
     error(Condition::NotAuthorized, "presence-subscription-required")
 }

@@ -26,13 +26,13 @@ const IDS_MAX: usize = 100;
 /// A published item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Item {
-    /// Its id within the node.
+    /// The item's id within its node.
     pub id: String,
-    /// Its payload.
+    /// The item's payload, if any.
     pub payload: Option<Element>,
     /// The publisher's bare JID.
     pub publisher: String,
-    /// When it was published.
+    /// The time of publication.
     pub published: Timestamp,
 }
 
@@ -85,7 +85,7 @@ impl Transaction<'_> {
             self.announce(context, name, Element::new(ns::PUBSUB_EVENT, "items").with("node", name)).await?;
             return Ok(None);
         };
-        // The same id if the request is retransmitted to another leader.
+        // A generated id is derived from the stanza, so it stays the same if the request is retransmitted to another leader.
         let id = item
             .attribute("id")
             .filter(|id| !id.is_empty())
@@ -99,7 +99,7 @@ impl Transaction<'_> {
         ))
     }
 
-    /// §7.1.3.4 to §7.1.3.6.
+    /// Validates a publish request against the node's options (§7.1.3.4 to §7.1.3.6), and returns its item, if any.
     fn checked_item<'r>(&self, request: &Request<'r>, node: &Node) -> Result<Option<&'r Element>, Refusal> {
         let (has_payloads, is_persistent) =
             (node.options.is_on("deliver_payloads"), node.options.is_on("persist_items"));
@@ -213,7 +213,7 @@ impl Transaction<'_> {
         index.push(entry);
         let node = self.node(name)?;
         let (kept, live) = (node.options.count("max_items", limits.items_max), live(node, context.now()));
-        // A personal node with `max` holds data such as bookmarks, of which none may be dropped silently.
+        // A personal node with `max_items = max` holds data such as bookmarks, so no item may be dropped silently.
         let keeps_all = self.profile.is_personal && node.options.get("max_items") == "max";
         let unexpired = node.index.iter().flatten().filter(|entry| live.contains(&entry.position)).count() as u64;
         let is_full = replaced.is_none()
@@ -340,7 +340,7 @@ impl Transaction<'_> {
         entries.drain(..newest.map_or(0, |count| entries.len().saturating_sub(count)));
         let (range, set) = paging::page(request.pubsub, &entries, |entry| (&entry.key, entry.bytes))?;
         let mut items = Vec::new();
-        // Named items need not be neighbours.
+        // Items requested by id need not be adjacent, so each is read separately.
         for run in entries[range].chunks(if ids.is_empty() { usize::MAX } else { 1 }) {
             if let (Some(first), Some(last)) = (run.first(), run.last()) {
                 items.extend(read(context, name, first.position..=last.position, run.len() as u32).await?);
@@ -373,7 +373,7 @@ impl Transaction<'_> {
         Ok(self.entries(context, name).await?.pop().map(|entry| entry.key))
     }
 
-    /// A committed item.
+    /// Reads an item from the store by its id. Uncommitted items are not visible.
     pub(crate) async fn item(&mut self, context: &Context<'_>, name: &str, id: &str) -> Result<Option<Item>, Refusal> {
         let Some(entry) = self.entries(context, name).await?.into_iter().find(|entry| entry.key == id) else {
             return Ok(None);

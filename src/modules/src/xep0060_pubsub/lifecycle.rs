@@ -50,7 +50,7 @@ impl Transaction<'_> {
         form.map_or(Ok(defaults.clone()), |form| defaults.changed_by(form)?.within(&self.profile.limits))
     }
 
-    /// The service has checked its own quotas before.
+    /// Adds a node. Checks the permission and the node quota only for PEP; the service checks its own separately.
     pub(super) fn add_node(
         &mut self,
         context: &Context<'_>,

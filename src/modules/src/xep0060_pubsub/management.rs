@@ -14,10 +14,10 @@ use crate::refusal::Refusal;
 
 const AUTHORIZATION: &str = "http://jabber.org/protocol/pubsub#subscribe_authorization";
 
-/// The form in a message that answers a subscription request.
+/// Extracts an owner's answer to a subscription request from a message, if it has one.
 pub(crate) fn authorization(stanza: &Envelope) -> Option<Form> {
     let is_message = matches!(stanza.kind, StanzaType::Message(_)) && !stanza.kind.is_error();
-    // Most messages are not parsed.
+    // A cheap check first, so that most messages need not be parsed.
     let may_have_form = stanza.flags.has(Flags::OTHER)
         && str::from_utf8(&stanza.content).is_ok_and(|content| content.contains("subscribe_authorization"));
     let message = (is_message && may_have_form).then(|| stanza.to_element().ok())??;
@@ -43,7 +43,7 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// §8.6: an owner's answer.
+    /// §8.6: handles an owner's approval or denial of a subscription request.
     pub(crate) async fn authorize(
         &mut self,
         context: &mut Context<'_>,

@@ -56,7 +56,7 @@ pub(crate) use options::Preset;
 pub use settings::{Config, Creation, Limits};
 pub(crate) use transaction::{Profile, Transaction, verb};
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 60,
     title: "Publish-Subscribe",
@@ -83,7 +83,7 @@ impl Pubsub {
     }
 }
 
-/// An outcast's record outlives its account.
+/// Registers outcast records as bans, so that they survive the removal of the banned account.
 pub(crate) fn keep_bans(hooks: &mut Hooks) {
     hooks.bans(node::MEMBER, node::is_ban);
 }

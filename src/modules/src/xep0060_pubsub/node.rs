@@ -2,7 +2,7 @@
 //!
 //! | key in the account or entity | value |
 //! |---|---|
-//! | [`NODES`] | its nodes, with their options |
+//! | [`NODES_KEY`] | its nodes, with their options |
 //! | `pubsub:member:{bare JID}` | that JID's affiliations and subscriptions, so that the service finds them by key |
 //! | `pubsub:creator:{bare JID}` | nothing; counts a JID's nodes in the service |
 //! | collection `pubsub:{node}` | the items |
@@ -25,7 +25,7 @@ pub(super) fn member_key(jid: &Jid) -> String {
     [MEMBER, jid.bare_str()].concat()
 }
 
-/// Whether a member record has nothing but bans.
+/// Whether a stored member record contains only bans.
 pub(super) fn is_ban(record: &[u8]) -> bool {
     let is_outcast = |node: &Element| {
         Member::parse(node).is_ok_and(|(_, it)| it.affiliation == Affiliation::Outcast && it.subscriptions.is_empty())
@@ -98,7 +98,7 @@ impl Member {
         element.with_children(self.subscriptions.iter().map(subscription))
     }
 
-    /// The node's name and the member, from one child of a member record.
+    /// Parses one child of a member record into the node's name and the member.
     pub(super) fn parse(element: &Element) -> Result<(String, Self), StoreError> {
         let subscription = |it: &Element| {
             let subscription =
@@ -144,7 +144,7 @@ impl Node {
             .with_child(self.options.to_changes().to_element())
     }
 
-    /// The name and the node, without its members.
+    /// Parses a stored node into its name and the node, without its members.
     pub(super) fn parse(element: &Element) -> Result<(String, Self), StoreError> {
         let node = || {
             let options =

@@ -1,4 +1,4 @@
-//! Who is notified of what. Notifications are collected during a transaction, and sent when it is durable.
+//! Builds event notifications and selects their recipients. They are collected during a transaction, and sent once it is durable.
 
 use bytes::Bytes;
 use vesta_engine::DeliveryClass;
@@ -19,7 +19,7 @@ pub(crate) struct Notification {
     pub(crate) message: Envelope,
     /// Explicit recipients.
     to: Vec<Jid>,
-    /// For PEP: the accounts whose sessions get it if their capabilities ask for the node. May include the owner.
+    /// For PEP: the accounts whose sessions get the notification if their capabilities ask for the node. May include the owner.
     pub(crate) contacts: Vec<Jid>,
 }
 
@@ -30,14 +30,14 @@ impl Notification {
         Envelope { content, payload, flags: Flags::OTHER, ..Envelope::new(StanzaType::Message(kind)) }.with_from(from)
     }
 
-    /// Sends it to its explicit recipients.
+    /// Sends the notification to its explicit recipients.
     pub(crate) fn send(&self, context: &Context<'_>) {
         let mut message = self.message.clone();
         message.id = Some(context.random_id().into());
         if message.kind == StanzaType::Message(MessageType::Headline) {
             return context.fan_out(message, &self.to);
         }
-        // A normal message is stored for those who are offline.
+        // A message of type `normal` is stored for offline recipients.
         let to: Vec<_> = self.to.iter().filter(|to| context.may_send(&message, to)).cloned().collect();
         context.send(DeliveryClass::Durable, message, &to);
     }
@@ -47,11 +47,11 @@ impl Notification {
     }
 }
 
-/// A resource that becomes available gets no more last items from one account once it has this many bytes of them.
+/// The byte budget for the last published items that one account sends to a resource that becomes available.
 const GREETINGS_BYTES_MAX: usize = 256 << 10;
 
 fn message_type(node: &Node) -> MessageType {
-    // A headline reaches only those who are online.
+    // A headline reaches only online recipients.
     if node.options.get("notification_type") == "normal" && !node.options.is_on("presence_based_delivery") {
         MessageType::Normal
     } else {
@@ -75,7 +75,7 @@ impl Transaction<'_> {
         self.notifications.last_mut().expect("it was just pushed")
     }
 
-    /// Notifies the subscribers who still have access, and for PEP the contacts who have it.
+    /// Notifies the subscribers who still have access to the node, and for PEP also the contacts who have access.
     pub(super) async fn announce(
         &mut self,
         context: &mut Context<'_>,
@@ -104,7 +104,7 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// The owners, among them the account of a personal node.
+    /// The node's owners. For a personal node, they include its account.
     pub(super) fn owners(&self, name: &str) -> Result<Vec<Jid>, Refusal> {
         let owners = self.node(name)?.owners().chain(self.profile.is_personal.then_some(&self.address));
         Ok(owners.cloned().map(Jid::from).collect())
@@ -139,7 +139,7 @@ impl Transaction<'_> {
             .collect())
     }
 
-    /// §6.1.7: sends the newest item, with its time of publication, unless the node never does that.
+    /// §6.1.7: sends the newest item with its time of publication, unless the node's or the subscription's options disable that.
     pub(super) async fn send_last_item(&mut self, context: &Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
         let node = self.node(name)?;
         let is_muted = node.subscription(to, context.now()).is_some_and(|it| !it.delivers);
@@ -155,12 +155,12 @@ impl Transaction<'_> {
             .with("node", name)
             .with_child(item.into_element(ns::PUBSUB_EVENT, node));
         let event = Element::new(ns::PUBSUB_EVENT, "event").with_child(items);
-        // A login brings one for each contact and node.
+        // Flagged as bulk, because a login triggers one such message for each contact and node.
         self.notify(name, MessageType::Headline, &[event, delay], vec![to.clone()]).message.flags.set(Flags::BULK);
         Ok(())
     }
 
-    /// A resource has become available: sends it a node's newest item, if the node does that and the resource has access.
+    /// Sends a node's newest item to a resource that has become available, if the node is configured to do so and the resource has access.
     pub(crate) async fn greet(&mut self, context: &mut Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
         let greets =
             self.options(name).is_some_and(|options| options.get("send_last_published_item") == "on_sub_and_presence");

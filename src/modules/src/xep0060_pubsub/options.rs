@@ -92,7 +92,7 @@ impl Options {
         self.get(name) == "1"
     }
 
-    /// A count, within `limit`.
+    /// The value of a numeric option, capped at `limit`. The value `max` yields `limit`.
     pub(super) fn count(&self, name: &str, limit: u64) -> u64 {
         self.get(name).parse().map_or(limit, |count: u64| count.min(limit))
     }
@@ -142,7 +142,7 @@ impl Options {
         Ok(self)
     }
 
-    /// §7.1.5: each publish option must be known, and equal to the node's.
+    /// §7.1.5: checks the publish options. Each must be known, and equal to the node's setting.
     pub(super) fn meet(&self, form: &Form, limits: &Limits) -> Result<(), Refusal> {
         let wanted = self.changed_by(form)?;
         for field in form.fields.iter().filter(|field| field.name.as_deref().is_some_and(|name| name != "FORM_TYPE")) {
@@ -204,7 +204,7 @@ fn row(field: &Field) -> Option<&'static (&'static str, Kind, &'static str, &'st
     FIELDS.iter().find(|row| row.0 == name)
 }
 
-/// `None`: the field cannot have these values. No value stands for the default.
+/// Validates and normalizes a field's values. Returns `None` if they are invalid, and an empty list for the default.
 fn normalize(kind: Kind, values: &[String]) -> Option<Vec<String>> {
     let values: Vec<&str> = values.iter().map(String::as_str).filter(|value| !value.is_empty()).collect();
     if values.iter().any(|value| value.len() > TEXT_BYTES_MAX) {

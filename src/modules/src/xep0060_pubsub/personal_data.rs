@@ -1,4 +1,4 @@
-//! An account's traces in nodes that outlive it: its memberships, its name as their creator, and its items.
+//! Exports and erases an account's data in nodes that outlive it: its memberships, its name as their creator, and its items.
 
 use async_trait::async_trait;
 use vesta_engine::{DomainKind, Timestamp};
@@ -52,7 +52,7 @@ async fn retract_items(call: &Call, erasure: &mut Erasure) -> Result<()> {
     }
 }
 
-/// The request for an entity with these stored nodes, if the account has created one of them.
+/// Builds the erase request for the entity that stores `nodes`, if the account has created one of them.
 fn erase_request(nodes: &Element, account: &BareJid) -> Option<Element> {
     let is_creator = nodes.children().any(|node| names(node, "creator", account));
     is_creator.then(|| Element::new(INTERNAL, "erase").with("jid", account.as_str()))
@@ -65,7 +65,7 @@ fn item_head(publisher: &BareJid) -> Vec<u8> {
     bytes.strip_suffix(b"/>").unwrap_or(&bytes).to_vec()
 }
 
-/// The node whose items a collection has.
+/// The name of the node whose items are stored in this collection.
 fn node_of(name: &str) -> Option<&str> {
     name.strip_prefix(&collection(""))
 }

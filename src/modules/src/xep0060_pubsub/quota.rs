@@ -1,6 +1,7 @@
-//! `bytes_max`, which covers everything that is stored for an account's nodes, or for one node of the service.
+//! Enforces the quota `bytes_max`, which covers everything that is stored for an account's nodes, or for one node of the service.
 //!
-//! Items and nodes count together. Members have as much again, so that subscribers cannot keep an owner from publishing.
+//! Items and nodes count together. Members have a separate quota of the same size, so that subscribers cannot keep an owner from
+//! publishing.
 
 use vesta_engine::hooks::Context;
 use vesta_engine::store::ItemEntry;
@@ -10,7 +11,7 @@ use super::node::{Member, Node, collection};
 use super::transaction::Transaction;
 use crate::refusal::Refusal;
 
-/// What an item counts for, as in [`Store::item_bytes`](vesta_engine::Store::item_bytes).
+/// The bytes that an item counts towards the quota, as in [`Store::item_bytes`](vesta_engine::Store::item_bytes).
 pub(super) fn item_bytes(node: &str, entry: &ItemEntry) -> u64 {
     (collection(node).len() + entry.key.len()) as u64 + entry.bytes
 }
@@ -47,7 +48,7 @@ impl Transaction<'_> {
         }
     }
 
-    /// Refuses items of this total size if they do not fit beside the nodes.
+    /// Checks that items of this total size, together with the nodes, fit into the quota.
     pub(super) fn check_items(&self, bytes: u64) -> Result<(), Refusal> {
         let limit = self.profile.limits.bytes_max;
         match bytes + self.node_bytes() > limit {
@@ -56,7 +57,7 @@ impl Transaction<'_> {
         }
     }
 
-    /// Refuses a request that has grown the nodes or the members past the quota. What is over it already can always shrink.
+    /// Refuses a request that has grown the nodes or the members past the quota. Shrinking is allowed even while over the quota.
     pub(super) async fn check_growth(&mut self, context: &Context<'_>, before: Overhead) -> Result<(), Refusal> {
         let (after, limit) = (self.overhead(), self.profile.limits.bytes_max);
         if after.members > before.members.max(limit) {

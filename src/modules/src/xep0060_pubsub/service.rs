@@ -51,7 +51,7 @@ impl Service for Pubsub {
         let Some(from) = &stanza.from else { return };
         let mut notifications = Vec::new();
         let outcome = match stanza.kind {
-            // Entities have no address of their own.
+            // A node's entity cannot be addressed directly, only through the service's domain.
             _ if !stanza.to.as_ref().is_some_and(Jid::is_domain) => Err(Condition::ServiceUnavailable.into()),
             StanzaType::Presence(PresenceType::Available) => {
                 self.greet(context, from, &stanza, &mut notifications).await.map(|()| None)
@@ -168,7 +168,7 @@ impl Pubsub {
         outcome
     }
 
-    /// Requests to other nodes run concurrently, so these quotas can be exceeded by the requests in progress.
+    /// Checks that `from` may create a node. Requests to other nodes run concurrently, so requests in progress can exceed the quotas.
     async fn check_creation(&self, context: &Context<'_>, from: &Jid) -> Result<(), Refusal> {
         let (store, domain) = (context.store(), context.account.jid.domain());
         if self.is_administrator(context, from) {
@@ -223,7 +223,7 @@ impl Pubsub {
             (ns::PUBSUB, StanzaType::Iq(IqType::Get), Some(verb)) => {
                 Ok(Some(relations(verb, &memberships(context, from).await?, context.now())))
             }
-            // The service itself has no nodes, which gives the right answer to every other request without one.
+            // The service itself has no nodes, so its empty transaction correctly answers all other requests that name no node.
             (ns::PUBSUB | ns::PUBSUB_OWNER, StanzaType::Iq(_), _) => {
                 Transaction::open(context, &self.profile).await?.handle(context, from, stanza).await
             }
@@ -256,7 +256,8 @@ impl Pubsub {
         Ok(Items { node: None, items: items.collect() }.to_element().with_children(set))
     }
 
-    /// Directed presence: the service passes it to each node that its sender is subscribed to, and those send their last items.
+    /// Handles directed presence: the service forwards it to each node that the sender is subscribed to, and those nodes send their last
+    /// items.
     async fn greet(
         &self,
         context: &mut Context<'_>,

@@ -52,7 +52,7 @@ pub enum Creation {
     Nobody,
 }
 
-/// Quotas.
+/// Quotas for nodes, items and subscribers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {

@@ -1,4 +1,4 @@
-//! Whole nodes with their members and items, to and from their stored form.
+//! Converts whole nodes, with their members and items, to and from their stored form, for imports and exports.
 
 use std::collections::BTreeMap;
 
@@ -12,22 +12,22 @@ use super::node::{MEMBER, Member, NODES, Node, Subscription, collection, creator
 use super::{Item, Profile};
 use crate::entity::stored;
 
-/// A node outside the server.
+/// A node with its members and items, as it is imported or exported.
 #[derive(Clone, Debug)]
 pub struct WholeNode {
     /// The node's name.
     pub name: String,
-    /// Who has created it.
+    /// The node's creator.
     pub creator: BareJid,
     /// The creation time.
     pub created: Timestamp,
-    /// Its options. Missing and unknown fields get their defaults.
+    /// The node's options. Missing and unknown fields get their defaults.
     pub options: Form,
     /// Affiliations, by their names in XEP-0060.
     pub affiliations: Vec<(BareJid, String)>,
     /// Subscribers, and whether each awaits approval.
     pub subscriptions: Vec<(Jid, bool)>,
-    /// Its items, oldest first.
+    /// The node's items, oldest first.
     pub items: Vec<Item>,
 }
 
@@ -55,7 +55,7 @@ impl WholeNode {
     }
 }
 
-/// Stores all nodes of an account or entity. Also returns the names of the nodes that had an invalid option.
+/// Returns the store changes that write all nodes of an account or entity, and the names of the nodes that had an invalid option.
 pub(crate) fn changes(profile: &Profile, owner: &BareJid, nodes: Vec<WholeNode>) -> (Vec<Change>, Vec<String>) {
     let (mut list, mut records, mut changes, mut invalid) =
         (Element::new("", "nodes"), BTreeMap::new(), Vec::new(), Vec::new());

@@ -1,4 +1,4 @@
-//! A subscriber's requests (§5.6, §5.7, §6.1 to §6.4).
+//! Handles a subscriber's requests: subscribing, unsubscribing, options and lists (§5.6, §5.7, §6.1 to §6.4).
 
 use vesta_engine::Timestamp;
 use vesta_engine::hooks::Context;
@@ -119,7 +119,7 @@ impl Transaction<'_> {
     ) -> Result<(), Refusal> {
         self.change_member(name, &subscription.jid.clone(), |member| {
             member.subscriptions.retain(|it| it.jid != subscription.jid && !it.has_expired(context.now()));
-            // Resources are often random, so the oldest is probably gone.
+            // Evict the oldest full JID: resources are often random, so its session has probably ended.
             if member.subscriptions.len() >= RESOURCES_MAX {
                 let oldest = member.subscriptions.iter().position(|it| it.jid.is_full());
                 member.subscriptions.remove(oldest.unwrap_or(0));

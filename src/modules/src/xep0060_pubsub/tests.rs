@@ -45,7 +45,7 @@ fn affiliate(name: &str, affiliation: &str) -> String {
     )
 }
 
-/// Juliet owns the node `n`, and Romeo has nothing to do with it.
+/// Creates the node `n`, and returns its owner Juliet and the unaffiliated user Romeo.
 fn with_node<'w>(world: &'w World, options: &str) -> [Actor<'w>; 2] {
     let pair = users(world, ["juliet", "romeo"]);
     set(&pair[0], &create("n", options), OK);

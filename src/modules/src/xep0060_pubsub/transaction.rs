@@ -18,21 +18,21 @@ use super::options::{Options, Preset};
 use crate::entity::stored;
 use crate::refusal::Refusal;
 
-/// The longest node name or item id.
+/// The maximum size of a node name or an item id in bytes.
 pub(super) const NAME_BYTES_MAX: usize = 1_023;
 /// An account's cache keeps a node's index only up to this length, so that an idle session stays small.
 const CACHED_ENTRIES_MAX: usize = 4;
-/// How many owners' rosters decide on access by presence or roster group.
+/// The maximum number of owners whose rosters are consulted for the access models `presence` and `roster`.
 const OWNERS_MAX: usize = 8;
-/// XEP-0163 §5.
+/// The default options of a PEP node (XEP-0163 §5).
 const PERSONAL: Preset =
     &[("access_model", "presence"), ("max_items", "1"), ("send_last_published_item", "on_sub_and_presence")];
 
-/// How the service and PEP differ.
+/// The settings in which the pubsub service and PEP differ.
 pub(crate) struct Profile {
     pub(crate) limits: Limits,
     pub(crate) is_personal: bool,
-    /// They own every node.
+    /// The accounts that own every node.
     pub(crate) administrators: Vec<BareJid>,
     /// The defaults of well-known nodes.
     pub(crate) presets: Vec<(&'static str, Preset)>,
@@ -45,13 +45,13 @@ impl Profile {
     }
 }
 
-/// The cached part.
+/// The state of an account's or entity's nodes, which is cached between transactions.
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) nodes: BTreeMap<String, Node>,
     /// The size of all items. `None` until it is needed.
     pub(super) bytes: Option<u64>,
-    /// Whether [`NODES`] is in the store.
+    /// Whether [`NODES_KEY`] is in the store.
     is_stored: bool,
 }
 
@@ -59,9 +59,9 @@ pub(super) struct State {
 pub(super) struct Request<'a> {
     pub(super) from: &'a Jid,
     pub(super) pubsub: &'a Element,
-    /// The child that says what to do.
+    /// The child of `<pubsub/>` that names the operation, such as `<publish/>`.
     pub(super) verb: &'a Element,
-    /// An earlier leader may have done it already.
+    /// Whether the request is a retransmission, which an earlier leader may have executed already.
     pub(super) is_repeated: bool,
 }
 
@@ -75,7 +75,7 @@ impl<'a> Request<'a> {
     }
 }
 
-/// The child of `<pubsub/>` that says what to do.
+/// The child of `<pubsub/>` that names the operation, such as `<publish/>`.
 pub(crate) fn verb(pubsub: &Element) -> Option<&Element> {
     let mut own = pubsub.children().filter(|child| child.namespace() == pubsub.namespace());
     let is_modifier = |child: &Element| matches!(child.name(), "configure" | "options" | "publish-options");
@@ -93,8 +93,8 @@ pub(super) fn wrap(child: Element) -> Option<Element> {
     Some(Element::new(child.namespace(), "pubsub").with_child(child))
 }
 
-/// Changes apply to the state at once, and to the store with [`Transaction::commit`]. If the transaction is dropped instead, the state
-/// is loaded again.
+/// A set of changes to an account's or entity's nodes. They apply to the state at once, and to the store with [`Transaction::commit`]. If
+/// the transaction is dropped instead, the next one reloads the state.
 pub(crate) struct Transaction<'p> {
     pub(super) profile: &'p Profile,
     /// The account or the service's domain.
@@ -205,7 +205,7 @@ impl<'p> Transaction<'p> {
         Ok(notifications)
     }
 
-    /// Ends without writing. The cache is kept if nothing was changed.
+    /// Ends the transaction without writing. The cache is kept if nothing was changed.
     pub(crate) fn close(self, context: &mut Context<'_>) {
         if self.changes.is_empty() && !self.nodes_changed && self.members_changed.is_empty() {
             self.cache(context);
@@ -243,7 +243,7 @@ impl<'p> Transaction<'p> {
         }
     }
 
-    /// The node of a request that only its owners may make.
+    /// Returns the name and the node that a request addresses, or `forbidden` unless the requester owns the node.
     pub(super) fn owned<'r>(&self, request: &Request<'r>) -> Result<(&'r str, &Node), Refusal> {
         let name = request.node()?;
         let node = self.node(name)?;
@@ -293,7 +293,7 @@ impl<'p> Transaction<'p> {
         Ok(self.node(name).is_ok() && self.access(context, name, jid).await? == Access::Granted)
     }
 
-    /// Refuses those who may not retrieve a node's items.
+    /// Checks that `jid` may retrieve the node's items.
     pub(super) async fn check_access(&self, context: &mut Context<'_>, name: &str, jid: &Jid) -> Result<(), Refusal> {
         match self.access(context, name, jid).await? {
             Access::Granted => Ok(()),
@@ -313,7 +313,7 @@ impl<'p> Transaction<'p> {
             .any(|node| node.members.get(jid.bare_str()).is_some_and(|it| it.affiliation != Affiliation::Outcast))
     }
 
-    /// Changes a JID's relation to a node. A member without any is removed.
+    /// Changes a JID's affiliation or subscriptions for a node. A member that is left with neither is removed.
     pub(super) fn change_member(
         &mut self,
         name: &str,

@@ -26,7 +26,7 @@ const URI: &str = "hats#uri";
 const TITLE: &str = "hats#title";
 const HUE: &str = "hats#hue";
 const WHO: &str = "hats#jid";
-/// Accepted in place of [`URI`], because some of the XEP's examples have it.
+/// Accepted in place of [`URI`], because some of the XEP's examples use this field name.
 const URI_ALIAS: &str = "hat";
 
 /// A hat, identified by its URI.
@@ -48,7 +48,7 @@ const COMMANDS: [(&str, &str); 6] = [
 ];
 
 impl Room {
-    /// The commands as disco items (XEP-0050 §3.1). Empty unless `asker` is an owner.
+    /// The commands as disco items (XEP-0050 §3.1). Empty unless `requester` is an owner.
     pub(in super::super) fn commands(&self, asker: &Jid) -> Vec<Item> {
         let item = |(node, name): &(&str, &str)| Item {
             jid: self.jid.clone().into(),
@@ -62,7 +62,7 @@ impl Room {
     /// Executes a command, or returns the form for its input.
     ///
     /// # Errors
-    /// `forbidden` if `asker` is not an owner, `item-not-found` for an unknown command or hat, `bad-request` for an incomplete form.
+    /// `forbidden` if `requester` is not an owner, `item-not-found` for an unknown command or hat, `bad-request` for an incomplete form.
     pub(in super::super) fn command(
         &mut self,
         asker: &Jid,

@@ -16,12 +16,13 @@ use super::talk::sets_subject;
 pub(in super::super) const HISTORY_MAX: usize = 100;
 /// How long a message may be in flight to the occupants, in milliseconds. It is much longer than the sender waits for delivery.
 const UNDER_WAY_MS: u64 = 30_000;
-/// The most time that a gap between two messages counts for, in milliseconds. A clock jump would otherwise look like a long silence.
+/// The cap on a gap between two messages when computing their age, in milliseconds. Without it, a clock jump would make recent messages
+/// look old.
 const SILENCE_MS: u64 = 5_000;
 /// The number of messages for a user who sends no history request.
 const UNASKED_MAX: usize = 20;
 
-/// The bytes of the messages in memory, which must fit into a newcomer's outbox.
+/// The maximum total size in bytes of the messages in memory. They must fit into a joining user's outbox.
 const BYTES_MAX: usize = 1 << 20;
 
 /// The newest messages, oldest first.
@@ -69,7 +70,7 @@ impl History {
         newest.map(|(_, message)| &**message).filter(|message| message.logged > 0)
     }
 
-    /// At most `most` messages that match `request`, oldest first, each stamped with its original time.
+    /// At most `limit` messages that match `request`, oldest first, each stamped with its original time.
     pub(super) fn wanted(&self, request: &HistoryRequest, most: u32, room: &BareJid, now: Timestamp) -> Vec<Envelope> {
         // §7.2.14: a client that gives a time wants all messages since then.
         let unasked = if *request == HistoryRequest::default() { UNASKED_MAX } else { HISTORY_MAX };
@@ -109,7 +110,7 @@ pub(super) fn stamped(message: &Envelope, room: &BareJid, at: Timestamp) -> Enve
     message
 }
 
-/// Whether the message already has a delay stamp from the room. See [`brought_along`].
+/// Whether the message already has a delay stamp from the room. See [`with_imported_delay`].
 fn is_stamped(message: &Envelope, room: &BareJid) -> bool {
     let is_of_room = |delay: Delay| delay.from.is_some_and(|from| from.as_str() == room.as_str());
     let has_stamp = |message: Element| message.children().filter_map(|it| Delay::parse(it).ok()).any(is_of_room);
@@ -157,7 +158,7 @@ mod tests {
         assert_eq!(
             ids(HistoryRequest { max_stanzas: Some(1_000), ..none.clone() }).len(),
             50,
-            "as many as the room gives"
+            "capped by the room's limit"
         );
         assert_eq!(ids(HistoryRequest { seconds: Some(2), ..none.clone() }), ["58", "59", "60"]);
         let since = DateTime::parse("1970-01-01T00:00:59Z");
@@ -165,7 +166,7 @@ mod tests {
         let message = "<message xmlns='jabber:client' id='60' type='groupchat'></message>".len() as u64;
         assert!(
             ids(HistoryRequest { max_characters: Some(message), ..none.clone() }).is_empty(),
-            "its delay counts too"
+            "the delay stamp counts towards the limit"
         );
         assert_eq!(ids(HistoryRequest { max_characters: Some(3 * message), ..none }), ["60"]);
         assert!(ids(HistoryRequest::NONE).is_empty());

@@ -2,20 +2,20 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | this | the room's state, and the effects of its decisions |
+//! | `mod` | the room's state, and the effects of its decisions |
 //! | `privileges` | the privilege tables of §5 |
 //! | `config` | the configuration and its form |
 //! | `presence` | joining, changing nick or presence, leaving (§7.1 to §7.7, §7.14) |
-//! | `pace` | per-minute rate limits |
-//! | `telling` | presence broadcast: the recipients, and the details that each sees |
-//! | `talk` | groupchat messages, private messages, the subject (§7.4, §7.5, §8.1) |
+//! | `rate_limits` | per-minute rate limits |
+//! | `broadcast` | presence broadcast: the recipients, and the details that each sees |
+//! | `messages` | groupchat messages, private messages, the subject (§7.4, §7.5, §8.1) |
 //! | `moderation` | message retraction |
 //! | `invitations` | invitations and voice requests (§7.8, §7.13) |
-//! | `people` | roles and affiliations (§8, §9, §10.3 to §10.8) |
+//! | `affiliations` | roles and affiliations (§8, §9, §10.3 to §10.8) |
 //! | `versions` | versioning of the affiliation list |
 //! | `registration` | registration, which grants membership and reserves a nick (§7.10, §9.9) |
 //! | `hats` | labels displayed for users |
-//! | `owning` | configuring and destroying the room (§10.1, §10.2, §10.9) |
+//! | `owner` | configuring and destroying the room (§10.1, §10.2, §10.9) |
 //! | `history` | the discussion history for joining users |
 //! | `records` | how the state is stored |
 
@@ -81,9 +81,9 @@ pub(super) struct Room {
     newest: u64,
     people: BTreeMap<BareJid, Affiliate>,
     list_version: ListVersion,
-    /// By URI.
+    /// The room's hats, by URI.
     hats: BTreeMap<String, Hat>,
-    /// By nick.
+    /// The occupants, by nick.
     occupants: BTreeMap<String, Occupant>,
     /// The nick of each joined session.
     nicks: HashMap<Jid, String>,
@@ -92,7 +92,7 @@ pub(super) struct Room {
     paces: Paces,
     /// The maximum number of occupants whose presence a joining user receives.
     told_max: usize,
-    /// Nicks that were omitted from a joining user's occupant list because of that limit.
+    /// Nicks that were omitted from a joining user's occupant list because of `occupant_list_max`.
     left_out: BTreeSet<String>,
     /// The hashes of the avatars in the room's vCard (XEP-0486).
     pub(super) avatars: Vec<String>,
@@ -107,7 +107,7 @@ pub(super) struct Surroundings {
     pub(super) administrators: Arc<[BareJid]>,
     /// The rate and size limits.
     pub(super) limits: Limits,
-    /// How large a stored message may be.
+    /// The engine's limits, which bound the size of a stored message.
     pub(super) engine_limits: vesta_engine::engine::Limits,
     /// Converts between archive entries and the ids that clients see.
     pub(super) archive_ids: ArchiveIds,
@@ -153,11 +153,11 @@ struct OccupantSession {
 pub(super) struct Effects {
     /// First, these changes are written durably.
     pub(super) write: Vec<Change>,
-    /// Then the shard replicates these records, so that no occupant is announced before its record is committed.
+    /// Second, the shard replicates these records, so that no occupant is announced before its record is committed.
     pub(super) remember: Vec<RecordChange>,
-    /// Then these stanzas are sent.
+    /// Third, these stanzas are sent.
     pub(super) send: Vec<Outgoing>,
-    /// Then the shard replicates these removals. If the leader dies first, the request is retried at the next leader, which sends the
+    /// Last, the shard replicates these removals. If the leader dies first, the request is retried at the next leader, which sends the
     /// stanzas again.
     pub(super) forget: Vec<RecordChange>,
     /// Whether the room ends, because it is temporary and its last occupant has left.
@@ -201,7 +201,7 @@ impl Occupant {
     }
 }
 
-/// Whether `who` owns every room of the domain: the service itself and its configured administrators do.
+/// Whether `jid` owns every room of the domain: the service itself and its configured administrators do.
 pub(super) fn owns_every_room(who: &Jid, administrators: &[BareJid], domain: &str) -> bool {
     who.as_str() == domain || administrators.iter().any(|it| it.as_str() == who.bare_str())
 }
@@ -292,7 +292,7 @@ impl Room {
         self.occupants.values()
     }
 
-    /// Whether `asker` may read the archive: members, occupants, and users who could join now.
+    /// Whether `requester` may read the archive: members, occupants, and users who could join now.
     pub(super) fn may_read(&self, asker: &Jid) -> bool {
         let affiliation = self.affiliation(asker);
         let is_closed = self.is_locked || self.config.is_members_only || self.config.has_password;

@@ -18,7 +18,7 @@ use super::telling::occupant_id;
 pub(in super::super) const FASTENING: &str = "urn:xmpp:fasten:0";
 pub(in super::super) const MODERATION_0: &str = "urn:xmpp:message-moderate:0";
 const RETRACTION_0: &str = "urn:xmpp:message-retract:0";
-/// XEP-0424 §5.
+/// The disco feature for tombstones in the archive (XEP-0424 §5).
 pub(in super::super) const TOMBSTONES: &str = "urn:xmpp:message-retract:1#tombstone";
 
 /// A request to retract a message.
@@ -26,7 +26,7 @@ pub(in super::super) const TOMBSTONES: &str = "urn:xmpp:message-retract:1#tombst
 pub(in super::super) struct Retraction {
     /// The message's archive id.
     pub(in super::super) message: LogId,
-    /// The id of the message that announces it.
+    /// The id of the message that announces the retraction.
     id: String,
     /// The occupant id that the message's author must have. `None` allows any author.
     author: Option<String>,
@@ -100,12 +100,12 @@ fn author_of(message: &Element) -> Option<&str> {
     message.child(ns::OCCUPANT_ID, "occupant-id")?.attribute("id")
 }
 
-/// The ids that its sender gave a message.
+/// The ids that the sender gave a message: its `id` attribute and its origin id.
 fn sender_ids(message: &Element) -> impl Iterator<Item = &str> {
     [Some(message), message.child(ns::STANZA_ID, "origin-id")].into_iter().filter_map(|it| it?.attribute("id"))
 }
 
-/// Those of the `later` messages that correct `original` (XEP-0308), directly or through another correction.
+/// Returns the messages in `later` that correct `original` (XEP-0308), directly or through another correction.
 pub(in super::super) fn corrections(original: &LoggedMessage, later: Vec<LoggedMessage>) -> Vec<LoggedMessage> {
     let Ok(original) = Element::parse(&original.stanza) else { return Vec::new() };
     let mut ids: Vec<String> = sender_ids(&original).map(str::to_owned).collect();
@@ -149,7 +149,7 @@ impl Retraction {
         Some(said.without_content().with_children(author.cloned()).with_child(retracted).with_children(old_form))
     }
 
-    /// `<moderated/>` as version 0.2 has it. `None` for the author's own retraction.
+    /// The `<moderated/>` element in the format of XEP-0425 version 0.2. `None` if the author retracts the message.
     fn moderated_0(&self, action: Element) -> Option<Element> {
         let moderated = self.moderated.as_ref()?;
         let reason = self.reason.as_ref().map(|reason| Element::new(MODERATION_0, "reason").with_text(reason));

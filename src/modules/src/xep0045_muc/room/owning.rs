@@ -16,7 +16,7 @@ use super::config::RoomConfig;
 use super::telling::Telling;
 use super::{Effects, Room};
 
-/// The field that names the owners.
+/// The configuration form's field that lists the owners.
 pub(in super::super) const OWNERS: &str = "muc#roomconfig_roomowners";
 
 /// The form fields that list users, each with the affiliation that it grants. Owners come last, so a user in both lists becomes an owner.
@@ -24,7 +24,7 @@ const PEOPLE: [(&str, &str, Affiliation); 2] =
     [("muc#roomconfig_roomadmins", "Administrators", Affiliation::Admin), (OWNERS, "Owners", Affiliation::Owner)];
 
 impl Room {
-    /// Checks that `asker` is an owner.
+    /// Checks that `requester` is an owner.
     ///
     /// # Errors
     /// `forbidden` (§10.2, §10.9).
@@ -51,7 +51,7 @@ impl Room {
     /// Cancelling destroys a room that was never configured.
     ///
     /// # Errors
-    /// Those of [`RoomConfig::changed_by`] and [`Room::change`]; `bad-request` for a form that is neither submitted nor cancelled.
+    /// Those of [`RoomConfig::changed_by`] and [`Room::apply_changes`]; `bad-request` for a form that is neither submitted nor cancelled.
     pub(in super::super) fn configure(&mut self, asker: &Jid, form: &Form) -> Result<Effects, StanzaError> {
         match form.kind {
             FormKind::Cancel if self.is_locked => return Ok(self.end(&Destroy::default())),

@@ -14,7 +14,7 @@ use crate::xep0045_muc::Limits;
 /// The maximum number of accounts whose rates a room tracks (P7). Beyond it, the buckets of all accounts are reset.
 const ACCOUNTS_MAX: usize = 32 * 1024;
 const MINUTE_US: u64 = 60_000_000;
-/// All occupants' large messages together may come in a burst of 3 MiB, which fits into an outbox, and then at 256 KiB per second.
+/// The burst allowance for all occupants' large messages together: 3 MiB, which fits into an outbox. The steady rate is 256 KiB per second.
 const LARGE_BURST_US: u64 = 12_000_000;
 const LARGE_US_PER_4_KIB: u64 = 1_000_000 / 64;
 
@@ -28,11 +28,12 @@ pub(super) struct Paces {
     accounts: HashMap<BareJid, Pace>,
     large_messages: Vessel,
     room: BareJid,
-    /// Domains other than the room's host. Each can make up any number of accounts, so it gets half of the room's rates.
+    /// The buckets of domains other than the room's host. A remote domain can invent any number of accounts, so it is limited to half of
+    /// the room's rates.
     domains: HashMap<String, Pace>,
 }
 
-/// An account's rate limit state in one room.
+/// The rate limit state of one account or remote domain in one room.
 #[derive(Debug, Default)]
 struct Pace {
     messages: Vessel,
@@ -58,7 +59,7 @@ impl Steady {
     }
 }
 
-/// A leaky bucket, stored as the time at which it will be empty, in microseconds of [`Steady`] time.
+/// A leaky bucket, stored as the time at which it will be empty, in microseconds of [`MonotonicClock`] time.
 #[derive(Clone, Copy, Debug, Default)]
 struct Vessel(u64);
 
@@ -74,7 +75,8 @@ impl Vessel {
         }
     }
 
-    /// Adds what takes `cost_us` to drain, unless the bucket would then need more than `burst_us`.
+    /// Adds a load that takes `cost_us` to drain. Returns `false` and adds nothing if the bucket would then take more than `burst_us` to
+    /// drain.
     fn fill(&mut self, cost_us: u64, burst_us: u64, now: Timestamp) -> bool {
         let now_us = now.0.saturating_mul(1_000);
         let empty_at = self.0.max(now_us) + cost_us;
@@ -101,7 +103,7 @@ impl Paces {
         }
     }
 
-    /// `None` for an account of the room's own host.
+    /// The buckets of an account's domain. `None` for an account of the room's own host.
     fn of_domain(&mut self, account: &BareJid) -> Option<&mut Pace> {
         if self.domains.len() >= ACCOUNTS_MAX {
             self.domains.clear();
@@ -132,7 +134,7 @@ impl Paces {
     /// Counts a request that notifies other users: an invitation, a voice request or a membership request.
     ///
     /// # Errors
-    /// As [`Paces::presence`].
+    /// `wait / policy-violation` if the limit is exceeded.
     pub(super) fn request(&mut self, account: &BareJid, now: Timestamp) -> Result<(), StanzaError> {
         let (now, per_minute) = (self.clock.at(now), self.limits.requests_per_minute);
         self.of(account).requests.take(per_minute, now)
@@ -141,7 +143,7 @@ impl Paces {
     /// Counts a private message.
     ///
     /// # Errors
-    /// As [`Paces::presence`].
+    /// `wait / policy-violation` if the limit is exceeded.
     pub(super) fn whisper(&mut self, account: &BareJid, now: Timestamp) -> Result<(), StanzaError> {
         let (now, per_minute) = (self.clock.at(now), self.limits.messages_per_minute);
         self.of(account).messages.take(per_minute, now)
@@ -150,7 +152,7 @@ impl Paces {
     /// Counts a groupchat message.
     ///
     /// # Errors
-    /// As [`Paces::presence`].
+    /// `wait / policy-violation` if the limit is exceeded.
     pub(super) fn message(&mut self, account: &BareJid, now: Timestamp) -> Result<(), StanzaError> {
         self.whisper(account, now)?;
         let (now, per_minute) = (self.clock.at(now), self.limits.room_messages_per_minute);
@@ -161,7 +163,7 @@ impl Paces {
     /// Counts a message once more for each 4 KiB, so that one account cannot fill the other occupants' outboxes.
     ///
     /// # Errors
-    /// As [`Paces::presence`].
+    /// `wait / policy-violation` if the limit is exceeded.
     pub(super) fn size(&mut self, account: &BareJid, bytes: usize, now: Timestamp) -> Result<(), StanzaError> {
         let (now, per_minute) = (self.clock.at(now), self.limits.messages_per_minute);
         // At most half a minute's quota, which leaves room for the message itself.
@@ -180,7 +182,7 @@ impl Paces {
     /// Enforces slow mode (XEP-0500 §5): an account's messages with human-readable content must be `seconds` apart.
     ///
     /// # Errors
-    /// As [`Paces::presence`].
+    /// `wait / policy-violation` if the limit is exceeded.
     pub(super) fn slowly(&mut self, account: &BareJid, seconds: u32, now: Timestamp) -> Result<(), StanzaError> {
         let now = self.clock.at(now);
         let said_at = &mut self.of(account).said_at;

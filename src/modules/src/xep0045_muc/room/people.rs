@@ -18,7 +18,7 @@ use super::{Affiliate, Effects, Occupant, Room};
 
 /// The maximum number of affiliations per room.
 const PEOPLE_MAX: usize = 50_000;
-/// The bytes of their addresses, nicknames and reasons.
+/// The maximum total size in bytes of the JIDs, nicks and reasons in a room's affiliations.
 const PEOPLE_BYTES_MAX: usize = 4 << 20;
 /// How many changes one request may ask for.
 const CHANGES_MAX: usize = 500;
@@ -37,7 +37,7 @@ impl Room {
     /// Lists the users with a given role or affiliation.
     ///
     /// # Errors
-    /// `forbidden` if `asker` may not read the list; `bad-request` unless the query names exactly one list.
+    /// `forbidden` if `requester` may not read the list; `bad-request` unless the query names exactly one list.
     pub(in super::super) fn list(&self, asker: &Jid, query: &Query) -> Result<Query, StanzaError> {
         let [Item { affiliation, role, .. }] = query.items.as_slice() else { return Err(Condition::BadRequest.into()) };
         let items = match (affiliation, role) {
@@ -73,9 +73,9 @@ impl Room {
         Ok(Query { items })
     }
 
-    /// Checks that `asker` may read an affiliation list (§9.2, §9.5, §10.5, §10.8, T35). Administrators may read the lists up to their own
-    /// affiliation. The configured roles may also read the member list. In a non-anonymous room, members and occupants may read the lists
-    /// of administrators and owners, and members may read the member list.
+    /// Checks that `requester` may read an affiliation list (§9.2, §9.5, §10.5, §10.8, T35). Administrators may read the lists up to their
+    /// own affiliation. The configured roles may also read the member list. In a non-anonymous room, members and occupants may read the
+    /// lists of administrators and owners, and members may read the member list.
     pub(super) fn check_reading(&self, asker: &Jid, list: Affiliation) -> Result<(), StanzaError> {
         let by = self.affiliation(asker);
         let role = self.occupant(asker).map(|it| it.role);
@@ -137,7 +137,7 @@ impl Room {
         Ok(effects)
     }
 
-    /// Refuses changes that grow the list of affiliations past [`PEOPLE_BYTES_MAX`].
+    /// Refuses changes that grow the list of affiliations past [`AFFILIATIONS_BYTES_MAX`].
     fn check_size(&self, changes: &[Change], query: &Query) -> Result<(), StanzaError> {
         let size = |person: &BareJid, texts: [&Option<String>; 2]| {
             person.as_str().len() + texts.into_iter().flatten().map(String::len).sum::<usize>()
@@ -190,7 +190,7 @@ impl Room {
         effects
     }
 
-    /// The change that `item` requests, if `asker` may make it.
+    /// The change that `item` requests, if `requester` may make it.
     fn allowed(&self, asker: &Jid, item: &Item) -> Result<Change, StanzaError> {
         let by = self.affiliation(asker);
         match (item.affiliation, item.role) {
@@ -226,7 +226,7 @@ impl Room {
         }
     }
 
-    /// §10.6: no request takes the last owner away. A configured room has none if that owner's account was removed.
+    /// §10.6: refuses changes that remove the last owner. A configured room may already have no owner, if the owner's account was removed.
     fn check_owners(&self, changes: &[Change]) -> Result<(), StanzaError> {
         let is_owner =
             |(person, it): (&BareJid, &Affiliate)| (it.affiliation == Affiliation::Owner).then(|| person.clone());

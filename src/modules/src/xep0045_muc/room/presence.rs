@@ -21,7 +21,7 @@ pub(in super::super) const OCCUPANTS_MAX: usize = 20_000;
 /// How many sessions may share a nick.
 const SESSIONS_MAX: usize = 16;
 
-/// The largest presence of an occupant.
+/// The maximum size of an occupant's presence in bytes.
 const PRESENCE_BYTES_MAX: usize = 16 * 1024;
 
 /// A request to join the room.
@@ -39,10 +39,10 @@ pub(in super::super) struct Entering<'a> {
     pub(in super::super) now: Timestamp,
 }
 
-/// The children of a presence that others in the room are to see. Each declares its own namespaces.
+/// Serializes the children of a presence that are broadcast to the other occupants. Each child declares its own namespaces.
 ///
 /// # Errors
-/// `policy-violation` if they are too large in that form.
+/// `policy-violation` if the serialized children are too large.
 pub(in super::super) fn shown(presence: &Element) -> Result<Bytes, StanzaError> {
     let between_us = [ns::MUC, ns::MUC_USER, ns::OCCUPANT_ID, ns::HATS];
     let mut shown = Vec::new();
@@ -80,7 +80,7 @@ impl Room {
     /// Handles a join. A session that is already in the room is resynchronizing, and receives the full join sequence again.
     ///
     /// # Errors
-    /// Those of §7.2.5 to §7.2.10, in the order of [`Room::check_entering`].
+    /// Those of §7.2.5 to §7.2.10, in the order of [`Room::check_join`].
     pub(in super::super) fn enter(&mut self, entering: &Entering<'_>) -> Result<Effects, StanzaError> {
         let Entering { session, nick, presence, now, .. } = entering;
         self.paces.presence(&session.to_bare(), *now)?;
@@ -109,7 +109,7 @@ impl Room {
         occupant.show(session, presence);
         let mut effects = Effects { remember: vec![occupant.record()], ..Effects::default() };
         self.put(occupant.clone());
-        // XEP-0463 §5.2.1: before any presence.
+        // XEP-0463 §5.2.1: the affiliation list is sent before any presence.
         let versions = join.versions.as_ref().and_then(|known| {
             self.people_since(session, known).into_iter().for_each(|message| effects.send_to(session, message));
             self.current_version()
@@ -174,7 +174,8 @@ impl Room {
         self.people.iter().any(|(owner, it)| it.nick.as_deref() == Some(nick) && owner.as_str() != account)
     }
 
-    /// An occupant wants another nick (§7.6). All sessions that share the old one get it. If it is the account's other nick, they join that one.
+    /// Changes an occupant's nick (§7.6), for all sessions that share it. If the account already has the new nick, the two occupants are
+    /// merged.
     fn change_nick(&mut self, session: &Jid, nick: &str, presence: &Bytes) -> Result<Effects, StanzaError> {
         let account = session.bare_str();
         let moving = self.occupant(session).map_or(0, |it| it.sessions.len());

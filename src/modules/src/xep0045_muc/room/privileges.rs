@@ -32,7 +32,7 @@ const BY_ROLE: &[(Act, Role, &str)] = &[
     (Act::SeeAddresses,  Moderator,         "3, 4.2: semi-anonymous"),
 ];
 
-/// Whether `role` has the privilege `act`.
+/// Whether `role` has `privilege`.
 pub(crate) fn may(role: Role, act: Act) -> bool {
     BY_ROLE.iter().any(|(allowed, least, _)| *allowed == act && role >= *least)
 }
@@ -136,7 +136,7 @@ mod tests {
 
     #[rustfmt::skip]
     const ROLES: &[(Standing, Standing, Role, Option<Condition>)] = &[
-        // by whom                            whose                                 to           fails with
+        // requester                          target                                 to           fails with
         ((Affiliation::None, Moderator),      (Affiliation::None, Participant),     Role::None,  None),
         ((Affiliation::None, Moderator),      (Affiliation::None, Visitor),         Participant, None),
         ((Affiliation::None, Moderator),      (Affiliation::None, Participant),     Visitor,     None),

@@ -4,10 +4,10 @@
 //! |---|---|---|
 //! | store | `room` | the configuration as a submitted form, and the room's other metadata |
 //! | store | `subject` | the message that set the subject |
-//! | store | [`VCARD`] | the room's vCard |
+//! | store | [`VCARD_KEY`] | the room's vCard |
 //! | store | `person:{bare JID}` | an affiliation, a reserved nick |
-//! | store | [`DIRECTORY`] | the disco listing of a public room |
-//! | store | [`made_by`] | the listing of any room, keyed by its creator |
+//! | store | [`DIRECTORY_KEY`] | the disco listing of a public room |
+//! | store | [`creator_key`] | the listing of any room, keyed by its creator |
 //! | store | [`UNTIL_EMPTY`] | marks the room as temporary |
 //! | shard | the nick | an occupant: account, role, sessions with their presence |
 //!
@@ -79,7 +79,7 @@ impl Listing {
         listing.with_optional("generation", self.until_after.map(|it| it.to_string())).to_bytes("")
     }
 
-    /// Parses the value stored under [`DIRECTORY`] or [`ROOM`]. Returns `None` if it is malformed.
+    /// Parses the value stored under [`DIRECTORY_KEY`] or [`ROOM_KEY`]. Returns `None` if it is malformed.
     pub(in super::super) fn parse(value: &[u8]) -> Option<Self> {
         let listing = Element::parse(value).ok()?;
         let generation = listing.attribute("generation").and_then(|value| value.parse().ok());
@@ -226,7 +226,7 @@ impl Room {
     }
 }
 
-/// The part of the value [`ROOM`] that every room has.
+/// Builds the part of the record under [`ROOM_KEY`] that every room has: its secret, name and configuration.
 pub(super) fn room_record(secret: &str, config: &RoomConfig) -> Element {
     let room = Element::new("", "room").with("secret", secret).with("name", &config.name);
     room.with_child(config.to_form(FormKind::Submit).to_element())

@@ -25,7 +25,7 @@ const ALLOW: &str = "muc#register_allow";
 const WHO: &str = "muc#jid";
 
 impl Room {
-    /// The registration form for `asker`, with their reserved nick if they have one.
+    /// The registration form for `requester`, with their reserved nick if they have one.
     ///
     /// # Errors
     /// `not-allowed` for a banned user.

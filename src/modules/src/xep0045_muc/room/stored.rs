@@ -19,7 +19,7 @@ pub(super) fn occupant_id_of(secret: &str, account: &BareJid) -> String {
     format!("{:032x}", digest128(&[secret.as_bytes(), account.as_str().as_bytes()]))
 }
 
-/// An account's occupant id (XEP-0421) in the room whose value `room` is given.
+/// An account's occupant id (XEP-0421), computed from the room's stored record `room`.
 pub(crate) fn occupant_id_in(room: &[u8], account: &BareJid) -> Option<String> {
     Some(occupant_id_of(Element::parse(room).ok()?.attribute("secret")?, account))
 }
@@ -32,7 +32,7 @@ pub(crate) fn is_from_occupant(message: &Element, id: &str) -> bool {
     ids.any(|it| it.attribute("id") == Some(id))
 }
 
-/// An affiliation.
+/// A user's or a domain's affiliation with an imported room.
 #[derive(Clone, Debug)]
 pub struct Person {
     /// An account, or a banned domain.
@@ -44,7 +44,7 @@ pub struct Person {
 }
 
 impl Person {
-    /// Stores it in a room.
+    /// Returns the store change that writes this affiliation.
     pub fn change(self) -> Change {
         let affiliate = Affiliate { affiliation: self.affiliation, nick: self.nick, ..Affiliate::default() };
         Change::DataPut { key: person_key(&self.jid), value: affiliate.to_bytes() }
@@ -61,16 +61,16 @@ pub struct StoredRoom {
 }
 
 impl StoredRoom {
-    /// From a submitted configuration form. The secret must be unpredictable.
+    /// Creates a persistent room from a submitted configuration form. `secret` must be unpredictable.
     ///
     /// # Errors
-    /// Which field of the form is invalid.
+    /// A message that names the form's invalid field.
     pub fn new(jid: BareJid, form: &Form, secret: String) -> Result<Self, String> {
         let config = RoomConfig::default().changed_by(form).map_err(|error| error.to_string())?;
         Ok(Self { jid, config: RoomConfig { is_persistent: true, ..config }, secret })
     }
 
-    /// Stores its configuration.
+    /// Returns the store changes that write the room's configuration and, for a public room, its listing.
     pub fn changes(&self) -> impl Iterator<Item = Change> {
         let listing = Listing { name: self.config.name.clone(), until_after: None };
         let room = Change::DataPut { key: ROOM.into(), value: room_record(&self.secret, &self.config).to_bytes("") };
@@ -79,7 +79,7 @@ impl StoredRoom {
         std::iter::once(room).chain(listed)
     }
 
-    /// A message as the room archives it. `from` is the occupant's address, and `sender` the real one.
+    /// Converts a message to the form in which the room archives it. `from` is the occupant JID, and `sender` the real JID.
     pub fn message(&self, mut message: Envelope, from: Jid, sender: Option<&BareJid>) -> Option<Envelope> {
         message.take_out_asserted(|by| by.bare_str() == self.jid.as_str()).ok()?;
         let mut message = Envelope { to: None, ..without_user(message)?.with_from(from) };
@@ -94,7 +94,7 @@ impl StoredRoom {
         Some(message)
     }
 
-    /// Stores a result of [`StoredRoom::message`] as the subject.
+    /// Returns the store change that makes `message`, a result of [`StoredRoom::message`], the room's subject.
     pub fn subject(&self, message: Envelope, at: Timestamp) -> Option<Change> {
         let mut value = Vec::new();
         stamped(&without_user(message)?, &self.jid, at).write_alone(&mut value);

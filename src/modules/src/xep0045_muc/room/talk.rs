@@ -24,7 +24,7 @@ pub(in super::super) struct Said {
     pub(in super::super) message: Envelope,
     /// The message as the archive stores it.
     pub(in super::super) kept: Envelope,
-    /// To whom.
+    /// The recipients: all sessions in the room.
     pub(in super::super) to: Vec<Jid>,
     /// Whether the message is added to the history, and to the archive if the room has one.
     pub(in super::super) lasts: bool,
@@ -107,7 +107,7 @@ impl Room {
         Ok(())
     }
 
-    /// §8.1.
+    /// Checks that the occupant may change the subject (§8.1), and that the subject is not too large.
     fn check_subject(&self, speaker: &Occupant, stanza: &Envelope) -> Result<(), StanzaError> {
         let may_all = self.config.participants_change_subject && speaker.role >= Role::Participant;
         if !may_all && !may(speaker.role, Act::ChangeSubject) {
@@ -120,7 +120,7 @@ impl Room {
         Ok(())
     }
 
-    /// Handles a private message to one occupant (§7.5). `unique` returns an id that is the same if the stanza is processed again, and
+    /// Handles a private message to one occupant (§7.5). `unique_id` returns an id that is the same if the stanza is processed again, and
     /// different for any other stanza.
     ///
     /// # Errors

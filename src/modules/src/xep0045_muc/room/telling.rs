@@ -37,7 +37,7 @@ pub(super) struct Telling {
     pub(super) own_versions: Option<Versions>,
     /// The new nick, in a nick change.
     pub(super) next_nick: Option<String>,
-    /// By whom.
+    /// The moderator or administrator who caused the change.
     pub(super) actor: Option<Actor>,
     /// The human-readable reason.
     pub(super) reason: Option<String>,
@@ -45,8 +45,8 @@ pub(super) struct Telling {
     pub(super) destroy: Option<Destroy>,
 }
 
-/// A newcomer gets this many bytes of unusually large presence. Further such occupants are introduced without their status, because the
-/// list must fit into the newcomer's outbox.
+/// The byte budget for unusually large presences in a joining user's occupant list, which must fit into that user's outbox. Beyond it, such
+/// presences are sent without their content.
 const LARGE_PRESENCES_BYTES_MAX: usize = 512 << 10;
 const USUAL_PRESENCE_BYTES: usize = 1024;
 
@@ -84,8 +84,8 @@ impl Room {
         }
     }
 
-    /// Sends available or unavailable presence to the others when an occupant becomes visible or hidden without joining or leaving, so
-    /// that no ghost occupant remains. `was_told` is the result of [`Room::is_told`] before the change.
+    /// Sends available or unavailable presence to the others when an occupant becomes visible or hidden without joining or leaving, so that
+    /// no ghost occupant remains. `was_visible` is the result of [`Room::is_visible`] before the change.
     pub(super) fn follow_visibility(&self, occupant: &Occupant, was_told: bool, effects: &mut Effects) {
         match (was_told, self.is_told(occupant)) {
             (true, false) => self.tell_others(occupant, &Telling::gone(&[]), effects),

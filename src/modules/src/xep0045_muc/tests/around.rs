@@ -8,9 +8,9 @@ use super::super::{Config, Limits, Rooms};
 use super::{HAG, ID, ROOM, WISE, affiliated, configure, coven, enter, present, rooms, say, world};
 use crate::xep0313_archive;
 
-/// The next stanza that `who` received, as XML.
+/// The next stanza that `actor` received, as XML.
 fn next(who: &Actor<'_>) -> String {
-    let stanza = who.takes().expect("something comes").to_element().expect("XML");
+    let stanza = who.takes().expect("a stanza arrives").to_element().expect("XML");
     String::from_utf8_lossy(&stanza.to_bytes("")).into_owned()
 }
 
@@ -21,13 +21,13 @@ fn stanza_id(message: &str) -> String {
     rest.split('\'').next().unwrap_or_default().to_owned()
 }
 
-/// The archive's full response to a query by `who`.
+/// The archive's full response to a query by `actor`.
 pub(super) fn archive(who: &Actor<'_>) -> String {
     who.sends(&format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2'/></iq>"));
     rest(who)
 }
 
-/// All remaining stanzas that `who` received, as XML.
+/// All remaining stanzas that `actor` received, as XML.
 pub(super) fn rest(who: &Actor<'_>) -> String {
     let written = |it: vesta_xmpp::Envelope| it.to_element().expect("XML").to_bytes("");
     std::iter::from_fn(|| who.takes()).map(|it| String::from_utf8_lossy(&written(it)).into_owned()).collect()
@@ -218,7 +218,7 @@ fn a_flood_is_refused() {
         hag.sends(&format!("<presence to='{ROOM}/thirdwitch'><show>away</show></presence>"));
     }
     let heard: Vec<_> = std::iter::from_fn(|| crone.takes()).collect();
-    assert_eq!(heard.len(), 3 + 3, "she entered, too");
+    assert_eq!(heard.len(), 3 + 3, "3 messages and 3 presences: the join used up the fourth presence");
 }
 
 /// P7, T38: the data that a room stores about users, and the data that it sends at once, have size limits.
@@ -243,7 +243,7 @@ fn oversized_room_data_is_rejected() {
         assert!(!banned.contains("type='error'"));
     }
     assert!(ask("get", "<item affiliation='outcast'/>").contains("policy-violation"));
-    assert!(ask("get", "<item affiliation='owner'/>").contains("crone1@example.com"), "the room goes on");
+    assert!(ask("get", "<item affiliation='owner'/>").contains("crone1@example.com"), "the room still works");
 }
 
 /// §10.1.1: destroyed rooms no longer count against the limit.

@@ -10,7 +10,7 @@ use crate::xep0045_muc::{Config, Creation};
 const SERVICE: &str = "rooms.example.com";
 const NURSE: &str = "nurse@example.com/ward";
 
-/// A world in which the nurse is the administrator and `creation` decides who else may create rooms.
+/// A test world in which `nurse@example.com` is the administrator and `creation` decides who else may create rooms.
 fn world(creation: Creation) -> World {
     let administrators = vec!["nurse@example.com".to_owned().try_into().expect("an account")];
     World::new(vec![Arc::new(rooms(&Config { creation, administrators, ..Config::default() }))])

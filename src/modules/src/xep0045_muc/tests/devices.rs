@@ -1,4 +1,4 @@
-//! One account in a room with two devices, under one nickname and under two.
+//! Tests of one account that is in a room with two devices, under one nickname or under two.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ fn world() -> World {
     World::new(vec![Arc::new(rooms(&Config::default())), Arc::new(archive), Arc::new(Carbons), Arc::new(vcards)])
 }
 
-/// The room's owner, and Kim's phone and laptop. Both have carbons on.
+/// Sets up a room, and returns its owner and Kim's phone and laptop. Both devices have carbons enabled.
 fn scene<'w>(world: &'w World, config: &[(&str, &str)], laptop_nick: &str) -> (Actor<'w>, [Actor<'w>; 2]) {
     let (crone, devices) =
         coven(world, config, [("kim@example.com/phone", "kim"), ("kim@example.com/laptop", laptop_nick)]);

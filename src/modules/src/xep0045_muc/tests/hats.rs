@@ -23,7 +23,7 @@ fn completed(name: &str) -> String {
     )
 }
 
-/// The hag's presence, as the owner receives it.
+/// The presence of the occupant `thirdwitch` with these hats, as the owner receives it.
 fn hag_with(hats: &str) -> String {
     let item = "affiliation='none' jid='hag66@example.com/pda' role='participant'";
     format!("<presence from='{ROOM}/thirdwitch'>{}{ID}{hats}</presence>", user(item, &[]))

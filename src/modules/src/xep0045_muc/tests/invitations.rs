@@ -81,7 +81,7 @@ fn members_can_invite_to_members_only_room_if_allowed() {
         assert_eq!(hecate.takes().is_some_and(|answer| !answer.kind.is_error()), may_invite);
         world.forget_received();
         ask(&crone, "admin", "example.net");
-        assert!(crone.takes().is_some_and(|answer| answer.kind.is_error()), "a domain is no administrator");
+        assert!(crone.takes().is_some_and(|answer| answer.kind.is_error()), "a domain cannot be an administrator");
     }
 }
 

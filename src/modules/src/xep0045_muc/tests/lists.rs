@@ -140,7 +140,7 @@ fn a_whole_domain_is_banned() {
     ban("example.com");
     let removed =
         std::iter::from_fn(|| hag.takes()).any(|it| String::from_utf8_lossy(&it.content).contains("code='301'"));
-    assert!(removed, "she is nothing to the room");
+    assert!(removed, "the domain ban removes an unaffiliated occupant");
     say(&crone, "Alone");
     assert!(std::iter::from_fn(|| crone.takes()).last().is_some_and(|it| !it.kind.is_error()), "its owner stays");
 }

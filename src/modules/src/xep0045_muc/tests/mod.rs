@@ -30,7 +30,7 @@ fn world() -> World {
     World::new(vec![Arc::new(rooms(&Config::default()))])
 }
 
-/// `<item/>` and status codes of a room's presence.
+/// Builds the `muc#user` element of a room's presence, with an `<item/>` and status codes.
 fn user(item: &str, codes: &[u16]) -> String {
     let codes: String = codes.iter().map(|code| format!("<status code='{code}'/>")).collect();
     format!("<x xmlns='http://jabber.org/protocol/muc#user'><item {item}/>{codes}</x>")
@@ -80,7 +80,7 @@ fn error(of: &str, nick: &str, content: &str, kind: &str, condition: &str) -> St
     )
 }
 
-/// A room that Crone has created and `others` have joined. All received stanzas are discarded.
+/// Sets up a room that `crone1@example.com` has created and `others` have joined. All received stanzas are discarded.
 fn coven<'w, const N: usize>(
     world: &'w World,
     config: &[(&str, &str)],
@@ -176,7 +176,7 @@ fn room_state_survives_a_leader_change() {
     let late = world.online("hecate@example.com/broom");
     enter(&late, "hecate");
     let received: Vec<_> = std::iter::from_fn(|| late.takes()).collect();
-    assert_eq!(received.len(), 3 + 1 + 2 + 1, "the others, oneself, what was said, the subject");
+    assert_eq!(received.len(), 3 + 1 + 2 + 1, "other occupants, self-presence, history, subject");
 }
 
 /// A temporary room and its history are deleted when the last occupant leaves.
@@ -248,7 +248,7 @@ fn occupant_can_be_kicked_and_banned() {
         )
     };
     hag.sends(&change("nick='firstwitch' role='none'"));
-    hag.takes().filter(|answer| answer.kind.is_error()).expect("she may not");
+    hag.takes().filter(|answer| answer.kind.is_error()).expect("an unprivileged occupant is refused");
     crone.sends(&change("nick='thirdwitch' role='none'"));
     crone.receives(&removed("none", "<status code='307'/>"));
     crone.receives(&format!("<iq type='result' id='k' from='{ROOM}'/>"));
@@ -366,7 +366,7 @@ fn a_message_with_a_thread_does_not_change_the_subject() {
     let world = world();
     let (_, [hag]) = coven(&world, &[], [HAG]);
     hag.sends(&format!("<message type='groupchat' to='{ROOM}'><subject>Toads</subject><thread>t</thread></message>"));
-    assert!(hag.takes().is_some_and(|it| !it.kind.is_error()), "she may not change the subject, but speak");
+    assert!(hag.takes().is_some_and(|it| !it.kind.is_error()), "accepted as an ordinary message");
     let wise = world.online(WISE.0);
     enter(&wise, "secondwitch");
     assert!(std::iter::from_fn(|| wise.takes()).last().is_some_and(|it| it.content == "<subject/>".as_bytes()));
@@ -382,7 +382,7 @@ fn owner_destroys_the_room() {
         "<iq type='set' id='d' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#owner'>{destroy}</query></iq>"
     );
     hag.sends(&iq);
-    hag.takes().filter(|answer| answer.kind.is_error()).expect("she may not");
+    hag.takes().filter(|answer| answer.kind.is_error()).expect("an unprivileged occupant is refused");
     crone.sends(&iq);
     hag.receives(&format!(
         "<presence from='{ROOM}/thirdwitch' type='unavailable'><x xmlns='http://jabber.org/protocol/muc#user'>\
@@ -433,11 +433,11 @@ fn message_that_cannot_be_stored_is_bounced_and_not_broadcast() {
     world.release_store();
     world.store().set_away(false);
     assert!(hag.takes().is_some_and(|answer| answer.kind.is_error()));
-    crone.takes().filter(|it| !it.kind.is_error()).expect("the presence goes on");
+    crone.takes().filter(|it| !it.kind.is_error()).expect("the presence is still broadcast");
     hag.takes();
     world.nobody_receives_anything();
     hag.sends(&cry);
-    assert!(crone.takes().is_some(), "it was refused, and is not taken for its own repetition");
+    assert!(crone.takes().is_some(), "the retry is not dropped as a duplicate");
 }
 
 /// §6: discovery lists the service and its public rooms.

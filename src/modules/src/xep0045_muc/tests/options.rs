@@ -43,7 +43,7 @@ fn switching_to_members_only_removes_non_members() {
 #[test]
 fn private_messages_are_restricted_by_sender_role() {
     let cases = [
-        // who may         visitor, participant, moderator
+        // allowpm         visitor, participant, moderator
         ("anyone", [true, true, true]),
         ("participants", [false, true, true]),
         ("moderators", [false, false, true]),

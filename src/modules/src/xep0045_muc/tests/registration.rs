@@ -71,13 +71,13 @@ fn admins_assign_and_release_reserved_nicks() {
         !answer.kind.is_error()
     };
     assert!(change("affiliation='member' jid='hecate@example.com' nick='hecate'"));
-    assert!(!change("affiliation='member' jid='macbeth@example.com' nick='hecate'"), "it is hers");
-    assert!(!change("affiliation='member' jid='macbeth@example.com' nick='thirdwitch'"), "somebody bears it");
+    assert!(!change("affiliation='member' jid='macbeth@example.com' nick='hecate'"), "the nick is reserved");
+    assert!(!change("affiliation='member' jid='macbeth@example.com' nick='thirdwitch'"), "the nick is in use");
     assert!(change("affiliation='outcast' jid='hecate@example.com'"));
     assert!(change("affiliation='member' jid='macbeth@example.com' nick='hecate'"));
     assert!(change("affiliation='member' jid='macbeth@example.com' nick=''"));
     register(&hag, "hecate");
-    assert!(std::iter::from_fn(|| hag.takes()).all(|it| !it.kind.is_error()), "it is free");
+    assert!(std::iter::from_fn(|| hag.takes()).all(|it| !it.kind.is_error()), "the nick is free");
 }
 
 /// §7.10: a registered user can query the registration, and cancel it (XEP-0077 §3.2).
@@ -113,7 +113,7 @@ fn admin_approves_registration_in_members_only_room() {
     let hag = world.online(HAG.0);
     register(&hag, "thirdwitch");
     hag.receives(&result());
-    let request = crone.takes().expect("she is asked").to_element().expect("XML");
+    let request = crone.takes().expect("the owner gets the request").to_element().expect("XML");
     let request = String::from_utf8_lossy(&request.to_bytes("")).into_owned();
     for part in ["hag66@example.com wants to be a member", "muc#register_allow", "<value>thirdwitch</value>"] {
         assert!(request.contains(part), "{part} is not in {request}");

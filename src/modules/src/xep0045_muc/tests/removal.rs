@@ -1,4 +1,4 @@
-//! A removed account's name is registered again: its new owner inherits nothing but bans.
+//! Tests that a user who registers a removed account's name inherits none of its affiliations, except bans.
 
 use vesta_engine::engine::{AdminCommand, AdminError};
 use vesta_engine::testing::World;
