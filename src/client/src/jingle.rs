@@ -7,14 +7,14 @@ use crate::{Client, Error, IqRequest, random};
 
 pub(crate) const JINGLE: &str = "urn:xmpp:jingle:1";
 
-/// One session. Dropping it ends it for the peer.
+/// A Jingle session with one peer. Dropping it sends `session-terminate`.
 pub(crate) struct Session {
     pub(crate) client: Client,
     pub(crate) peer: Jid,
     pub(crate) sid: String,
-    /// The peer's actions, acknowledged already.
+    /// The peer's incoming Jingle actions, whose IQs are already acknowledged.
     actions: Subscription<Element>,
-    /// The reason that dropping it gives. `None` before it has begun and after its end.
+    /// The termination reason to send if the session is dropped. `None` before the session starts and after it ends.
     pub(crate) drop_reason: Option<&'static str>,
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn contents(jingle: &Element) -> impl Iterator<Item = &Element> {
     jingle.children().filter(|it| it.is(JINGLE, "content"))
 }
 
-/// A request's payload, if it initiates a session whose first content is of this application.
+/// Returns the request's `<jingle/>` element if it is a `session-initiate` whose first content has the namespace `application`.
 pub(crate) fn initiation(request: &IqRequest, application: &str) -> Option<Element> {
     let jingle = request.is(JINGLE, "jingle").then(|| request.payload())??;
     let is_wanted = action_of(&jingle) == "session-initiate"
@@ -44,7 +44,7 @@ pub(crate) fn initiation(request: &IqRequest, application: &str) -> Option<Eleme
 }
 
 impl Session {
-    /// Takes the session's actions from now on. Only the peer's count (T23).
+    /// Starts receiving the Jingle actions of session `sid`. Only actions from `peer` are accepted (threat T23).
     pub(crate) fn new(client: &Client, peer: Jid, sid: &str) -> Self {
         let (from, id) = (peer.clone(), sid.to_owned());
         let actions = Subscription::taking(client, move |request, feed| {
@@ -61,7 +61,7 @@ impl Session {
         Self { client: client.clone(), peer, sid: sid.into(), actions, drop_reason: None }
     }
 
-    /// Acknowledges a `session-initiate`.
+    /// Creates the responder's session from a `session-initiate`, and acknowledges that request.
     pub(crate) fn incoming(client: &Client, request: IqRequest, jingle: &Element) -> Option<Self> {
         let mut session = Self::new(client, request.stanza().from.clone()?, jingle.attribute("sid")?);
         request.answer(None);
@@ -88,7 +88,7 @@ impl Session {
         self.client.set(Some(self.peer.clone()), &self.element(action, children)).await.map(drop)
     }
 
-    /// The peer's next action. It is cancel safe.
+    /// Waits for the peer's next action. Cancel safe.
     pub(crate) async fn next(&mut self) -> Result<Element, Error> {
         let jingle = self.actions.next().await.ok_or(Error::Closed)?;
         if action_of(&jingle) == "session-terminate" {
@@ -103,7 +103,7 @@ impl Session {
         Envelope::iq(IqType::Set, &random::id(), Some(&jingle)).with_to(self.peer.clone())
     }
 
-    /// Ends the session, unless it has ended. It does not wait for the peer.
+    /// Sends `session-terminate` unless the session has already ended. Does not wait for the peer's response.
     pub(crate) async fn terminate(&mut self, reason: &str) -> Result<(), Error> {
         match self.drop_reason.take() {
             Some(_) => self.client.send(self.termination(reason)).await,

@@ -1,5 +1,5 @@
-//! Caches state from one login for later ones. This saves most of their work, which matters when thousands of clients in one process
-//! reconnect at once.
+//! Caches the salted password and TLS sessions between logins. This saves most of a login's work, which matters when thousands of clients
+//! in one process reconnect at once.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -14,8 +14,8 @@ use crate::{Error, tls};
 /// session tickets, which shorten handshakes. Clones share the cache. Several clients may share it, which helps most when the server has
 /// given their accounts the same salt.
 ///
-/// It also carries the settings that have no field in [`Config`](crate::Config), such as those of [`login`](crate::login). Each clone has
-/// its own copy of those, so assign a shared one before you set them.
+/// The cache also carries the settings that have no field in [`Config`](crate::Config), such as those of [`login`](crate::login). Clones do
+/// not share these settings, so assign a shared cache to the configuration before you set them.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
     left: Arc<Mutex<Left>>,
@@ -23,7 +23,7 @@ pub struct Known {
     pub(crate) transport: crate::transport::Settings,
 }
 
-// The settings hold trait objects, which hide these auto traits. They do not change once a client uses them.
+// The settings hold trait objects, which suppress these auto traits. That is safe, because a client never modifies its settings.
 impl std::panic::UnwindSafe for Known {}
 impl std::panic::RefUnwindSafe for Known {}
 

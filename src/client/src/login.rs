@@ -20,7 +20,7 @@ pub use vesta_xmpp::sasl::login::UserAgent;
 
 use crate::{Config, Error};
 
-/// Keeps a device's FAST token between logins. Store it as carefully as a password.
+/// Stores a device's FAST token between logins. Protect the token like a password.
 pub trait TokenStore: Send + Sync {
     /// The token that was saved last.
     fn load(&self) -> Option<SavedToken>;
@@ -41,7 +41,7 @@ impl TokenStore for Mutex<Option<SavedToken>> {
 
 type AccessTokens = dyn Fn() -> BoxFuture<'static, Result<Secret, Error>> + Send + Sync;
 
-/// A configuration's ways to log in.
+/// The login settings of a configuration, other than the password.
 #[derive(Clone, Default)]
 pub(crate) struct Login {
     options: Options,
@@ -56,7 +56,8 @@ impl std::fmt::Debug for Login {
 }
 
 impl Login {
-    /// The options of the next attempt. The token's count grows first, because the server may see the attempt and its answer be lost.
+    /// Returns the options for the next login attempt. The FAST token's counter is incremented and saved first, because the server may
+    /// process the attempt even if its response is lost.
     pub(crate) async fn next_attempt(&self) -> Result<Options, Error> {
         let mut options = self.options.clone();
         options.token = self.tokens.as_ref().and_then(|store| store.load());
@@ -71,7 +72,7 @@ impl Login {
         Ok(options)
     }
 
-    /// Saves what an attempt has left. `sent` is the token that it began with.
+    /// Saves the token that a login attempt ended with, if it differs from the token that the attempt `sent`.
     pub(crate) fn finish_attempt(&self, sent: Option<&SavedToken>, left: Option<&SavedToken>) {
         if !sent.zip(left).is_some_and(|(sent, left)| sent.token.secret.matches(left.token.secret.expose())) {
             self.save_token(left.cloned());
@@ -102,7 +103,7 @@ impl Config {
         self
     }
 
-    /// Logs in with OAUTHBEARER instead of the password. `source` is asked for a valid access token at each login.
+    /// Logs in with OAUTHBEARER instead of the password. Each login calls `source` for a valid access token.
     #[must_use]
     pub fn with_access_token<F>(mut self, source: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
@@ -112,7 +113,7 @@ impl Config {
         self
     }
 
-    /// Logs in with EXTERNAL, using the client certificate in `tls`, which also says whom to trust.
+    /// Logs in with SASL EXTERNAL, using the client certificate in `tls`. Server certificates are also verified by `tls`.
     #[must_use]
     pub fn with_client_certificate(mut self, tls: Arc<rustls::ClientConfig>) -> Self {
         self.known.login.options.certificate = true;

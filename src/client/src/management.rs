@@ -1,5 +1,5 @@
 //! The client's state machine for Stream Management (XEP-0198, version 1.6.3), which spans all streams of a session. It does no I/O: it
-//! takes [`Input`]s and returns [`Output`]s, which the connection's owner carries out in order.
+//! takes [`Input`]s and returns [`Output`]s, which the connection's owner executes in order.
 //!
 //! ```text
 //! Unmanaged ── bound, offered ──→ Enabling ── enabled ──→ Managed ⇄ (lost, resumed)
@@ -95,11 +95,11 @@ pub(crate) struct Management {
 
 #[derive(Debug, PartialEq)]
 enum State {
-    /// Nothing is counted.
+    /// Stream management is off, so stanzas are not counted.
     Unmanaged,
     /// `<enable/>` awaits its response. Sent stanzas are counted, but received ones are not.
     Enabling,
-    /// Both sides count.
+    /// Stream management is on, and both sides count stanzas.
     Managed {
         /// The id for resumption.
         id: Option<String>,
@@ -173,7 +173,7 @@ impl Management {
     }
 
     /// Whether more stanzas are unacknowledged than a well-behaved server would leave. Responses to the server's requests can cause this,
-    /// because they bypass [`Management::has_room`].
+    /// because they bypass [`StreamManagement::has_capacity`].
     pub(crate) fn is_overrun(&self) -> bool {
         /// The allowance for responses above the configured limit.
         const ANSWERS_MAX: usize = 4096;
@@ -186,7 +186,7 @@ impl Management {
         self.unacknowledged.is_empty()
     }
 
-    /// Whether both sides count.
+    /// Whether stream management is enabled on this stream.
     pub(crate) fn is_managed(&self) -> bool {
         matches!(self.state, State::Managed { .. })
     }
@@ -211,7 +211,7 @@ impl Management {
             self.state = State::Enabling;
             outputs.push(Output::Write(Command::Enable { resume: policy.resume, max: None }.to_element()));
         }
-        // Last, because the stanzas that it causes are counted, and so must follow `<enable/>`.
+        // This output comes last, because the stanzas that it triggers are counted and must follow `<enable/>`.
         outputs.push(Output::NewSession { unacknowledged, resent });
         outputs
     }
@@ -266,7 +266,7 @@ impl Management {
                 self.acknowledge(handled)
             }
             notice => {
-                tracing::debug!(?notice, "the server speaks of the stream's management out of turn");
+                tracing::debug!(?notice, "ignoring an unexpected stream management element");
                 Vec::new()
             }
         }

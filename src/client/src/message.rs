@@ -26,18 +26,18 @@ const OOB: &str = "jabber:x:oob";
 /// The features of this module, for [`Client::advertise`].
 pub const FEATURES: [&str; 6] = [ns::CHAT_STATES, ns::MARKERS, ns::CORRECTION, REPLY, ns::REACTIONS, ns::RETRACTION];
 
-/// What the other side is doing.
+/// The chat state of a conversation partner (XEP-0085).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChatState {
-    /// Paying attention.
+    /// The user is taking part in the chat.
     Active,
-    /// Typing.
+    /// The user is typing.
     Composing,
-    /// Has stopped typing.
+    /// The user has stopped typing.
     Paused,
-    /// Has not looked for a while.
+    /// The user has not interacted with the chat for a while.
     Inactive,
-    /// Has left the chat.
+    /// The user has left the chat.
     Gone,
 }
 
@@ -55,13 +55,13 @@ const STATES: [(ChatState, &str); 5] = [
 pub struct Message {
     /// The sender.
     pub from: Jid,
-    /// The type.
+    /// The message's `type` attribute.
     pub kind: MessageType,
-    /// The sender's id, which corrections refer to.
+    /// The id that the sender gave the message. Corrections refer to this id.
     pub id: Option<String>,
-    /// The id that all else refers to: in a room the room's, and otherwise the sender's.
+    /// The id that replies, reactions, markers and retractions refer to: the room's stanza id in a room, and otherwise the sender's id.
     pub reference: Option<String>,
-    /// The text, without a quotation or other text for clients that lack an extension.
+    /// The body, without fallback text such as a reply's quotation.
     pub body: Option<String>,
     /// The sender's chat state.
     pub state: Option<ChatState>,
@@ -71,7 +71,7 @@ pub struct Message {
     pub corrects: Option<String>,
     /// The message that this one replies to.
     pub replies_to: Option<String>,
-    /// A message, and all of the sender's reactions to it.
+    /// The id of another message, and all of the sender's reactions to it.
     pub reactions: Option<(String, Vec<String>)>,
     /// The message that this one retracts.
     pub retracts: Option<String>,
@@ -91,7 +91,7 @@ fn store() -> Element {
     Element::new(ns::HINTS, "store")
 }
 
-/// A chat state on its own.
+/// Builds a message that contains only a chat state.
 pub fn chat_state(kind: MessageType, to: impl Into<Jid>, state: ChatState) -> Envelope {
     build(
         kind,
@@ -101,12 +101,12 @@ pub fn chat_state(kind: MessageType, to: impl Into<Jid>, state: ChatState) -> En
     )
 }
 
-/// A message that replaces the text of an own one with this `id`.
+/// Builds a message that replaces the body of our earlier message `id`.
 pub fn correction(kind: MessageType, to: impl Into<Jid>, id: &str, body: &str) -> Envelope {
     build(kind, to.into(), Some(body), [Element::new(ns::CORRECTION, "replace").with("id", id)])
 }
 
-/// A message that retracts an own one with this [reference](Message::reference).
+/// Builds a message that retracts our earlier message with this [reference](Message::reference).
 pub fn retraction(kind: MessageType, to: impl Into<Jid>, reference: &str) -> Envelope {
     let children = [
         Element::new(ns::RETRACTION, "retract").with("id", reference),
@@ -116,13 +116,13 @@ pub fn retraction(kind: MessageType, to: impl Into<Jid>, reference: &str) -> Env
     build(kind, to.into(), Some("/me has retracted a message."), children)
 }
 
-/// A message that clients show as the file at this URL.
+/// Builds a message that clients display as the file at `url`.
 pub fn attachment(kind: MessageType, to: impl Into<Jid>, url: &str) -> Envelope {
     build(kind, to.into(), Some(url), [Element::new(OOB, "x").with_child(Element::new(OOB, "url").with_text(url))])
 }
 
 impl Message {
-    /// `None` for other stanzas, and for errors.
+    /// Parses a message. Returns `None` for other stanzas and for error messages.
     pub fn parse(stanza: &Envelope) -> Option<Self> {
         let StanzaType::Message(kind) = stanza.kind else { return None };
         let (from, element) = (stanza.from.clone().filter(|_| kind != MessageType::Error)?, stanza.to_element().ok()?);
@@ -155,7 +155,7 @@ impl Message {
         })
     }
 
-    /// A message back to the sender or the room, with an element that refers to this one if it has an id.
+    /// Builds a message to the sender or the room. It includes the `reference` element if this message has an id to refer to.
     fn respond(&self, body: Option<&str>, reference: Element, more: Option<Element>) -> Envelope {
         let to = if self.kind == MessageType::Groupchat { self.from.to_bare().into() } else { self.from.clone() };
         build(self.kind, to, body, self.reference.as_ref().map(|id| reference.with("id", id)).into_iter().chain(more))
@@ -166,29 +166,29 @@ impl Message {
         self.respond(Some(body), Element::new(REPLY, "reply").with("to", self.from.as_str()), None)
     }
 
-    /// A program's reply to this message. [`Client::new_messages`] leaves such replies out, so that two bots cannot answer each other
-    /// for ever.
+    /// Builds a reply that is marked as automatic. [`Client::new_messages`] skips such replies, so that two bots cannot answer each other
+    /// forever.
     pub fn answer(&self, body: &str) -> Envelope {
         let mut reply = self.reply(body);
         reply.append(&Element::new(AUTOMATIC, "automatic"));
         reply
     }
 
-    /// Sets all own reactions to this message. An empty list removes them.
+    /// Builds a message that replaces all our reactions to this message. An empty list removes them.
     pub fn react<T: Into<String>>(&self, reactions: impl IntoIterator<Item = T>) -> Envelope {
         let reactions = reactions.into_iter().map(|it| Element::new(ns::REACTIONS, "reaction").with_text(it));
         self.respond(None, Element::new(ns::REACTIONS, "reactions").with_children(reactions), Some(store()))
     }
 
-    /// Says that the user has read up to this message.
+    /// Builds a marker that says that the user has read up to this message.
     pub fn displayed(&self) -> Envelope {
         self.respond(None, Element::new(ns::MARKERS, "displayed"), Some(store()))
     }
 }
 
 impl Client {
-    /// The messages that a bot should act on. Those are all of [`Client::messages`], except a room's history, the echoes of this
-    /// client's own messages, and other programs' [answers](Message::answer). Offline messages count as new.
+    /// Subscribes to the messages that a bot should act on: all of [`Client::messages`] except room history, echoes of this client's own
+    /// messages, and [automatic replies](Message::answer). Offline messages count as new.
     pub fn new_messages(&self) -> Subscription<Message> {
         let observe = |stanza: &Envelope, is_own: bool, feed: &Feed<Message>| {
             let is_history =
@@ -200,7 +200,8 @@ impl Client {
         Subscription::with_origin(self, Some(observe), None::<fn(IqRequest, &Feed<Message>) -> Option<IqRequest>>)
     }
 
-    /// All incoming messages, also those in rooms, with their history and the echoes of own ones. A bot wants [`Client::new_messages`].
+    /// Subscribes to all incoming messages, including room messages, room history and echoes of our own. Bots should use
+    /// [`Client::new_messages`].
     pub fn messages(&self) -> Subscription<Message> {
         Subscription::observing(self, |stanza, feed| Message::parse(stanza).into_iter().for_each(|it| feed.push(it)))
     }

@@ -11,7 +11,7 @@ use crate::Error;
 /// The maximum number of requests that may wait for a response at once.
 pub const PENDING_MAX: usize = 1024;
 
-/// Outstanding requests by id. Only a response from the request's recipient is accepted (T23).
+/// Outstanding requests by id. Only a response from the request's recipient is accepted (threat T23).
 #[derive(Default)]
 pub(crate) struct Pending {
     requests: HashMap<Box<str>, Request>,
@@ -34,7 +34,7 @@ pub(crate) struct Answer {
     pub results: Vec<ArchiveResult>,
 }
 
-/// Returns a response to the caller.
+/// The channel that delivers a response to the waiting caller.
 pub(crate) type Reply = oneshot::Sender<Result<Answer, Error>>;
 
 impl Pending {
@@ -58,7 +58,7 @@ impl Pending {
         let from = answer.from.as_ref();
         let expected = self.requests.get(&id).is_some_and(|request| comes_from(request.to.as_ref(), from, own));
         if !expected {
-            tracing::debug!(id = &*id, "an answer that nobody has asked for");
+            tracing::debug!(id = &*id, "dropping an unsolicited IQ response");
             return;
         }
         if let Some(request) = self.requests.remove(&id) {
@@ -118,7 +118,7 @@ mod tests {
         answer
     }
 
-    /// T23: whether an answer from `from` resolves a request to `to`.
+    /// Whether a response from `from` is accepted for a request to `to` (threat T23).
     fn resolves(to: Option<&str>, from: Option<&str>) -> bool {
         let (reply, mut received) = oneshot::channel();
         let mut pending = Pending::default();

@@ -8,21 +8,21 @@ use crate::extension::found;
 use crate::stanza::{decode_base64, hex};
 use crate::{Client, Error};
 
-/// The node that changes with an avatar, for [`Client::notifications`].
+/// The PEP node that announces avatar changes, for [`Client::notifications`].
 pub const AVATAR_NODE: &str = "urn:xmpp:avatar:metadata";
 const DATA: &str = "urn:xmpp:avatar:data";
 
-/// A picture.
+/// An avatar image.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Avatar {
-    /// Such as `image/png`.
+    /// The image's media type, such as `image/png`.
     pub media_type: String,
     /// The image. Keep it below 100 KiB, because it travels in one stanza.
     pub bytes: Vec<u8>,
 }
 
 impl Client {
-    /// Publishes the account's avatar, or withdraws it.
+    /// Publishes the account's avatar. `None` removes it.
     ///
     /// # Errors
     /// As [`Client::set`].
@@ -43,7 +43,7 @@ impl Client {
         self.personal_node(AVATAR_NODE).publish(id.as_deref(), metadata).await.map(drop)
     }
 
-    /// An account's avatar.
+    /// Fetches an account's avatar.
     ///
     /// # Errors
     /// As [`Client::get`], or the image does not have its announced hash.
@@ -62,10 +62,10 @@ impl Client {
         Ok(Some(Avatar { media_type: info.attribute("type").unwrap_or_default().into(), bytes }))
     }
 
-    /// An account's vCard. It is empty if there is none.
+    /// Fetches an account's vCard. Returns an empty vCard if the account has none.
     ///
     /// # Errors
-    /// As [`Client::get`]. Some servers refuse if another account has none.
+    /// As [`Client::get`]. Some servers return an error if another account has no vCard.
     pub async fn vcard(&self, of: &BareJid) -> Result<VCard, Error> {
         let card = found(self.get(Some(of.clone().into()), VCard::empty().as_element()).await)?.flatten();
         Ok(card.map_or_else(|| Ok(VCard::empty()), VCard::parse)?)

@@ -9,13 +9,13 @@ use crate::{Client, Error};
 /// An item of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Item {
-    /// Its id.
+    /// The item's id.
     pub id: String,
-    /// Its content.
+    /// The item's payload.
     pub payload: Option<Element>,
 }
 
-/// What has happened to a node.
+/// A change to a pubsub node.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Change {
@@ -29,14 +29,14 @@ pub enum Change {
     Deleted,
 }
 
-/// A notification. Anyone can send one, so check `service`.
+/// A pubsub event notification. Anyone can send one, so check `service`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Notification {
     /// The service, or the account that a personal node belongs to.
     pub service: Jid,
-    /// The node.
+    /// The node's name.
     pub node: String,
-    /// What has happened.
+    /// The change to the node.
     pub change: Change,
 }
 
@@ -85,12 +85,12 @@ impl Client {
         Node { client: self.clone(), service: Some(service.into()), name: name.into() }
     }
 
-    /// A personal node of the own account.
+    /// A personal (PEP) node of the client's own account.
     pub fn personal_node(&self, name: &str) -> Node {
         Node { client: self.clone(), service: None, name: name.into() }
     }
 
-    /// The notifications of nodes with this name. It also asks for those of the contacts' personal nodes, with the next presence.
+    /// Subscribes to the notifications of nodes with this name. The next presence also requests them from contacts' personal nodes.
     pub fn notifications(&self, node: &str) -> Subscription<Notification> {
         self.advertise([format!("{node}+notify")]);
         let node = node.to_owned();
@@ -100,7 +100,7 @@ impl Client {
     }
 }
 
-/// Options are fields without their prefix `pubsub#`.
+/// Builds a submitted form from `options`, whose names omit the prefix `pubsub#`.
 fn form(form_type: &str, options: &[(&str, &str)]) -> Element {
     let form = Form::of_type(FormKind::Submit, &format!("{}#{form_type}", ns::PUBSUB));
     options
@@ -114,7 +114,7 @@ impl Node {
         Element::new(namespace, name).with("node", &self.name)
     }
 
-    /// Returns the answer in the result's `<pubsub/>`. Paging information may stand before it.
+    /// Sends a pubsub request, and returns the first child of the result's `<pubsub/>` that is not paging information.
     async fn ask(&self, kind: IqType, verb: Element, more: Option<Element>) -> Result<Option<Element>, Error> {
         let request = Element::new(verb.namespace(), "pubsub").with_child(verb).with_children(more);
         Ok(self
@@ -146,7 +146,7 @@ impl Node {
         )?)
     }
 
-    /// Changes options.
+    /// Changes options of the node's configuration.
     pub async fn configure(&self, options: &[(&str, &str)]) -> Result<(), Error> {
         self.change(self.verb(ns::PUBSUB_OWNER, "configure").with_child(form("node_config", options))).await
     }
@@ -176,12 +176,12 @@ impl Node {
         Ok(self.ask(IqType::Get, items, None).await?.iter().flat_map(Element::children).map(item).collect())
     }
 
-    /// The items, or only the newest.
+    /// Fetches all items, or only the `newest` ones.
     pub async fn items(&self, newest: Option<u32>) -> Result<Vec<Item>, Error> {
         self.select(self.verb(ns::PUBSUB, "items").with_optional("max_items", newest.map(|it| it.to_string()))).await
     }
 
-    /// One item.
+    /// Fetches the item with this id.
     pub async fn item(&self, id: &str) -> Result<Option<Item>, Error> {
         Ok(self
             .select(self.verb(ns::PUBSUB, "items").with_child(Element::new(ns::PUBSUB, "item").with("id", id)))
@@ -199,7 +199,7 @@ impl Node {
         .await
     }
 
-    /// Subscribes the account. `false`: an owner must approve it first. [`Client::notifications`] has the items.
+    /// Subscribes the account to the node. Returns `false` if an owner must approve first. Items arrive through [`Client::notifications`].
     pub async fn subscribe(&self) -> Result<bool, Error> {
         let answer = self
             .ask(IqType::Set, self.verb(ns::PUBSUB, "subscribe").with("jid", self.client.own_jid()?.bare_str()), None)

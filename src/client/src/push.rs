@@ -25,7 +25,7 @@ impl Client {
         .map(drop)
     }
 
-    /// Ends the notifications to one node of a service, or to all.
+    /// Disables push notifications to one node of a service, or to all its nodes if `node` is `None`.
     ///
     /// # Errors
     /// As [`Client::set`].

@@ -12,7 +12,7 @@ use crate::{Client, Error};
 pub const NAMESPACE: &str = "jabber:iq:search";
 
 impl Client {
-    /// A service's search form. `None` if it has only the fields `first`, `last`, `nick` and `email`.
+    /// Fetches a service's search form. Returns `None` if the service supports only the fields `first`, `last`, `nick` and `email`.
     ///
     /// # Errors
     /// As [`Client::get`].
@@ -25,7 +25,7 @@ impl Client {
             .transpose()?)
     }
 
-    /// Searches by the fields of the service's form. Each result has its fields by name, `jid` among them.
+    /// Searches by the fields of the service's form. Each result maps field names, including `jid`, to values.
     ///
     /// # Errors
     /// As [`fill`] and [`Client::set`].

@@ -47,7 +47,7 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Decodes base64 that may be wrapped.
+/// Decodes base64, ignoring line breaks and other whitespace.
 pub(crate) fn decode_base64(text: &str) -> Option<Vec<u8>> {
     vesta_xmpp::sasl::decode_base64(&text.replace(char::is_whitespace, "")).ok()
 }
@@ -120,7 +120,7 @@ pub fn body(message: &Envelope) -> Option<String> {
     plain_body(&message.content).map(str::to_owned).or_else(parsed)
 }
 
-/// A body that comes first and has nothing to decode, which needs no tree.
+/// Fast path: reads the body without parsing the XML, if `<body/>` is the first child and needs no unescaping.
 fn plain_body(content: &[u8]) -> Option<&str> {
     let rest = content.strip_prefix(b"<body>")?;
     let (text, end) = rest.split_at(rest.iter().position(|byte| b"<&\r".contains(byte))?);

@@ -107,8 +107,8 @@ impl Stream {
         Ok((stream, beginning.established()?))
     }
 
-    /// Like [`Stream::connect`], but resumes the previous session if the server allows it. `location` is tried first. `silent`, an
-    /// endpoint that stopped responding, is tried last.
+    /// Like [`Stream::connect`], but resumes the previous session if the server allows it. `location` is tried first, and the endpoint
+    /// `unresponsive` last.
     pub(crate) async fn resume(
         config: &Config,
         resumption: Option<Resumption>,
@@ -147,7 +147,7 @@ impl Stream {
         Err(last)
     }
 
-    /// Connects to the first of the server's endpoints that answers, with TLS if it is direct. No stream is opened yet.
+    /// Connects to the first reachable endpoint, with a TLS handshake if it uses direct TLS. No XML stream is opened yet.
     ///
     /// # Errors
     /// As [`Stream::connect`].
@@ -263,7 +263,8 @@ impl Stream {
     /// begins.
     ///
     /// # Errors
-    /// The certificate is not valid for the domain, the server supports no compatible TLS settings, or it has sent further plaintext (T6).
+    /// The certificate is not valid for the domain, the server supports no compatible TLS settings, or it has sent further plaintext
+    /// (threat T6).
     pub async fn secure(&mut self, config: &Config, direct: bool) -> Result<(), Error> {
         if !self.input.buffer.is_empty() {
             return Err(Error::DataBeforeTls);
@@ -315,7 +316,7 @@ impl Stream {
         self.tls.as_ref()
     }
 
-    /// The SASL mechanism of the login. Empty before it.
+    /// The SASL mechanism that the login used. Empty before login.
     pub fn mechanism(&self) -> &'static str {
         self.mechanism
     }
@@ -382,7 +383,7 @@ impl Stream {
         Ok(self.input.buffer.split().freeze())
     }
 
-    /// Ends our side of the stream. What the server still sends can be read.
+    /// Sends the stream's closing tag. The server's remaining data can still be read.
     ///
     /// # Errors
     /// The connection broke.
@@ -390,7 +391,7 @@ impl Stream {
         self.send_raw(END).await
     }
 
-    /// Ends the stream, waits for the server's end within the time limit, and closes the connection.
+    /// Sends the closing tag, waits for the server's closing tag until the timeout, and closes the connection.
     pub async fn close(mut self, config: &Config) {
         let farewell = async {
             self.end().await?;
@@ -448,12 +449,12 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// The next item, if it needs no reading.
+    /// Returns the next item if it is already complete in the buffer.
     pub(crate) fn buffered(&mut self) -> Result<Option<Item>, Error> {
         self.input.buffered()
     }
 
-    /// As [`Stream::next`].
+    /// Reads the next item, like [`Stream::next`].
     pub(crate) async fn next(&mut self) -> Result<Item, Error> {
         self.input.next(&mut self.half).await
     }

@@ -14,7 +14,7 @@ use vesta_xmpp::{Element, Envelope, Flags, MessageType, StanzaType, ns};
 use crate::entity::hashed;
 use crate::xep0012_last_activity;
 
-/// The hash of the last message of the day that the account got. Its presence also says that the account was welcomed.
+/// The store key for the hash of the last message of the day that the account received. If it exists, the account has been welcomed.
 const KEY: &str = "announced";
 
 /// Key `announcements`.

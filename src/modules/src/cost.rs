@@ -1,4 +1,5 @@
-//! The cost of a stanza is proportional to its size, on every path (T2). `docs/operators/limits.md` states these multiples.
+//! Tests that a stanza's memory use and output are proportional to its size on every path (threat T2). `docs/operators/limits.md` states
+//! the factors.
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
@@ -7,21 +8,21 @@ use vesta_xmpp::ns;
 
 use crate::transcript::{world, xml};
 
-/// For the peak of allocated memory, and for each stanza that is written or stored: a multiple of the input, and a constant.
+/// The limits on peak memory and on each written or stored stanza, as (factor of the input size, constant in bytes).
 const PEAK: (u64, u64) = (150, 256 << 10);
 const WRITTEN: (u64, u64) = (7, 4 << 10);
 
 const ROOM: &str = "den@rooms.example.com";
 const JULIET: &str = "juliet@example.com";
 
-/// The attributes of a stanza, and children for it.
+/// The attributes and children of a generated stanza, as XML.
 #[derive(Clone, Debug)]
 struct Shape {
     attributes: String,
     children: String,
 }
 
-/// What costs most for its size: tiny elements in long namespaces, and characters that are written as references.
+/// Generates the most expensive content for its size: tiny elements in long namespaces, and characters that must be escaped.
 fn shapes() -> impl Strategy<Value = Shape> {
     let units = [
         "<x/>",
@@ -116,7 +117,7 @@ proptest! {
             let written = check(&world, &actors, size, &stanza[..50], || actors[0].sends(stanza));
             prop_assert!(written > 0 || stanza.contains("nurse@"), "{}", &stanza[..50]);
         }
-        // What was stored comes back no larger.
+        // Stanzas that are read back from the store must meet the same limits.
         let items = format!("<pubsub xmlns='{}'><items node='n'/></pubsub>", ns::PUBSUB);
         let archive = format!("<query xmlns='{}'/>", ns::ARCHIVE);
         for (to, kind, query) in [(JULIET, "set", &archive), (ROOM, "set", &archive), ("pubsub.example.com", "get", &items)] {

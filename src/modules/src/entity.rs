@@ -6,12 +6,12 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
-/// Lower-case hexadecimal.
+/// Encodes bytes as lower-case hexadecimal.
 pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// A localpart or key for any name: 128 bits of its SHA-256.
+/// Hashes any name into a valid localpart or key: the first 128 bits of its SHA-256, in hexadecimal.
 pub(crate) fn hashed(name: &str) -> String {
     hex(&Hash::Sha256.of(name.as_bytes())[..16])
 }
@@ -21,7 +21,7 @@ pub(crate) fn address(local: Option<&str>, subdomain: &str, host: &str) -> Optio
     Jid::from_parts(local, &format!("{subdomain}.{host}"), None).ok()?.as_bare()
 }
 
-/// Every value that the accounts or entities of a domain have under a key, in the order of their addresses.
+/// Reads the value under `key` of every account or entity in a domain, sorted by address.
 pub(crate) async fn scan(
     context: &Context<'_>,
     domain: &str,
@@ -44,7 +44,7 @@ pub(crate) fn stored(value: &[u8]) -> Result<Element, StoreError> {
     Element::parse(value).map_err(|error| StoreError::Broken(format!("a stored value is not XML: {error}")))
 }
 
-/// A required attribute that holds a JID.
+/// Parses a required attribute as a JID.
 pub(crate) fn jid_of(element: &Element, name: &str) -> Result<Jid, StanzaError> {
     let missing = || {
         StanzaError::new(Condition::BadRequest).with_text(format!("<{}/> needs the attribute {name}.", element.name()))
@@ -53,7 +53,7 @@ pub(crate) fn jid_of(element: &Element, name: &str) -> Result<Jid, StanzaError> 
         .map_err(|error| StanzaError::new(Condition::JidMalformed).with_text(error.to_string()))
 }
 
-/// An XML Schema boolean.
+/// Parses an XML Schema boolean.
 pub(crate) fn boolean(text: &str) -> Option<bool> {
     match text.trim() {
         "1" | "true" => Some(true),
@@ -74,14 +74,14 @@ pub(crate) fn without_child(stanza: &mut Envelope, namespace: &str, name: &str) 
     Some(child)
 }
 
-/// Whose invitation a room is passing on, if the stanza is one (XEP-0045 §7.8.2).
+/// The inviter, if the stanza is a mediated room invitation (XEP-0045 §7.8.2).
 pub(crate) fn inviter(stanza: &Envelope) -> Option<Jid> {
     let is_candidate = stanza.kind == StanzaType::Message(MessageType::Normal) && stanza.flags.has(Flags::MUC_USER);
     let message = is_candidate.then(|| stanza.to_element().ok())??;
     Jid::parse(message.child(ns::MUC_USER, "x")?.child(ns::MUC_USER, "invite")?.attribute("from")?).ok()
 }
 
-/// An attribute's value, or an empty text.
+/// An attribute's value, or an empty string if it is missing.
 pub(crate) fn attribute(element: &Element, name: &str) -> String {
     element.attribute(name).unwrap_or_default().to_owned()
 }

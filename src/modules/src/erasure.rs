@@ -1,5 +1,5 @@
-//! Helpers for erasing an account from other accounts' and entities' values. The owner of a value carries a request out, so that its
-//! cache stays right.
+//! Helpers for erasing an account from the stored values of other accounts and entities. Each value's owner makes the change itself, so
+//! that its cache stays consistent.
 
 use vesta_engine::DomainKind;
 use vesta_management::personal_data::Erasure;
@@ -8,10 +8,10 @@ use vesta_xmpp::{BareJid, Element, Jid};
 
 use crate::entity::stored;
 
-/// Values per query.
+/// The number of values per database query.
 const PAGE: u32 = 200;
 
-/// From a stored value and the erased account, the request that removes the account from that value, if it is there.
+/// Builds the request that removes the erased account from a stored value. Returns `None` if the value does not mention the account.
 type Eraser = fn(&Element, &BareJid) -> Option<Element>;
 
 /// Whether an attribute holds the account's bare JID, or one of its full JIDs.
@@ -20,7 +20,7 @@ pub(crate) fn names(element: &Element, attribute: &str, account: &BareJid) -> bo
     jid.is_some_and(|jid| jid.bare_str() == account.as_str())
 }
 
-/// Sends `eraser`'s request to each owner of a value under `key`, at all domains of a kind.
+/// Sends `eraser`'s request to each owner of a value under `key`, in all domains of the given `kind`.
 pub(crate) async fn ask_holders(
     call: &Call,
     erasure: &mut Erasure,

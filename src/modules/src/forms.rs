@@ -39,7 +39,7 @@ pub(crate) fn settings(form: &Form, prefix: &str, with_password: bool) -> Page<S
     form.fields.iter().filter_map(setting).collect()
 }
 
-/// A submitted form from `NAME=VALUE` lines. A repeated name gives several values.
+/// Builds a submitted form from `NAME=VALUE` lines. A repeated name gives several values.
 pub(crate) fn submit(form_type: &str, prefix: &str, lines: &[String]) -> Result<Form> {
     let mut fields = BTreeMap::<String, Vec<&str>>::new();
     for line in lines {
@@ -54,12 +54,12 @@ pub(crate) fn submit(form_type: &str, prefix: &str, lines: &[String]) -> Result<
         .fold(Form::of_type(FormKind::Submit, form_type), |form, (name, values)| form.with(Field::new(&name, values))))
 }
 
-/// The lines that give one setting this value.
+/// Formats one setting as `NAME=VALUE` lines, one per line of `value`.
 pub(crate) fn lines(name: &str, value: Option<&str>) -> Vec<String> {
     value.unwrap_or_default().split('\n').map(|line| format!("{name}={line}")).collect()
 }
 
-/// Services ignore unknown fields, so their names are checked against the form that the service offers.
+/// Rejects submitted field names that are not in the `offered` form, because services would silently ignore them.
 pub(crate) fn check_names(submitted: &Form, offered: &Form, prefix: &str) -> Result<()> {
     match submitted.fields.iter().filter_map(|field| field.name.as_deref()).find(|name| offered.field(name).is_none()) {
         Some(name) => Err(invalid(format!("there is no setting {:?}", name.strip_prefix(prefix).unwrap_or(name)))),
@@ -67,7 +67,7 @@ pub(crate) fn check_names(submitted: &Form, offered: &Form, prefix: &str) -> Res
     }
 }
 
-/// Adds the typed fields to a form from `NAME=VALUE` lines.
+/// Adds the `typed` fields to a form that was built from `NAME=VALUE` lines. A field that is in both is an error.
 pub(crate) fn merge(form: Form, typed: Vec<Field>) -> Result<Form> {
     match typed.iter().filter_map(|field| field.name.as_deref()).find(|name| form.field(name).is_some()) {
         Some(name) => Err(invalid(format!("{name} is given twice: as a field, and in settings"))),
@@ -75,7 +75,7 @@ pub(crate) fn merge(form: Form, typed: Vec<Field>) -> Result<Form> {
     }
 }
 
-/// The type of a typed field.
+/// A Rust type that converts to and from the values of a data form field.
 pub(crate) trait FormValue: Sized {
     fn read(values: &[String]) -> Self;
     fn write(&self) -> Vec<String>;
@@ -136,7 +136,7 @@ macro_rules! typed_form {
                 Self { $($field: form.field($variable).map(|it| $crate::forms::FormValue::read(&it.values)),)* }
             }
 
-            /// The fields that are given.
+            /// The form fields for the settings that are `Some`.
             pub(super) fn fields(&self) -> Vec<vesta_xmpp::payload::data_form::Field> {
                 let values = [$(($variable, self.$field.as_ref().map($crate::forms::FormValue::write)),)*].into_iter();
                 values.filter_map(|(name, values)| Some(vesta_xmpp::payload::data_form::Field::new(name, values?))).collect()

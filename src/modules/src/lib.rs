@@ -207,13 +207,13 @@ pub fn all(config: &Config, started_at: Timestamp) -> Vec<Arc<dyn Module>> {
     list(config, started_at).into_iter().filter_map(|(enabled, module)| enabled.then_some(module)).collect()
 }
 
-/// One module that stands for those that `config` switches off ([`Hooks::disabled`]).
+/// Returns one module that registers all modules that `config` disables with [`Hooks::disabled`].
 pub fn disabled(config: &Config) -> Arc<dyn Module> {
     let modules = list(config, Timestamp::default()).into_iter();
     Arc::new(Disabled(modules.filter_map(|(enabled, module)| (!enabled).then_some(module)).collect()))
 }
 
-/// The modules' commands, jobs and personal data.
+/// Declares the modules' admin commands, jobs and personal data.
 pub fn declare(declarations: &mut vesta_management::Declarations) {
     xep0054_vcard::commands::declare(declarations);
     xep0163_pep::commands::declare(declarations);
@@ -328,7 +328,7 @@ fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> 
         (config.client_access.enabled, Arc::new(xep0494_client_access::ClientAccess)),
         (config.proxy.is_some(), Arc::new(xep0065_proxy::Proxy::new(config.proxy.clone().unwrap_or_default()))),
         (config.anonymous, Arc::new(xep0175_anonymous::Guests)),
-        // Last, because it hashes the features that the others have added.
+        // Entity capabilities come last, because they hash the features that the other modules have added.
         (config.caps.enabled, caps),
     ]
 }

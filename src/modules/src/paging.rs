@@ -8,20 +8,21 @@ use vesta_xmpp::{Element, StanzaError, escape_into, ns};
 
 /// The most items in one page.
 const ITEMS_MAX: usize = 2_000;
-/// The size of a page's items. With the `<set/>`, it is within the 1 MiB that `vesta-client` reads. A page always has at least one item.
+/// The maximum total size of a page's items. With the `<set/>`, it stays within the 1 MiB that `vesta-client` accepts. A page always has at
+/// least one item.
 const BYTES_MAX: u64 = 1000 * 1024;
-/// An item's markup.
+/// The estimated size of one item's XML markup.
 const ITEM_BYTES: u64 = 128;
 
-/// The size of texts as they are written in XML.
+/// The total size of `texts` after XML escaping.
 pub(crate) fn written_size<'a>(texts: impl IntoIterator<Item = &'a str>) -> u64 {
     let mut written = Vec::new();
     texts.into_iter().for_each(|text| escape_into(&mut written, text));
     written.len() as u64
 }
 
-/// Selects the page that `query` asks for. `describe` gives an item's id, and the written size of the rest. The `<set/>` is returned if the request had one,
-/// or if the page is not the whole list.
+/// Selects the page that `query` requests. `describe` returns an item's id and the escaped size of its other content. The `<set/>` is
+/// returned if the request had one, or if the page is not the whole list.
 pub(crate) fn page<T>(
     query: &Element,
     all: &[T],

@@ -20,17 +20,17 @@ pub const PRIVATE: &str = xep0049_private::KEY;
 /// The key of the block list, which has one JID per line.
 pub const BLOCK_LIST: &str = xep0191_blocking::KEY;
 
-/// Stores a vCard or the private XML.
+/// Returns the change that stores a vCard or the private XML under `key`.
 pub fn element(key: &str, element: &Element) -> Change {
     Change::DataPut { key: key.into(), value: element.to_bytes(ns::CLIENT) }
 }
 
-/// Stores a block list.
+/// Returns the change that stores a block list.
 pub fn block_list(jids: &BTreeSet<String>) -> Change {
     Change::DataPut { key: BLOCK_LIST.into(), value: String::from_iter(jids.iter().flat_map(|jid| [jid, "\n"])).into() }
 }
 
-/// Stores the time of the last logout.
+/// Returns the change that stores the time of the last logout.
 pub fn last_activity(at: Timestamp) -> Change {
     Change::DataPut { key: xep0012_last_activity::KEY.into(), value: at.0.to_string().into() }
 }

@@ -1,7 +1,7 @@
 //! An optional policy against messages from strangers.
 //!
-//! A sender is no stranger if it is in the recipient's roster or groups, has been sent directed presence, has an archived
-//! conversation with the recipient, or is at an allowed domain. Subscription requests still arrive, so that strangers can become contacts.
+//! A sender is known if it is in the recipient's roster or groups, has been sent directed presence, has an archived conversation with the
+//! recipient, or is at an allowed domain. Subscription requests still arrive, so that strangers can become contacts.
 
 use std::sync::Arc;
 
@@ -60,7 +60,7 @@ impl Strangers {
         {
             return Ok(true);
         }
-        // The user's own message may still be on its way to the store.
+        // Flush pending writes, because the user's own message to this sender may not be in the archive yet.
         if context.account.has_pending_writes() {
             context.write(Vec::new()).await?;
         }
@@ -102,7 +102,7 @@ impl Hook<InboundMessage> for Strangers {
     }
 }
 
-/// A missing account answers like one that does not know the sender (T14).
+/// A nonexistent account rejects strangers like an existing one, so that they cannot tell the two apart (threat T14).
 #[async_trait]
 impl Hook<UndeliverableMessage> for Strangers {
     fn applies(&self, event: &UndeliverableMessage) -> bool {

@@ -41,7 +41,7 @@ fn every_xep_source_file_has_a_registered_module() {
 fn no_xep_is_declared_by_two_modules() {
     let supported = supported();
     for pair in supported.windows(2) {
-        assert_ne!(pair[0].number, pair[1].number, "XEP-{:04} stands in two modules", pair[0].number);
+        assert_ne!(pair[0].number, pair[1].number, "XEP-{:04} is declared by two modules", pair[0].number);
     }
 }
 

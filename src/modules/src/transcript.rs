@@ -13,7 +13,7 @@ pub(crate) fn iq_error(attributes: &str, payload: &str, kind: &str, condition: &
     )
 }
 
-/// A world with all modules, configured by the TOML of the table `[modules]`.
+/// Creates a test world with all modules. `config` is the TOML content of the table `[modules]`.
 pub(crate) fn world(config: &str) -> World {
     World::new(crate::all(&toml::from_str(config).expect("the test's configuration"), Timestamp::default()))
 }
@@ -66,7 +66,7 @@ pub(crate) fn between<'a>(text: &'a str, start: &str, end: char) -> &'a str {
         .unwrap_or_else(|| panic!("no {start} in {text}"))
 }
 
-/// Sends an IQ, and asserts that the actor receives nothing but a response that fits the pattern.
+/// Sends an IQ, and asserts that the actor receives only a response that matches `pattern`.
 #[track_caller]
 pub(crate) fn asks(actor: &Actor<'_>, kind: &str, to: &str, payload: &str, pattern: &str) -> String {
     iq(actor, kind, to, payload);
@@ -82,7 +82,7 @@ pub(crate) fn chat(actor: &Actor<'_>, to: &str) {
     actor.sends(&format!("<message type='chat' to='{to}'><body>words</body></message>"));
 }
 
-/// The response to a connection manager's request to a service's entity.
+/// Sends a request to a service's entity as a connection manager would, and returns the response's XML.
 pub(crate) fn call(world: &World, entity: &str, payload: &str) -> String {
     xml(&world.register(entity, "example.com", &format!("<iq type='set' id='call'>{payload}</iq>")))
 }

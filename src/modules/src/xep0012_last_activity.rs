@@ -4,7 +4,7 @@
 //! offline, with that resource's final status text (§3). It answers its owner and the entities that may see its presence.
 //!
 //! Deviation: §3 requires `forbidden` for all other requesters. They get `service-unavailable` instead, as from an account that does not
-//! exist (T14, T31).
+//! exist (threats T14 and T31).
 
 use std::sync::Arc;
 
@@ -249,7 +249,7 @@ mod tests {
         assert!(!world.store().take_asked().contains(&"write"));
     }
 
-    /// T31: a requester who may not see the presence cannot distinguish an existing account from a missing one.
+    /// Threat T31: a requester who may not see the presence cannot distinguish an existing account from a missing one.
     #[test]
     fn last_activity_does_not_reveal_account_existence_to_strangers() {
         let world = world();

@@ -2,7 +2,7 @@
 //!
 //! Answers for the server and for accounts from the data that modules have registered in [`Hooks::server`] and [`Hooks::account`]. An
 //! account answers its owner and the entities that may see its presence, and lists its available resources as items. All other requesters
-//! get `service-unavailable` for info and an empty list of items, whether or not the account exists (§8, T31).
+//! get `service-unavailable` for info and an empty list of items, whether or not the account exists (§8, threat T31).
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub const SPEC: Spec = Spec {
     note: "strangers get the same answers whether or not an account exists: `service-unavailable` for info, and no items",
 };
 
-/// The entry for extended information: forms in addition to identities and features.
+/// The entry for XEP-0128, which adds data forms to identities and features.
 const EXTENSIONS: Spec = Spec {
     number: 128,
     title: "Service Discovery Extensions",
@@ -149,10 +149,10 @@ fn available_resources(context: &Context<'_>) -> Vec<disco::Item> {
         .collect()
 }
 
-/// The node that a request names.
+/// The result of looking up the node that a request names.
 enum Node {
     None,
-    /// No module has it, or the requester may not know.
+    /// No module has the node, or the requester may not see it.
     Unknown,
     Found(Element),
 }
@@ -258,7 +258,7 @@ mod tests {
         romeo.receives(&result("juliet@example.com", ITEMS));
     }
 
-    /// T31: every query from a stranger is answered as if the account did not exist.
+    /// Threat T31: every query from a stranger is answered as if the account did not exist.
     #[test]
     fn disco_does_not_reveal_account_existence_to_strangers() {
         let world = world();

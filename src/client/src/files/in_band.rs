@@ -10,10 +10,10 @@ use crate::extension::Subscription;
 use crate::{Client, Error, IqRequest, random, stanza};
 
 pub(super) const NAMESPACE: &str = "http://jabber.org/protocol/ibb";
-/// The size that every implementation takes.
+/// The block size that every implementation accepts.
 pub(super) const BLOCK_BYTES: usize = 4096;
 
-/// The peer's requests in a namespace for one stream.
+/// Subscribes to the peer's IQ requests in `namespace` that belong to the stream `sid`.
 pub(super) fn requests(client: &Client, namespace: &'static str, peer: &Jid, sid: &str) -> Subscription<IqRequest> {
     let (peer, sid) = (peer.clone(), sid.to_owned());
     client.requests(move |request| {
@@ -23,7 +23,7 @@ pub(super) fn requests(client: &Client, namespace: &'static str, peer: &Jid, sid
     })
 }
 
-/// One stream, which takes the peer's requests from its creation on. Dropping an open one closes it.
+/// An in-band bytestream. It receives the peer's requests from the moment it is created. Dropping an open stream closes it.
 pub(super) struct InBand {
     client: Client,
     peer: Jid,

@@ -20,11 +20,11 @@ const HASHES: &str = "urn:xmpp:hashes:2";
 pub(super) const FEATURES: [&str; 6] =
     [JINGLE, FILE_TRANSFER, SOCKS5, IN_BAND, HASHES, "urn:xmpp:hash-function-text-names:sha-256"];
 
-/// One side of a session with one content.
+/// One side of a Jingle session that transfers a single file.
 pub(super) struct Transfer {
     session: Session,
     name: String,
-    /// The hashes that have come after the offer.
+    /// The checksums that the peer has sent after the offer, as (algorithm, digest).
     checksums: Vec<(String, Vec<u8>)>,
 }
 
@@ -32,7 +32,7 @@ fn transport_of(jingle: &Element) -> Option<&Element> {
     contents(jingle).next()?.children().find(|it| it.name() == "transport")
 }
 
-/// `<hash-used/>` gives an empty digest.
+/// Reads a file's hashes as (algorithm, digest). `<hash-used/>` yields an empty digest.
 fn hashes(file: &Element) -> Vec<(String, Vec<u8>)> {
     let hash = |it: &Element| {
         Some((
@@ -73,7 +73,7 @@ impl Transfer {
         Ok(self.session.send(action, [content.with_children(children)]).await?)
     }
 
-    /// The peer's next action. Its termination is an error.
+    /// Waits for the peer's next Jingle action. A `session-terminate` is returned as an error.
     async fn next(&mut self) -> Result<Element> {
         let jingle = self.session.next().await?;
         self.checksums.extend(
@@ -96,14 +96,14 @@ impl Transfer {
         }
     }
 
-    /// Runs the data's part, unless the peer gives up first.
+    /// Runs the data transfer `work`, and aborts it if the peer terminates the session with a failure.
     async fn during(&mut self, work: impl Future<Output = Result<()>>) -> Result<()> {
         tokio::pin!(work);
         tokio::select! {
             biased;
             outcome = &mut work => outcome,
             ended = self.expect(&[]) => match ended {
-                // The end can overtake the last data.
+                // The `session-terminate` can arrive before the last data.
                 Err(TransferError::Ended(reason)) if reason == "success" => work.await,
                 ended => ended.map(drop),
             },
@@ -123,7 +123,8 @@ impl Transfer {
             .ok_or_else(|| malformed("an empty transport-info"))
     }
 
-    /// XEP-0260 §2.3, §2.4: both sides try the other's candidates, and use the better one. `None`: none works.
+    /// Selects a SOCKS5 stream (XEP-0260 §2.3, §2.4). Each side tries the other's candidates, and the higher priority wins. Returns `None`
+    /// if no candidate works.
     async fn negotiate(
         &mut self,
         sid: &str,
@@ -177,7 +178,7 @@ impl Transfer {
         }
     }
 
-    /// Tells the peer how it has ended.
+    /// Terminates the session with the Jingle reason that matches `outcome`.
     async fn end(&mut self, outcome: Result<()>) -> Result<()> {
         let reason = match &outcome {
             Ok(()) => "success",
@@ -260,7 +261,7 @@ pub(super) struct Offered {
 }
 
 pub(super) fn offer(client: &Client, request: IqRequest, jingle: &Element) -> Option<Offer> {
-    // A request for one of our files has the responder as its sender.
+    // Ignore requests to download a file from us, which name the responder as the sender.
     let content = contents(jingle).next().filter(|it| it.attribute("senders") != Some("responder"))?;
     let (description, transport) = (
         content.child(FILE_TRANSFER, "description")?.clone(),

@@ -39,9 +39,9 @@ pub use self::file::{FileInfo, OutgoingFile};
 use crate::extension::Subscription;
 use crate::{Client, Error};
 
-/// How long a transfer may make no progress.
+/// A transfer fails after this long without progress.
 const STALL: Duration = Duration::from_secs(60);
-/// How long a person has to accept an offer.
+/// How long the recipient has to accept an offer.
 const DECISION: Duration = Duration::from_secs(600);
 
 /// Why a transfer has failed.
@@ -57,10 +57,10 @@ pub enum TransferError {
     /// The data does not have its announced size or hash.
     #[error("the file does not have its announced {0}")]
     Corrupt(&'static str),
-    /// The peer or the server lacks something.
+    /// The peer or the server lacks a required feature.
     #[error("{0}")]
     Unsupported(String),
-    /// The file or the bytestream has failed.
+    /// Reading or writing the file or the bytestream failed.
     #[error(transparent)]
     Io(#[from] std::io::Error),
     /// The XMPP or HTTP exchange has failed.
@@ -78,20 +78,20 @@ fn malformed(what: &str) -> TransferError {
     Error::Malformed(what.into()).into()
 }
 
-/// How a file is offered to a peer.
+/// The protocol that offers a file to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
-    /// XEP-0234.
+    /// Jingle file transfer (XEP-0234).
     Jingle,
-    /// XEP-0096, which Smack and Spark use.
+    /// Stream initiation (XEP-0096), which Smack and Spark use.
     StreamInitiation,
 }
 
-/// How a transfer is done.
+/// Options for a file transfer.
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct Options {
-    /// Default: Jingle if the recipient advertises it.
+    /// The protocol for offering a file. Default: Jingle if the recipient advertises it.
     pub protocol: Option<Protocol>,
     /// Uses only the XMPP stream. That is slow, but the peer cannot make this client connect anywhere or learn its address.
     pub in_band_only: bool,
@@ -101,7 +101,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Calls `progress` with the number of bytes so far.
+    /// Calls `progress` with the number of bytes transferred so far.
     #[must_use]
     pub fn on_progress(self, progress: impl Fn(u64) + Send + Sync + 'static) -> Self {
         Self { progress: Some(Arc::new(progress)), ..self }
@@ -117,17 +117,17 @@ enum Offered {
     StreamInitiation(stream_initiation::Offered),
 }
 
-/// A file that someone wants to send. Dropping it declines it.
+/// An incoming file offer. Dropping the offer declines it.
 pub struct Offer {
     /// The sender.
     pub from: Jid,
-    /// What they say of the file.
+    /// The file's metadata, as the sender announced it.
     pub file: FileInfo,
     offered: Offered,
 }
 
 impl Offer {
-    /// Receives the file into `writer`. After an error, what was written must not be used.
+    /// Receives the file into `writer`. After an error, discard the written data.
     ///
     /// # Errors
     /// See [`TransferError`].
@@ -140,7 +140,7 @@ impl Offer {
         }
     }
 
-    /// Receives the file into a directory under its [safe name](FileInfo::safe_name), with a number in front if that exists. A failed or
+    /// Saves the file in `directory` under its [safe name](FileInfo::safe_name), prefixed with a number if that name is taken. A failed or
     /// cancelled transfer leaves no file.
     ///
     /// # Errors
@@ -153,7 +153,7 @@ impl Offer {
 }
 
 impl Client {
-    /// The files that peers offer. This also advertises file transfer, so call it before [`Client::set_presence`].
+    /// Subscribes to incoming file offers. This also advertises file transfer, so call it before [`Client::set_presence`].
     pub fn file_offers(&self) -> Subscription<Offer> {
         self.advertise(
             jingle::FEATURES
@@ -184,7 +184,7 @@ impl Client {
                 "{to} is not a full JID; upload the file to reach an account"
             )));
         }
-        // The recipient of an empty file would leave a proxy before its activation.
+        // Send an empty file in band, because its recipient would disconnect from a proxy before the stream is activated.
         let options = &Options { in_band_only: options.in_band_only || file.info.size == 0, ..options.clone() };
         let is_jingle = match options.protocol {
             Some(protocol) => protocol == Protocol::Jingle,

@@ -18,14 +18,14 @@ use crate::{Client, Error, random};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const HOSTS_MAX: usize = 8;
 
-/// A stream host.
+/// A SOCKS5 stream host: a proxy, or a client that accepts direct connections.
 #[derive(Clone)]
 pub(super) struct Host {
     pub(super) jid: Jid,
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) is_proxy: bool,
-    /// Jingle's id and priority.
+    /// The Jingle candidate id (`cid`).
     pub(super) id: String,
     pub(super) priority: u32,
 }
@@ -63,7 +63,7 @@ impl Host {
     }
 }
 
-/// Tries the hosts at the same time, and returns the first in their order that works.
+/// Connects to the hosts concurrently, and returns the first one in list order that succeeds.
 pub(super) async fn connect_to_any(client: &Client, hosts: Vec<Host>, address: &str) -> Option<(Host, TcpStream)> {
     let mut attempts: FuturesOrdered<_> = hosts
         .into_iter()
@@ -90,7 +90,7 @@ pub(super) struct OwnHosts {
 }
 
 impl OwnHosts {
-    /// The direct address if the options name one, and the server's proxies if they are wanted.
+    /// Collects the hosts to offer: the direct address from `options`, if any, and the server's proxies if `wants_proxies` is set.
     pub(super) async fn gather(
         client: &Client,
         peer: &Jid,
@@ -131,7 +131,7 @@ impl OwnHosts {
         Ok(Self { hosts, sid: sid.into(), peer: peer.clone(), address, accepted, _listener: listener })
     }
 
-    /// The stream through a host that the peer has connected to.
+    /// Opens the bytestream through the host that the peer has connected to, and activates it if the host is a proxy.
     pub(super) async fn open(&mut self, client: &Client, host: &Host) -> Result<TcpStream> {
         if !host.is_proxy {
             return unless_stalled(&mut self.accepted).await?.map_err(|_| malformed("the peer has not connected"));
@@ -145,7 +145,7 @@ impl OwnHosts {
     }
 }
 
-/// Hands over the first connection that asks for one of the addresses.
+/// Serves SOCKS5 handshakes on `socket`, and sends the first connection that requests one of `addresses` to `accepted`.
 async fn accept(socket: TcpListener, addresses: [String; 2], accepted: oneshot::Sender<TcpStream>) {
     let addresses = &addresses;
     let greet = |mut stream: TcpStream| async move {

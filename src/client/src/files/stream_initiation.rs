@@ -1,4 +1,4 @@
-//! Stream initiation (XEP-0095, XEP-0096).
+//! File transfer with stream initiation (XEP-0095, XEP-0096).
 
 use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKind};
 use vesta_xmpp::stanza_error::Condition;
@@ -16,7 +16,7 @@ const NEGOTIATION: &str = "http://jabber.org/protocol/feature-neg";
 const FIELD: &str = "stream-method";
 pub(super) const FEATURES: [&str; 2] = [SI, PROFILE];
 
-/// The methods that are offered or chosen.
+/// The stream methods that an `<si/>` element offers or selects.
 fn methods(si: &Element) -> Vec<String> {
     let form = si
         .child(NEGOTIATION, "feature")
@@ -69,7 +69,7 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
                     .ok_or_else(|| malformed("the peer has used an unknown stream host"))?;
                 return file.write_to(&mut own.open(client, &host).await?, options).await;
             }
-            // The peer reaches no host. Most implementations then take an in-band stream.
+            // The peer could not connect to any stream host. Most implementations then accept an in-band stream.
             Err(Error::Refused(_)) => {}
             Err(error) => return Err(error.into()),
         }

@@ -12,7 +12,7 @@ use super::{Options, OutgoingFile, Result, TransferError, malformed, unless_stal
 use crate::Client;
 use crate::transport::http::{failed, parse_url};
 
-/// The only headers that a server may ask for.
+/// The only HTTP headers that an upload slot may add to the PUT request.
 const HEADERS: [&str; 3] = ["authorization", "cookie", "expires"];
 
 impl Client {
@@ -73,7 +73,7 @@ impl Client {
         Ok(get.into())
     }
 
-    /// Downloads a file of at most `bytes_max` into `writer`, through the configuration's proxy and trust, and returns its size.
+    /// Downloads a file of at most `bytes_max` into `writer`, and returns its size. Uses the configured proxy and trusted certificates.
     ///
     /// # Errors
     /// The download fails, or the file is larger.

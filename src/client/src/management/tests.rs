@@ -149,7 +149,7 @@ fn resumption_neither_loses_nor_duplicates_stanzas() {
     it.on(Input::Resumed(1), "acknowledged a, send b, send c");
     it.on(Input::Paused, "<r>");
     it.on(Input::Received, "");
-    // The connection breaks again.
+    // The connection is lost a second time.
     it.on(Input::Lost, "");
     assert_eq!(it.resumption(), Some(("one".into(), 2)));
     it.on(Input::Resumed(1), "send b, send c");

@@ -1,4 +1,4 @@
-//! What moderators and owners read and do in a room, beyond roles and affiliations.
+//! Room operations for moderators and owners: configuration, role and affiliation lists, and message moderation.
 
 use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role, admin, owner};
@@ -59,7 +59,7 @@ impl Room {
         Ok(admin::Query::parse(&self.fetch(&admin::Query { items: vec![wanted] }.to_element()).await?)?.items)
     }
 
-    /// Retracts anyone's message (XEP-0425). `reference` is the room's id of it.
+    /// Retracts any occupant's message (XEP-0425). `reference` is the stanza id that the room gave the message.
     ///
     /// # Errors
     /// As [`Client::set`].

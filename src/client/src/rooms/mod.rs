@@ -80,15 +80,15 @@ pub enum RoomEvent {
 /// An occupant of a room.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Occupant {
-    /// The nick.
+    /// The occupant's nickname.
     pub nick: String,
-    /// The occupant's affiliation, which outlasts a visit.
+    /// The occupant's affiliation, which persists after they leave the room.
     pub affiliation: Affiliation,
     /// The occupant's current role.
     pub role: Role,
     /// The occupant's real JID, if the room reveals it.
     pub jid: Option<Jid>,
-    /// The presence.
+    /// The occupant's latest presence stanza.
     pub presence: Envelope,
 }
 

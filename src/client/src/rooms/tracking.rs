@@ -87,7 +87,7 @@ impl Rooms {
             StanzaType::Presence(PresenceType::Error) => {
                 let error = StanzaError::from_element(element.child(ns::CLIENT, "error")?);
                 if matches!(known.state, State::In | State::CatchingUp(_)) {
-                    return None; // Another nick, or another presence, that we do not get.
+                    return None; // The room refused a nick change or presence update. We are still joined.
                 }
                 if let Some(Known { state: State::Entering(reply), .. }) = self.0.remove(&room) {
                     // The caller may have stopped waiting.
@@ -134,7 +134,7 @@ impl Rooms {
         }
     }
 
-    /// Whether this is our address in a room.
+    /// Whether `occupant` is our own occupant JID in a tracked room.
     pub(crate) fn is_own(&self, occupant: &Jid) -> bool {
         self.0.get(occupant.bare_str()).is_some_and(|known| known.address.as_str() == occupant.as_str())
     }
@@ -155,7 +155,7 @@ impl Rooms {
         }
     }
 
-    /// Converts the response to a query from [`Rooms::asks`] into events. Returns `None` for any other stanza.
+    /// Converts the response to a query from [`Rooms::next_archive_query`] into events. Returns `None` for any other stanza.
     pub(crate) fn answered(&mut self, answer: &Envelope) -> Option<(BareJid, Vec<Told>)> {
         let known = self.0.get_mut(answer.from.as_ref()?.as_str())?;
         let State::CatchingUp(missed) = &mut known.state else { return None };
@@ -353,7 +353,7 @@ mod tests {
         assert_eq!(left, Some(RoomEvent::Gone { nick: "oldcrone".into(), departure: Departure::Left }));
         let kicked = told(gone("hag", "<item><reason>Avaunt!</reason></item><status code='110'/><status code='307'/>"));
         assert_eq!(kicked, Some(RoomEvent::Left(Departure::Kicked(Some("Avaunt!".into())))));
-        assert_eq!(told(present("crone", "")), None, "we are there no longer");
+        assert_eq!(told(present("crone", "")), None, "the room is no longer tracked");
     }
 
     /// §11.1: a service sends both statuses, for clients that know only the kick status.
@@ -377,9 +377,9 @@ mod tests {
         let (told, presences) = rooms.enter_again();
         assert!(matches!(told.as_slice(), [(_, RoomEvent::Lost)]));
         let asks = presences.first().expect("a presence").to_element().expect("XML");
-        let join = Join::parse(asks.child(ns::MUC, "x").expect("it enters")).expect("it can be read");
+        let join = Join::parse(asks.child(ns::MUC, "x").expect("a join element")).expect("a valid join element");
         assert_eq!(join.history, HistoryRequest::NONE);
-        let (_, event) = rooms.presence(&present("hag", OWN)).expect("we are in");
+        let (_, event) = rooms.presence(&present("hag", OWN)).expect("the join completes");
         assert_eq!(event, RoomEvent::Entered { nick: "hag".into(), is_new: false });
     }
 
@@ -420,10 +420,10 @@ mod tests {
         rooms.presence(&present("hag", OWN));
         assert_eq!(bodies(rooms.message(&live(id)).expect("a message")), [id]);
         rooms.enter_again();
-        let (room, _) = rooms.presence(&present("hag", OWN)).expect("we are in");
-        let question = rooms.asks(&room).expect("something was missed");
+        let (room, _) = rooms.presence(&present("hag", OWN)).expect("the join completes");
+        let question = rooms.asks(&room).expect("an archive query");
         assert!(String::from_utf8_lossy(&question.content).contains(&format!("<after>{id}</after>")));
-        assert!(rooms.asks(&room).is_none(), "one question at a time");
+        assert!(rooms.asks(&room).is_none(), "only one query is outstanding");
         (rooms, question)
     }
 
@@ -431,7 +431,7 @@ mod tests {
     fn missed_messages_precede_live_ones_without_duplicates() {
         let (mut rooms, mut question) = away_since("1");
         let room = BareJid::parse(ROOM).expect("a JID");
-        assert_eq!(bodies(rooms.message(&live("5")).expect("a message")), [""; 0], "it waits");
+        assert_eq!(bodies(rooms.message(&live("5")).expect("a message")), [""; 0], "the live message is buffered");
         for (page, is_complete, told) in [(["2", "3"], false, &["2", "3"][..]), (["4", "5"], true, &["4", "5"])] {
             for id in page {
                 assert!(rooms.collects(Some(&room.clone().into()), &archived(id, &question)));
@@ -467,7 +467,7 @@ mod tests {
         let _entered = entering(&mut rooms);
         let subject =
             stanza(&format!("<message type='groupchat' from='{ROOM}'><subject>Fire Burn</subject></message>"));
-        let told = rooms.message(&subject).expect("the room says so").remove(0);
+        let told = rooms.message(&subject).expect("a subject event").remove(0);
         assert_eq!(told.1, RoomEvent::Subject { nick: None, subject: "Fire Burn".into() });
     }
 }

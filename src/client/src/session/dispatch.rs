@@ -82,7 +82,7 @@ impl Session<'_> {
     }
 
     /// Handles a roster push. RFC 6121 §2.1.6: a push from anyone but the client's own account is ignored, so the roster cannot be forged
-    /// (T23).
+    /// (threat T23).
     fn roster_push(&mut self, push: &Envelope) -> Result<(), Error> {
         if push.from.as_ref().is_some_and(|from| from.as_str() != self.own.bare_str()) {
             tracing::debug!(from = ?push.from, "a forged roster push");

@@ -40,11 +40,12 @@ impl Session<'_> {
             self.connection.rooms.collects(from, &result) || self.connection.pending.collect(from, result, &self.own)
         });
         if !taken {
-            self.forged("a result of an archive that nobody has asked for", message);
+            self.forged("dropping an unsolicited archive result", message);
         }
     }
 
-    /// Handles a carbon. XEP-0280 §11: one from anyone but the client's own account is ignored, so conversations cannot be forged (T24).
+    /// Handles a carbon. XEP-0280 §11: one from anyone but the client's own account is ignored, so conversations cannot be forged (threat
+    /// T24).
     fn carbon(&mut self, message: &Envelope, copy: &Element) {
         let is_own = message.from.as_ref().is_none_or(|from| from.as_str() == self.own.bare_str());
         match Carbon::parse(copy) {
@@ -52,7 +53,7 @@ impl Session<'_> {
                 let stamp = forwarded.delay.map(|delay| delay.stamp);
                 self.tell(Event::Carbon { direction, message: forwarded.stanza, stamp });
             }
-            _ => self.forged("a copy that is not the server's", message),
+            _ => self.forged("dropping a forged or invalid carbon", message),
         }
     }
 

@@ -103,7 +103,7 @@ impl<'a> Session<'a> {
                 self.connection.pending = Pending::default();
                 while self.connection.answered.try_recv().is_ok() {}
                 if let Some(failed) = refusal {
-                    tracing::info!(reason = ?failed.condition, "the session does not go on");
+                    tracing::info!(reason = ?failed.condition, "the session could not be resumed");
                     self.step_management(Input::NotResumed(failed))?;
                 }
                 let offered = established.offers_management();
@@ -129,7 +129,7 @@ impl<'a> Session<'a> {
         tokio::select! {
             item = self.reader.next(), if may_read => {
                 self.take(item?)?;
-                // What has been read already needs no further turn of this loop.
+                // Handle the items that are already buffered without another `select!`.
                 while self.may_read() && let Some(item) = self.reader.buffered()? {
                     self.take(item)?;
                 }
@@ -154,7 +154,7 @@ impl<'a> Session<'a> {
         Ok(true)
     }
 
-    /// Whether the queues have capacity for more incoming stanzas (P7).
+    /// Whether the queues have capacity for more incoming stanzas (guarantee P7).
     fn may_read(&mut self) -> bool {
         let (events, items) = (self.connection.undelivered.len(), self.connection.registry.unread());
         (events < EVENTS_MAX && items < QUEUED_MAX)
@@ -240,7 +240,7 @@ impl<'a> Session<'a> {
             }
             Item::Rejected(rejected) => {
                 self.step_management(Input::Received)?;
-                tracing::debug!(error = ?rejected.error, "a stanza that can't be read");
+                tracing::debug!(error = ?rejected.error, "ignoring a malformed stanza");
             }
             Item::Element(element) if element.is(ns::STREAM, "error") => {
                 return Err(StreamError::from_element(&element).into());
@@ -248,7 +248,7 @@ impl<'a> Session<'a> {
             Item::Element(element) => match Notice::read(&element) {
                 Ok(Some(notice)) => self.step_management(Input::Heard(notice))?,
                 Ok(None) => {}
-                Err(condition) => tracing::debug!(?condition, "an element of stream management that can't be read"),
+                Err(condition) => tracing::debug!(?condition, "ignoring a malformed stream management element"),
             },
             Item::Close => {
                 self.has_server_ended = true;
@@ -262,7 +262,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Handles a keepalive tick. `listening` is whether the client is reading, since only then does silence indicate a dead server.
+    /// Handles a keepalive tick. Silence indicates a dead server only while the client is reading (`is_reading`).
     fn keep_alive(&mut self, listening: bool) -> Result<(), Error> {
         if matches!(self.connection.config.keepalive, Keepalive::Whitespace(_)) {
             self.writer.push(b" ");

@@ -113,7 +113,7 @@ async fn login_fails_if_the_server_offers_no_tls() {
     assert!(matches!(error, Error::Negotiation(Failure::TlsNotOffered)), "{error}");
 }
 
-/// T6: plaintext injected after `<proceed/>` must not be read as if it had arrived over TLS.
+/// Threat T6: plaintext injected after `<proceed/>` must not be read as if it had arrived over TLS.
 #[tokio::test]
 async fn plaintext_after_starttls_proceed_aborts_the_login() {
     let identity = Identity::new("capulet.example");

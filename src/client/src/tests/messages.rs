@@ -14,7 +14,7 @@ fn copy(from: &str, name: &str, body: &str) -> String {
     )
 }
 
-/// XEP-0280 §4, §11, T24: carbons are accepted only from the client's own account, and forged ones are counted.
+/// XEP-0280 §4, §11, threat T24: carbons are accepted only from the client's own account, and forged ones are counted.
 #[tokio::test]
 async fn carbons_are_accepted_only_from_own_account() {
     let (client, mut events, mut server) = Script::with_client(config()).await;
@@ -99,7 +99,7 @@ fn archive_id_is_the_stanza_id_assigned_by_own_account() {
     assert_eq!(with("romeo@montague.example"), None);
 }
 
-/// The server's ping comes behind the messages, so its answer shows how far the client has read.
+/// The server sends its ping after the messages, so the ping's response shows that the client has read them all.
 #[tokio::test(start_paused = true)]
 async fn a_subscription_that_is_behind_holds_the_connection_up_and_misses_nothing() {
     let (client, events, mut server) = Script::with_client(config()).await;

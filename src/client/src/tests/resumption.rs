@@ -247,7 +247,7 @@ async fn ack_count_too_high_causes_a_stream_error() {
     assert_eq!(next(&mut events).await, "ended: the peer acknowledged 2 stanzas, of 1 sent, open [a]");
 }
 
-/// P7: a server that acknowledges nothing makes senders wait.
+/// Guarantee P7: a server that acknowledges nothing makes senders wait.
 #[tokio::test]
 async fn full_unacked_queue_blocks_the_sender() {
     let (endpoints, config) = Endpoints::open().await;

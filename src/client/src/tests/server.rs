@@ -62,7 +62,7 @@ impl Script {
                 let heard: Vec<u8> = self.heard.drain(..at + end.len()).collect();
                 return String::from_utf8(heard).expect("clients write UTF-8");
             }
-            let read = self.pipe.read_buf(&mut self.heard).await.expect("the pipe holds");
+            let read = self.pipe.read_buf(&mut self.heard).await.expect("the pipe is readable");
             assert_ne!(read, 0, "the client closed after {:?}", String::from_utf8_lossy(&self.heard));
         }
     }
@@ -74,7 +74,7 @@ impl Script {
 
     /// Reads the client's remaining output until it closes the connection.
     pub async fn hear_all(mut self) -> String {
-        self.pipe.read_to_end(&mut self.heard).await.expect("the pipe holds");
+        self.pipe.read_to_end(&mut self.heard).await.expect("the pipe is readable");
         String::from_utf8(self.heard).expect("clients write UTF-8")
     }
 }

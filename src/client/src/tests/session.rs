@@ -28,7 +28,7 @@ async fn settle(server: &mut Script) {
     assert_eq!(server.hear_empty().await, "<iq type='result' id='settle'/>", "something else was answered before");
 }
 
-/// RFC 6121 §5: messages both ways.
+/// RFC 6121 §5: the client sends and receives chat messages.
 #[tokio::test]
 async fn messages_are_sent_and_received() {
     let (client, mut events, mut server) = Script::with_client(config()).await;
@@ -47,7 +47,7 @@ async fn messages_are_sent_and_received() {
     assert!(heard.ends_with(&rest), "{heard}");
 }
 
-/// T23: only the response from the request's recipient is accepted, even if others use the same id.
+/// Threat T23: only the response from the request's recipient is accepted, even if others use the same id.
 #[tokio::test]
 async fn forged_iq_response_is_ignored() {
     let (client, _events, mut server) = Script::with_client(config()).await;
@@ -95,7 +95,7 @@ async fn incoming_iq_is_answered_by_the_application_or_refused() {
     assert!(heard.contains("type='error' id='b'") && heard.contains("<service-unavailable"), "{heard}");
 }
 
-/// RFC 6121 §2.1.6, T23: roster pushes from the client's own account are accepted, and all others are ignored.
+/// RFC 6121 §2.1.6, threat T23: roster pushes from the client's own account are accepted, and all others are ignored.
 #[tokio::test]
 async fn roster_pushes_are_accepted_only_from_own_account() {
     let (_client, mut events, mut server) = Script::with_client(config()).await;
@@ -116,7 +116,7 @@ async fn roster_pushes_are_accepted_only_from_own_account() {
     }
 }
 
-/// RFC 6121 §2.2, §2.3, §2.5, §3.1.
+/// Covers roster get and removal, and subscription requests (RFC 6121 §2.2, §2.3, §2.5, §3.1).
 #[tokio::test]
 async fn roster_and_subscription_requests_follow_rfc_6121() {
     let (client, _events, mut server) = Script::with_client(config()).await;
@@ -156,7 +156,7 @@ async fn close_flushes_stanzas_and_closes_the_stream() {
         assert_eq!(server.hear_all().await, "");
     };
     tokio::join!(client.close(), goodbye);
-    assert!(matches!(events.next().await, Some(Event::Message(_))), "what came last is told");
+    assert!(matches!(events.next().await, Some(Event::Message(_))), "the last message is reported");
     assert!(events.next().await.is_none());
     assert!(matches!(client.set_unavailable().await, Err(Error::Closed)));
 }
@@ -216,7 +216,7 @@ async fn iq_response_is_processed_when_the_event_queue_is_full() {
     }
 }
 
-/// P7: unread events cause backpressure on the server. The client can still send.
+/// Guarantee P7: unread events cause backpressure on the server. The client can still send.
 #[tokio::test(start_paused = true)]
 async fn unread_events_apply_backpressure_to_the_server() {
     let (client, _events, mut server) = Script::with_client(config()).await;
@@ -224,7 +224,7 @@ async fn unread_events_apply_backpressure_to_the_server() {
     // The paused clock advances only when all tasks are blocked, so a timeout means that the pipe is full.
     while timeout(LONG, server.say("<presence from='nurse@capulet.example/kitchen'/>")).await.is_ok() {
         written += 1;
-        assert!(written < 10_000, "the client takes what nobody reads");
+        assert!(written < 10_000, "the client keeps reading although its events are unread");
     }
     client.set_unavailable().await.expect("connected");
     assert_eq!(server.hear_empty().await, "<presence type='unavailable'/>");

@@ -43,7 +43,7 @@ async fn ping_response_read_late_does_not_cause_a_timeout() {
     }
 }
 
-/// RFC 6120 §4.6.1.
+/// RFC 6120 §4.6.1: the client sends one space per keepalive period.
 #[tokio::test(start_paused = true)]
 async fn whitespace_keepalive_is_sent_periodically() {
     let keepalive = Keepalive::Whitespace(PERIOD);

@@ -1,7 +1,7 @@
 //! BOSH (XEP-0124, XEP-0206), presented as the byte stream that TCP would carry.
 //!
-//! One request waits at the server, and a second one carries what is sent. A failed request is repeated once. After that the stream
-//! ends, and stream management takes over.
+//! The server holds one request open, and a second request carries outgoing data. A failed request is retried once. If it fails again, the
+//! stream ends, and stream management can resume the session.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -24,7 +24,7 @@ use crate::{Config, Error, TlsInfo, Transport, random};
 
 const WAIT_SECONDS: u64 = 50;
 const PIPE_BYTES: usize = 64 * 1024;
-/// A request takes no further stanza once it is this large.
+/// No more stanzas are added to a request once it reaches this size.
 const REQUEST_BYTES: usize = 8 * 1024;
 
 struct Bosh {
@@ -110,7 +110,7 @@ impl Session {
         }
     }
 
-    /// The request for what the client has written, or a poll if none is at the server.
+    /// Builds a request from the client's pending `output`. Without output, builds an empty poll if `may_poll` is set.
     fn next_request(&mut self, output: &mut Vec<u8>, input: &mut Vec<u8>, may_poll: bool) -> Option<Bytes> {
         let (mut rest, mut content, mut attributes) = (&output[..], Vec::new(), Vec::new());
         while content.len() < REQUEST_BYTES
@@ -153,7 +153,7 @@ impl Session {
         Some([&request[..], b">", &content, b"</body>"].concat().into())
     }
 
-    /// Passes the content on. `Some`: the session has ended in order.
+    /// Appends the response's content to `input`. Returns `Some` if the BOSH session has ended cleanly.
     fn on_response(&mut self, url: &Url, body: &[u8], input: &mut Vec<u8>) -> Result<Option<()>, Error> {
         let (body, malformed) =
             (framing::without_declaration(body.trim_ascii()), || failed(url, "the response is not BOSH"));

@@ -1,4 +1,4 @@
-//! HTTP/1.1 over the configuration's proxy and trust. It follows no redirect by itself.
+//! An HTTP/1.1 client that uses the configured proxy and trusted certificates. Only `Network::get` follows redirects.
 
 use bytes::Bytes;
 use http_body_util::BodyExt;
@@ -21,7 +21,7 @@ pub(crate) fn body(bytes: impl Into<Bytes>) -> Body {
     http_body_util::Full::new(bytes.into()).map_err(|never| match never {}).boxed_unsync()
 }
 
-/// The error names only the origin, because a path can be a secret.
+/// Builds a connection error. It names only the URL's origin, because the path may be secret.
 pub(crate) fn failed(url: &Url, reason: impl std::fmt::Display) -> Error {
     Error::Connect { address: url.origin().ascii_serialization(), reason: reason.to_string() }
 }
@@ -31,14 +31,14 @@ pub(crate) fn parse_url(text: &str) -> Result<Url, Error> {
     url.ok_or_else(|| Error::Malformed(format!("{text:?} is not an HTTP or WebSocket URL")))
 }
 
-/// One connection, which can carry requests one after the other.
+/// An HTTP connection that sends requests sequentially.
 pub(crate) struct Connection {
     sender: SendRequest<Body>,
     _driver: JoinSet<hyper::Result<()>>,
 }
 
 impl Network {
-    /// Connects to a URL's host, with TLS if its scheme says so.
+    /// Connects to a URL's host, with TLS for `https` and `wss`.
     pub(crate) async fn open(&self, url: &Url) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
         let ((known, trust, requires_tls), is_secure) = (&self.tls, ["https", "wss"].contains(&url.scheme()));
         if *requires_tls && !is_secure {
@@ -69,7 +69,7 @@ impl Network {
         Ok((Connection { sender, _driver: driver }, tls))
     }
 
-    /// A GET that follows up to five redirects. The connection must live while the body is read.
+    /// Sends a GET request and follows up to five redirects. Keep the returned connection alive while reading the body.
     pub(crate) async fn get(&self, mut url: Url) -> Result<(Connection, Response<Incoming>), Error> {
         for _ in 0..=5 {
             let (mut connection, _) = self.http(&url).await?;

@@ -1,4 +1,4 @@
-//! The ways to the server: TCP, perhaps through a proxy, and WebSocket or BOSH on top of it.
+//! Transports to the server: TCP, optionally through a proxy, and WebSocket or BOSH on top of it.
 
 #[cfg(feature = "bosh")]
 mod bosh;
@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 
 use crate::{Config, Error};
 
-/// The part of a configuration that its features add.
+/// The transport settings that optional Cargo features add to the configuration.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
     #[cfg(feature = "proxy")]
@@ -36,7 +36,7 @@ impl Settings {
     }
 }
 
-/// Makes connections as a configuration says.
+/// Opens connections with the configured timeout, proxy and TLS settings.
 #[derive(Clone)]
 pub(crate) struct Network {
     timeout: Duration,
@@ -68,7 +68,7 @@ impl Network {
         let connected =
             tokio::time::timeout(self.timeout, connecting).await.unwrap_or_else(|_| Err("it does not answer".into()));
         let connection = connected.map_err(|reason| Error::Connect { address: format!("{host}:{port}"), reason })?;
-        // Stanzas are written whole, so waiting for more only delays them.
+        // Stanzas are written whole, so Nagle's algorithm would only delay them.
         connection.set_nodelay(true)?;
         Ok(connection)
     }

@@ -50,7 +50,7 @@ impl Config {
 
 impl Proxy {
     pub(super) async fn connect(&self, host: &str, port: u16) -> Result<TcpStream, String> {
-        // A peer can name the host, and it becomes part of a request line.
+        // Validate the host, because a peer can choose it and it becomes part of the HTTP CONNECT line.
         if !host.bytes().all(|it| it.is_ascii_alphanumeric() || b".-_:".contains(&it)) {
             return Err("this is not a host name".into());
         }

@@ -1,4 +1,4 @@
-//! The choice of WebSocket or BOSH: by URL, or by host-meta (XEP-0156).
+//! Selects a WebSocket or BOSH endpoint from configured URLs or from host-meta (XEP-0156).
 
 use http_body_util::{BodyExt, Limited};
 use hyper::Response;
@@ -12,7 +12,7 @@ use crate::discovery::ascii_domain;
 use crate::{Config, Endpoint, Error, Security, TlsInfo, Transport};
 
 const HOST_META_BYTES_MAX: usize = 64 * 1024;
-/// The link relations in the order of preference, each with whether this build speaks it.
+/// The host-meta link relations in order of preference, each with whether this build supports the transport.
 const RELATIONS: [(&str, bool); 2] = [
     ("urn:xmpp:alt-connections:websocket", cfg!(feature = "websocket")),
     ("urn:xmpp:alt-connections:xbosh", cfg!(feature = "bosh")),
@@ -44,7 +44,7 @@ impl Config {
     }
 }
 
-/// A URL stands in an endpoint's host, and port 0 marks it.
+/// Returns the URL of a WebSocket or BOSH endpoint. Such an endpoint has its URL in `host`, and port 0.
 pub(crate) fn url_of(endpoint: &Endpoint) -> Option<String> {
     (endpoint.port == 0 && endpoint.host.contains("://")).then(|| endpoint.host.clone())
 }

@@ -18,9 +18,9 @@ const READ_BYTES: usize = 4096;
 
 pub(crate) struct WebSocket {
     inner: WebSocketStream<Box<dyn Transport>>,
-    /// Stream bytes that the reader has not taken.
+    /// Received stream bytes that have not been read yet.
     input: Vec<u8>,
-    /// Stream bytes that are not a message yet, of which the first `sent` are.
+    /// Written stream bytes. The first `sent` of them have already been sent as WebSocket messages.
     output: Vec<u8>,
     sent: usize,
 }

@@ -18,7 +18,7 @@ use super::requests::{NAMESPACE, Request, members_of};
 use super::{GROUP, check_name, group_address, member_key};
 use crate::entity::{attribute, stored};
 
-/// Members per request.
+/// The maximum number of members in one add or remove request.
 const BATCH: usize = 500;
 
 pub(crate) fn declare(it: &mut Declarations) {
@@ -97,13 +97,13 @@ impl Group {
         answer.ok_or_else(|| missing(format!("group {:?}", self.name)))
     }
 
-    /// Its members.
+    /// Fetches the group's members.
     pub async fn members(&self, call: &Call) -> Result<BTreeSet<Jid>> {
         members_of(&self.ask(call, Request::Show).await?)
             .map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
     }
 
-    /// Creates it if necessary, and gives it exactly these members.
+    /// Creates the group if necessary, and gives it exactly these members.
     pub async fn set_members(&self, call: &Call, wanted: &BTreeSet<Jid>) -> Result<()> {
         let present = optional(self.members(call).await)?;
         if present.is_none() {
@@ -121,7 +121,7 @@ impl Group {
         Ok(())
     }
 
-    /// Deletes it.
+    /// Deletes the group.
     pub async fn delete(&self, call: &Call) -> Result<()> {
         self.ask(call, Request::Delete).await.map(drop)
     }

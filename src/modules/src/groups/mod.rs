@@ -1,4 +1,4 @@
-//! Groups that an administrator manages, whose members are in each other's rosters. The engine does the merging
+//! Shared roster groups, which an administrator manages. Members appear in each other's rosters, into which the engine merges them
 //! ([`GroupSource`]).
 //!
 //! A group is an entity of the service `roster-groups.HOST`, with one value per member. A change is stored, and then signalled to the
@@ -33,7 +33,7 @@ const MEMBER: &str = "group:member:";
 const CHANGED: &str = "group";
 const NAME_BYTES_MAX: usize = 255;
 const GROUPS_PER_ACCOUNT_MAX: u32 = 64;
-/// Groups in a router's cache, which is emptied when it is full.
+/// The maximum number of groups in a router's cache. A full cache is cleared.
 const CACHED_MAX: usize = 4_096;
 
 /// Key `groups`.
@@ -52,7 +52,7 @@ impl Default for Config {
     }
 }
 
-/// The address of a host's group, or without a name that of the service.
+/// The address of the group `name` on a host, or of the groups service if `name` is `None`.
 pub fn group_address(host: &str, name: Option<&str>) -> Option<BareJid> {
     address(name.map(hashed).as_deref(), SUBDOMAIN, host)
 }
@@ -175,7 +175,7 @@ impl Groups {
         Ok(())
     }
 
-    /// Stores a change and signals it. A repeated command signals again, in case the first was interrupted.
+    /// Stores a change and signals it to online members. A repeated command signals again, in case the first attempt was interrupted.
     async fn change(
         &self,
         context: &mut Context<'_>,
@@ -216,11 +216,11 @@ impl Groups {
         Ok(None)
     }
 
-    /// A member has got the signal of a change.
+    /// Applies a group's change signal to one member's account.
     async fn changed(&self, context: &mut Context<'_>, signal: &Signal) -> Result<(), StanzaError> {
         let change = stored(&signal.body)?;
         let mut affected = members_of(&change)?;
-        // The new version is derived from the cached one. Otherwise thousands of members would each read it at the same time.
+        // Derive the new version from the cached one. Otherwise thousands of members would read it from the store at the same time.
         let before = match change.attribute("before") {
             Some(version) => self.cached(&signal.from, version),
             None => Some(Arc::new(without_members(&change))),
@@ -260,7 +260,7 @@ fn check_name(name: &str) -> Result<(), &'static str> {
     }
 }
 
-/// The value [`GROUP`]. `label` is the name in rosters, if that differs.
+/// Builds the group's header, which is stored under [`GROUP_KEY`]. `label` is the name shown in rosters, if it differs from `name`.
 fn head(name: &str, label: Option<&str>, is_hidden: bool, version: &str) -> Element {
     let head = Element::new("", "group").with("name", name).with("version", version);
     head.with_optional("label", label).with_optional("hidden", is_hidden.then_some("true"))
@@ -283,7 +283,8 @@ fn without_members(head: &Element) -> Group {
     }
 }
 
-/// Stores an imported group in its entity. `label` is its name in rosters, and each member may have a name there too.
+/// Returns the changes that store an imported group in its entity. `label` is the group's name in rosters, and each member may have a
+/// roster name too.
 ///
 /// # Errors
 /// A name is invalid.

@@ -1,4 +1,4 @@
-//! The administrators' requests to a group's entity, and their form on the wire.
+//! The administrative requests to a group's entity, and their XML encoding.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use vesta_xmpp::{Element, Jid, StanzaError};
 
 use crate::entity::jid_of;
 
-/// The namespace of the requests, and of a `list` to the service.
+/// The namespace of these requests, and of the `list` request to the service.
 pub(super) const NAMESPACE: &str = "urn:vesta:groups";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,11 +15,11 @@ pub(super) enum Request {
     Create {
         name: String,
     },
-    /// Answered with the members.
+    /// Requests the member list.
     Show,
     Add(BTreeSet<Jid>),
     Remove(BTreeSet<Jid>),
-    /// `label` is the name in rosters, if that differs.
+    /// Sets how the group appears in rosters. `label` is the name shown there, if it differs from the group's name.
     Configure {
         label: Option<String>,
         is_hidden: bool,

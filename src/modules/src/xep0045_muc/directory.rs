@@ -1,4 +1,4 @@
-//! The public rooms, for searches.
+//! Lists the public rooms for channel search (XEP-0433).
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
@@ -7,7 +7,7 @@ use vesta_xmpp::{BareJid, Element, ns};
 
 use super::room::{Listing, ROOM, RoomConfig};
 
-/// Rooms per query.
+/// The number of rooms per database query.
 const PAGE: u32 = 500;
 
 /// A public room.

@@ -230,8 +230,8 @@ pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &El
     Ok(Info { node: None, identities: vec![identity], features, forms: vec![form] }.to_element())
 }
 
-/// Answers disco#items for a room (§6.5). Only occupants and members get the occupant list (T35), limited to the occupants that they would
-/// see in the room.
+/// Answers disco#items for a room (§6.5). Only occupants and members get the occupant list (threat T35), limited to the occupants that they
+/// would see in the room.
 pub(super) fn items(room: &Room, asker: &Jid, payload: &Element) -> Result<Element, StanzaError> {
     if payload.attribute("node") == Some(ns::COMMANDS) {
         return Ok(Items { node: Some(ns::COMMANDS.into()), items: room.commands(asker) }.to_element());

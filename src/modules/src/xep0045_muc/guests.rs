@@ -1,4 +1,4 @@
-//! Keeps guests from reaching other servers through a room. A room writes to whoever is invited or gets an affiliation.
+//! Keeps guests from reaching other servers through a room, which sends stanzas to anyone who is invited or given an affiliation.
 
 use vesta_engine::hooks::Context;
 use vesta_xmpp::payload::data_form::Form;

@@ -17,12 +17,12 @@ use super::room::{Effects, Occupant, Room};
 
 const NOT_JOINED: &str = "You are not in this room.";
 
-/// XEP-0410 §3.2.
+/// The error for a sender who is not in the room (XEP-0410 §3.2).
 pub(super) fn not_an_occupant() -> StanzaError {
     StanzaError::new(Condition::NotAcceptable).with_type(ErrorType::Cancel).with_text(NOT_JOINED)
 }
 
-/// The real address behind one of the room's occupant JIDs. Any other address stays as it is.
+/// Resolves one of the room's occupant JIDs to the real JID. Any other address is returned unchanged.
 pub(super) fn real_address(context: &Context<'_>, room: &Room, target: Jid) -> Option<Jid> {
     match target.resource().filter(|_| target.bare_str() == context.account.jid.as_str()) {
         Some(nick) => room.with_nick(nick).map(|occupant| occupant.jid.clone().into()),
@@ -30,7 +30,7 @@ pub(super) fn real_address(context: &Context<'_>, room: &Room, target: Jid) -> O
     }
 }
 
-/// Applies the operator's rules to a stanza for single users, with their real addresses: a private message, a request or an invitation.
+/// Applies the operator's rules to a private message, request or invitation, using the recipients' real JIDs.
 pub(super) fn inspect(context: &Context<'_>, room: &Room, stanza: &Arc<Envelope>) -> Decision {
     let recipients = Vec::from_iter(relay_targets(stanza).into_iter().filter_map(|it| real_address(context, room, it)));
     recipients.iter().fold(Decision::Pass(stanza.clone()), |decision, recipient| match decision {
@@ -68,7 +68,7 @@ pub(super) fn pass(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -> Re
     let request = stanza.clone().with_from(asker.address.clone());
     // A vCard request goes to the account, and any other request to the client.
     if stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::VCARD, "vCard")) {
-        // The account may be here under several nicks: the id also says which one was asked.
+        // The account may be in the room under several nicks, so the id also encodes which nick was queried.
         let id = marked(&other.address, &marked(from, id));
         return Ok(to(other.jid.clone().into(), Envelope { id: Some(id.into()), ..request }));
     }
@@ -76,14 +76,14 @@ pub(super) fn pass(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -> Re
     Ok(to(target.clone(), Envelope { id: Some(marked(from, id).into()), ..request }))
 }
 
-/// The answer goes to the session whose mark the id bears. `None`: nobody waits for it.
+/// Relays a response to the requester's session whose tag is in the id. Returns `None` if no session matches.
 fn answer(from: &Occupant, asker: &Occupant, id: &str, stanza: &Envelope) -> Option<Effects> {
     let (session, id) = asker.sessions().find_map(|session| Some((session, id.strip_prefix(&marked(session, ""))?)))?;
     let stanza = stanza.clone().with_from(from.address.clone());
     Some(to(session.clone(), Envelope { id: Some(id.into()), ..stanza }))
 }
 
-/// An account's answer to the occupant `nick`. It comes from the nick that was asked.
+/// Relays a response from an account's bare JID to the occupant `nick`, with the queried occupant JID as its sender.
 fn account_answer(room: &Room, account: &Jid, nick: &str, stanza: &Envelope) -> Option<Effects> {
     let mut nicks = room.occupants().filter(|occupant| occupant.jid.as_str() == account.as_str());
     let id = stanza.id.as_deref()?;

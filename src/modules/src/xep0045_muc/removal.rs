@@ -1,7 +1,7 @@
 //! Revokes a removed account's affiliations, reserved nicknames and hats in all rooms, so that the next owner of its name inherits
 //! none of them. Bans stay.
 //!
-//! The account's event finds the rooms in the store and sends each a request. Each room is the only writer of its own data.
+//! The account's removal handler finds the rooms in the store and sends each a request, because only a room may write its own data.
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context};
@@ -12,13 +12,13 @@ use super::room::{is_ban, made_by, person_key};
 
 /// The namespace of the request. Only [`Service::administer`](vesta_engine::service::Service::administer) accepts it.
 const NAMESPACE: &str = "urn:vesta:rooms:account-removed";
-/// Rooms per query.
+/// The number of rooms per database query.
 const PAGE: u32 = 256;
 
-/// Has every room under `domain` that refers to the account forget it.
+/// Asks every room under `domain` that refers to the account to remove those references.
 pub(super) async fn revoke(context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
     let account = &context.account.jid;
-    // The second pass confirms the first: the store decides whether a room is done, not the room's answer.
+    // The second pass checks in the store that no reference is left, instead of trusting the rooms' responses.
     for is_confirming in [false, true] {
         for key in [person_key(account), made_by(account)] {
             let mut after = None;
@@ -40,18 +40,18 @@ pub(super) async fn revoke(context: &Context<'_>, domain: &str) -> Result<(), Ac
     Ok(())
 }
 
-/// The administrator's request that makes a room drop an account's messages from its history in memory, and the account's subject.
+/// Builds the admin request that makes a room drop an account's messages from its in-memory history, and any subject that the account set.
 pub(super) fn erase_request(account: &BareJid) -> Element {
     Element::new(NAMESPACE, "erase").with("jid", account.as_str())
 }
 
-/// The account that a request names, if it is the request `verb`.
+/// Returns the account that `request` names, if its payload is the element `verb`.
 pub(super) fn requested(request: &Envelope, verb: &str) -> Option<BareJid> {
     request.payload.as_ref().filter(|payload| payload.is(NAMESPACE, verb))?;
     BareJid::parse(request.payload_element().ok()??.attribute("jid")?).ok()
 }
 
-/// Whether the request still applies. A delayed one may arrive after the name has a new owner.
+/// Whether the account's removal is still in progress. A delayed request may arrive after the name has a new owner.
 pub(super) async fn is_current(context: &Context<'_>, account: &BareJid) -> Result<bool, StoreError> {
     context.store().is_removal_pending(account).await
 }

@@ -1,4 +1,4 @@
-//! Rooms for administrators. The commands reach a room with the requests of XEP-0045, in the service's own name.
+//! The admin commands for rooms. They send XEP-0045 requests to a room from the room service's own address.
 //!
 //! | file | subject |
 //! |---|---|
@@ -33,7 +33,7 @@ pub fn main_service(call: &Call, domain: &str) -> Result<BareJid> {
     call.service(MODULE, domain)
 }
 
-/// The room services of a virtual host, beginning with the main one. None if rooms are disabled.
+/// The room services of a virtual host, beginning with the main one. Empty if rooms are disabled.
 pub fn services(call: &Call, domain: &str) -> Result<Vec<BareJid>> {
     call.services(MODULE, domain)
 }
@@ -55,7 +55,7 @@ async fn ask(call: &Call, room: &BareJid, is_set: bool, request: Element) -> Res
     optional(call.ask(room, is_set, request).await)?.ok_or_else(|| missing(format!("room {room}")))
 }
 
-/// The accounts behind a room's occupant JIDs. Other addresses stay as they are. None if there is no such room.
+/// Resolves a room's occupant JIDs to real JIDs, and leaves other addresses unchanged. Empty if the room does not exist.
 pub async fn real_addresses(call: &Call, room: &BareJid, targets: &[Jid]) -> Result<Vec<Jid>> {
     if check_room(call, room).is_err() {
         return Ok(Vec::new());

@@ -1,4 +1,4 @@
-//! A room's occupants and affiliations.
+//! The admin commands for a room's occupants and affiliations.
 
 use std::collections::BTreeMap;
 
@@ -82,7 +82,7 @@ pub async fn affiliations_of(call: &Call, room: &BareJid) -> Result<BTreeMap<Bar
     Ok(affiliated(call, room).await?.into_iter().filter_map(|it| Some((it.jid?.to_bare(), it.affiliation?))).collect())
 }
 
-/// Changes affiliations, all or none.
+/// Changes several affiliations atomically.
 pub async fn set_affiliations(call: &Call, room: &BareJid, changes: &[(&BareJid, Affiliation)]) -> Result<()> {
     let item = |(account, to): &(&BareJid, _)| Item {
         affiliation: Some(*to),

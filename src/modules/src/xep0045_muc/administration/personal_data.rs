@@ -36,7 +36,7 @@ impl PersonalData for InRooms {
         let (mut messages, mut previous) = (RoomMessages::new(call.database(), &erasure.account), None::<BareJid>);
         loop {
             let next = messages.next().await?;
-            // A room is told after its last part, so that it cannot load a message again.
+            // Notify a room only after its last page is deleted, so that it cannot reload an erased message.
             if let Some(room) = previous.take_if(|room| next.as_ref().is_none_or(|(other, _)| other != room))
                 && call.engine().host_of(room.domain()).is_some()
             {
@@ -49,7 +49,7 @@ impl PersonalData for InRooms {
         }
     }
 
-    /// An invitation or its refusal (§7.8.2), or a private message.
+    /// Whether a room relayed the message for `account`: an invitation, a decline (XEP-0045 §7.8.2) or a private message.
     async fn has_relayed(&self, call: &Call, message: &Element, account: &BareJid) -> Result<bool> {
         if message.child(ns::MUC_USER, "x").into_iter().flat_map(Element::children).any(|it| names(it, "from", account))
         {
@@ -64,23 +64,23 @@ impl PersonalData for InRooms {
     }
 }
 
-/// Reads an account's messages in the archives of all rooms, a part at a time.
+/// Reads an account's messages from the archives of all rooms, one page at a time.
 struct RoomMessages<'a> {
     store: &'a dyn Database,
     account: &'a BareJid,
-    /// The last room, with the account's occupant id in it.
+    /// The room being read, and the account's occupant id in it.
     room: Option<(BareJid, String)>,
-    /// Where that room's next part begins.
+    /// The cursor for the current room's next page.
     after: Option<LogId>,
 }
 
 impl<'a> RoomMessages<'a> {
-    /// Before the first room.
+    /// Creates a reader that starts at the first room.
     fn new(store: &'a dyn Database, account: &'a BareJid) -> Self {
         Self { store, account, room: None, after: None }
     }
 
-    /// The next part, which may be empty. Every room has at least one.
+    /// Returns the next page, which may be empty. Every room yields at least one page.
     async fn next(&mut self) -> std::result::Result<Option<(BareJid, Vec<LoggedMessage>)>, StoreError> {
         if self.after.is_none() {
             let last = self.room.as_ref().map_or("", |(room, _)| room.as_str());
@@ -90,7 +90,7 @@ impl<'a> RoomMessages<'a> {
         }
         let Some((room, id)) = &self.room else { return Ok(None) };
         let (mut messages, after) = self.store.messages_containing(room, id, self.after.unwrap_or_default()).await?;
-        // Somebody else may have quoted the id.
+        // Check the sender, because another occupant's message may quote the id.
         messages.retain(|message| Element::parse(&message.stanza).is_ok_and(|it| is_from_occupant(&it, id)));
         self.after = after;
         Ok(Some((room.clone(), messages)))

@@ -21,7 +21,7 @@ use super::{ask, main_service, services};
 use crate::forms::{self, Setting};
 
 const PREFIX: &str = "muc#roomconfig_";
-/// Rooms per query, when all are read.
+/// The number of rooms per database query when scanning all rooms.
 const SCAN_PAGE: u64 = 1_000;
 
 pub(super) fn declare(it: &mut Declarations) {
@@ -69,7 +69,7 @@ async fn rows_from(call: &Call, service: &str, start: &str, limit: u64) -> Resul
     Ok(call.database().values_at(service, ROOM, start..&end, limit).await?.into_iter().map(row).collect())
 }
 
-/// A search or another order must read all rooms.
+/// Lists rooms. A search or a non-default sort order has to scan all rooms.
 async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Row>> {
     main_service(&call, domain.as_str())?;
     let (services, mut rows, mut total) = (services(&call, domain.as_str())?, Vec::new(), 0);
@@ -127,7 +127,7 @@ async fn get(call: Call, OneRoom { room }: OneRoom) -> Result<Details> {
     Ok(Details { room, owner, subject, configuration: Configuration::read(&form) })
 }
 
-/// What a creation and an update have in common.
+/// The fields that creating and updating a room share.
 #[derive(Deserialize, JsonSchema)]
 #[schemars(description = "", transform = keep_missing_fields)]
 struct Fields {
@@ -139,7 +139,7 @@ struct Fields {
     password: Option<Password>,
 }
 
-/// The form for the fields, and for the lines of `NAME=VALUE`.
+/// Builds the configuration form from the typed fields, the owners and the `NAME=VALUE` lines in `settings`.
 fn form_of(fields: &Fields, owners: Option<&[Address]>, settings: &[String]) -> Result<Form> {
     let mut form = forms::submit(ns::MUC_CONFIGURATION_FORM, PREFIX, settings)?;
     let mut typed = fields.configuration.fields();
@@ -185,7 +185,7 @@ async fn create(call: Call, NewRoom { room, owner, mut fields, mut settings }: N
     }
     let sets = |setting: &String, name| setting.trim_start_matches(PREFIX).starts_with(name);
     settings.retain(|setting| !sets(setting, "persistentroom="));
-    // As in release 0.1.1.
+    // A `roomname` setting overrides the `title` field, for compatibility with release 0.1.1.
     fields.configuration.title.take_if(|_| settings.iter().any(|setting| sets(setting, "roomname=")));
     submit(&call, &room, form_of(&fields, Some(&owner), &settings)?).await?;
     if let Some(subject) = fields.subject.filter(|subject| !subject.is_empty())
@@ -211,20 +211,20 @@ struct Update {
 async fn update(call: Call, Update { room, owner, mut fields }: Update) -> Result<Saved<Option<Details>>> {
     let (old, old_form) =
         (get(call.clone(), OneRoom { room: room.clone() }).await?, configuration(&call, &room).await?);
-    // The room would otherwise take this field for the other one too.
+    // If only `logging_notice` is given, submit the current `archived` too. The room would otherwise apply the first to both.
     let it = &mut fields.configuration;
     it.archived = it.archived.or(it.logging_notice.and(old.configuration.archived));
-    // Its last owner's account may have been removed.
+    // Ignore an empty owner list if the room already has no owner, as after its last owner's account was removed.
     let owner = owner.filter(|owner| !owner.is_empty() || !old.owner.is_empty());
     let form = form_of(&fields, owner.as_deref(), &[])?;
-    // Checked first, so that a refused request changes nothing.
+    // Validate the form before writing the subject, so that a refused request changes nothing.
     let checked = RoomConfig::default().changed_by(&old_form).and_then(|config| config.changed_by(&form));
     checked.map_err(|error| invalid(error.to_string()))?;
     if let Some(subject) = fields.subject.filter(|subject| *subject != old.subject) {
         write_subject(&call, &room, subject).await?;
     }
     submit(&call, &room, form).await?;
-    // An empty room that is no longer persistent has ended.
+    // Making an empty room non-persistent destroys it, so there may be no details to return.
     saved(format!("Saved {room}."), optional(get(call, OneRoom { room }).await)?)
 }
 

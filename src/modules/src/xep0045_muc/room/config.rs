@@ -28,7 +28,7 @@ pub(crate) struct RoomConfig {
     pub(crate) is_public: bool,
     /// Whether the room persists after its last occupant leaves.
     pub(crate) is_persistent: bool,
-    /// Whether only members may enter.
+    /// Whether only members may join.
     pub(crate) is_members_only: bool,
     /// Whether occupants need to be granted voice to speak.
     pub(crate) is_moderated: bool,
@@ -193,7 +193,7 @@ impl RoomConfig {
 }
 
 impl Place {
-    /// Whether an empty value clears the field. It leaves other fields unchanged.
+    /// Whether an empty value clears this field. For other field types, an empty value leaves the setting unchanged.
     fn may_be_empty(&self) -> bool {
         matches!(self, Text(_) | Private(_) | Roles(_) | Limit(_))
     }
