@@ -23,7 +23,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// Key `contact_addresses`. Each list holds URIs: `mailto:abuse@example.com`, `xmpp:admin@example.com`, `https://…`. All are
-/// empty by default, and an empty list is not told.
+/// empty by default, and an empty list is not published.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {

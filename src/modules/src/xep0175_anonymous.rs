@@ -1,7 +1,7 @@
 //! XEP-0175: Best Practices for Use of SASL ANONYMOUS (version 1.2).
 //!
-//! Runs on hosts whose provider is `anonymous`. A guest's account is removed with its session, and exchanges nothing with other
-//! servers. A module that sends to an address that a user names asks `check_recipient` first.
+//! Runs on hosts whose provider is `anonymous`. A guest's account is removed with its session, and cannot exchange stanzas with other
+//! servers. A module must call `check_recipient` before it sends to an address that a user has supplied.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use vesta_management::{Call, Declarations};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
 
-/// What is implemented.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 175,
     title: "Best Practices for Use of SASL ANONYMOUS",
@@ -53,7 +53,7 @@ pub(crate) fn declare(declarations: &mut Declarations) {
     declarations.job("anonymous", SWEEP_INTERVAL, sweep);
 }
 
-/// Removes the guest accounts that no session's end has removed: the guest never bound a resource, or the server was killed.
+/// Removes guest accounts that were left behind because the guest never bound a resource, or because the server was killed.
 async fn sweep(call: Call, host: BareJid) -> vesta_management::Result<()> {
     let created_before = call.now().0.saturating_sub(SWEEP_INTERVAL.as_millis() as u64);
     for account in
@@ -68,7 +68,7 @@ async fn sweep(call: Call, host: BareJid) -> vesta_management::Result<()> {
     Ok(())
 }
 
-/// Accounts from before the host became anonymous are kept.
+/// Removes a guest's account if it has no session. Accounts created before the host became anonymous are kept.
 async fn remove_guest(context: &mut Context<'_>) -> Result<(), AccountError> {
     if context.session_count() == 0 && context.data(&identity_key("anonymous")).await?.is_some() {
         context.remove_account().await?;

@@ -62,7 +62,7 @@ impl Default for Config {
 }
 // ANCHOR_END: config
 
-/// The module, and the one that takes the reports in block requests.
+/// The blocking module, with the module that handles spam reports in block requests.
 pub struct Blocking(pub Config, pub Option<Arc<SpamReports>>);
 
 // ANCHOR: register
@@ -128,7 +128,7 @@ impl Rules for BlockList {
                 return Ruling::Pass;
             }
             (_, StanzaType::Message(MessageType::Groupchat) | StanzaType::Presence(_)) => None,
-            // A room would take an error for a sign that its occupant is gone.
+            // Dropped, because a room treats an error as a sign that the occupant has left.
             (_, StanzaType::Message(_)) if stanza.flags.has(Flags::MUC_USER) => None,
             _ => stanza.error(&Condition::ServiceUnavailable.into()),
         };
@@ -178,7 +178,7 @@ impl IqHandler for Blocking {
 impl Blocking {
     async fn save(&self, context: &mut Context<'_>, before: &BlockList, list: BlockList) -> Result<(), StanzaError> {
         let value: String = list.0.iter().flat_map(|jid| [jid, "\n"]).collect();
-        // A list above a limit that was lowered can still be shortened.
+        // A list that exceeds a since-lowered limit can still be shortened.
         if list.0.len() > before.0.len() && (list.0.len() > self.0.items_max || value.len() > BYTES_MAX) {
             let text = format!("A block list can hold {} addresses and 256 KiB.", self.0.items_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
@@ -186,7 +186,7 @@ impl Blocking {
         let key = KEY.to_owned();
         let change =
             if value.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value: value.into() } };
-        // A failed write may have been committed.
+        // Drop the cached list first, because a write that reports failure may still have been committed.
         context.account.forget_cached::<Arc<BlockList>>();
         context.write(vec![change]).await?;
         context.account.cache(Arc::new(list));

@@ -133,7 +133,7 @@ impl ServiceUri {
     }
 }
 
-/// The module. The server has put the content of `secret_file` into `secret`.
+/// The external service discovery module. The server has already read `secret_file` into the configuration's `secret`.
 pub struct ExternalServices(pub Config);
 
 impl Module for ExternalServices {

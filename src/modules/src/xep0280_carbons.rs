@@ -91,7 +91,7 @@ impl IqHandler for Turn {
 
 #[async_trait]
 impl Hook<OutboundMessage> for Carbons {
-    /// Here rather than when the copy is made: an error can come back before the message is durable.
+    /// Remembers the message now rather than when its copy is made, because an error can come back before the message is durable.
     async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
         if context.session_count() > 1 {
             remember(context, &event.stanza, Direction::Sent);
@@ -138,7 +138,7 @@ fn peer(stanza: &Envelope, direction: Direction) -> Option<&Jid> {
     if direction == Direction::Sent { stanza.to.as_ref() } else { stanza.from.as_ref() }
 }
 
-/// What a message and its error have in common.
+/// The key that matches an error to its message: a digest of the peer's bare JID and the stanza id.
 fn exchange(context: &Context<'_>, stanza: &Envelope, direction: Direction) -> Option<recent::Name> {
     Some(context.digest((peer(stanza, direction)?.bare_str(), stanza.id.as_ref()?)))
 }
@@ -155,7 +155,8 @@ fn remember(context: &mut Context<'_>, stanza: &Envelope, direction: Direction) 
     }
 }
 
-/// By memory, or by the content that the error echoes, which also works after a leader change.
+/// Whether `error` answers an eligible message. Checks the remembered messages, and then the content that the error echoes, which also
+/// works after a leader change.
 fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: Direction) -> bool {
     let is_remembered = |name| context.account.cached::<Eligible>().is_some_and(|eligible| eligible.0.contains(&name));
     // A room's error may echo a `groupchat` message.
@@ -164,7 +165,7 @@ fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: 
     exchange(context, error, direction).is_some_and(is_remembered) || (!is_room && is_eligible(error, direction))
 }
 
-/// Delivers copies to the sessions that have enabled carbons, except the sender and the sessions that `got` the message itself.
+/// Delivers copies to the sessions that have enabled carbons, except the sender and the sessions that have the original message.
 fn copy(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Direction, got: impl Fn(&Session) -> bool) {
     let is_copied = match stanza.kind.is_error() {
         true => answers_eligible_message(context, stanza, direction),
@@ -381,7 +382,7 @@ mod tests {
         ("chat", "<body>Hi</body><private xmlns='urn:xmpp:carbons:2'/>",                false, false),
     ];
 
-    /// §6
+    /// §6: the rules for which messages are copied.
     #[test]
     fn only_eligible_messages_are_carbon_copied() {
         for (kind, content, received, sent) in CASES {
@@ -396,7 +397,7 @@ mod tests {
         }
     }
 
-    /// §9
+    /// §9: the server does not strip `<private/>`.
     #[test]
     fn the_recipient_gets_the_private_element() {
         let world = world();
@@ -406,7 +407,7 @@ mod tests {
         juliet.receives(&format!("<message type='chat' from='{ORCHARD}' id='m'>{content}</message>"));
     }
 
-    /// §6.1
+    /// §6.1: an error is matched to its message by peer and id.
     #[test]
     fn an_error_without_content_is_copied_if_it_answers_an_eligible_message() {
         let private = "<private xmlns='urn:xmpp:carbons:2'/>";
@@ -452,8 +453,8 @@ mod tests {
         }
     }
 
-    /// T24: a genuine copy comes from the account's own JID, and a copy forged by a client is never delivered as one. The edge strips it.
-    /// If one got through, it would be an ordinary message from its sender.
+    /// T24: a genuine copy comes from the account's own JID, and a copy forged by a client is never delivered as one. The connection
+    /// manager strips it. If one got through, it would be an ordinary message from its sender.
     #[test]
     fn forged_carbon_is_never_delivered_as_a_carbon() {
         let forged = "<received xmlns='urn:xmpp:carbons:2'><forwarded xmlns='urn:xmpp:forward:0'>\

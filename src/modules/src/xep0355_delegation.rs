@@ -1,7 +1,7 @@
 //! XEP-0355: Namespace Delegation (version 0.5), in admin mode.
 //!
-//! Requests in a delegated namespace to the host or to one of its accounts go to the component. The wrapper's id names the request and
-//! is signed, so any router can pass the answer on, and a component can answer only what it was asked.
+//! Requests in a delegated namespace to the host or to one of its accounts go to the component. The wrapper IQ's id encodes the request and
+//! is signed, so any router can forward the response, and a component can answer only the requests that it received.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -41,7 +41,7 @@ pub(crate) fn advertisement(component: &Component) -> Option<Element> {
     (!component.delegations.is_empty()).then(|| Element::new(NAMESPACE, "delegation").with_children(delegated))
 }
 
-/// Discovery takes static strings. The configuration file bounds their number.
+/// Leaks each namespace once, because service discovery needs static strings. The configuration bounds their number.
 fn intern(namespace: &str) -> &'static str {
     static KNOWN: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
@@ -75,7 +75,7 @@ impl Delegation {
         Self { components, key: OnceLock::new() }
     }
 
-    /// The component that answers a request. Its own requests in that namespace are the server's to answer.
+    /// The component that a request is delegated to. The component's own requests in that namespace are answered by the server.
     fn delegate(&self, request: &Envelope) -> Option<&Jid> {
         let (namespace, from) = (&request.payload.as_ref()?.namespace, request.from.as_ref()?);
         let component = self.components.iter().find(|it| it.delegations.iter().any(|it| **it == **namespace))?;

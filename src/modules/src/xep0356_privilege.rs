@@ -1,4 +1,4 @@
-//! XEP-0356: Privileged Entity (version 0.4.1). A component acts for the accounts of its host, as far as each privilege goes (T57).
+//! XEP-0356: Privileged Entity (version 0.4.1). A component acts for the accounts of its host, within its configured privileges (T57).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub const SPEC: Spec = Spec {
 };
 
 const NAMESPACE: &str = "urn:xmpp:privilege:2";
-/// Carries a message from the host's shard to its sender's.
+/// The signal that carries a privileged message from the host's shard to the shard of the account that it is sent from.
 const SEND: &str = "privileged";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -128,7 +128,7 @@ impl Privilege {
     }
 }
 
-/// A message to the host that carries another one.
+/// Sends the message that a component has wrapped in a message to the host, on behalf of the host or one of its accounts.
 fn send_message(context: &Context<'_>, privileges: &Privileges, wrapper: &Element) -> Result<(), StanzaError> {
     let inner = wrapper.child(ns::FORWARD, "forwarded").and_then(inner_stanza);
     let mut message = inner.filter(|it| matches!(it.kind, StanzaType::Message(_))).ok_or(Condition::BadRequest)?;
@@ -149,7 +149,7 @@ fn send_message(context: &Context<'_>, privileges: &Privileges, wrapper: &Elemen
     Ok(())
 }
 
-/// A roster request or a wrapped IQ to an account. The account itself sends it, and [`Reply`] returns the response.
+/// Sends a component's roster request or wrapped IQ on behalf of the account. [`ResponseForwarder`] returns the response.
 async fn send_request(
     context: &mut Context<'_>,
     privileges: &Privileges,

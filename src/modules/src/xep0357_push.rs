@@ -5,8 +5,8 @@
 //!
 //! A session whose resource has a registration may hibernate, so a sleeping phone stays in its rooms.
 //!
-//! A notification is best effort. Many permanent errors in a row from the app server remove the registration. So does the end
-//! of the access that made it: a new credential generation, or the revocation of its device.
+//! Notifications are best effort. A registration is removed after `errors_max` consecutive permanent errors from the app server, when the
+//! account's credential generation changes, or when its device is revoked.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,7 +52,7 @@ pub(crate) const KEY: &str = "push";
 const TIMEOUT: Duration = Duration::from_secs(15);
 const REGISTRATION_BYTES_MAX: usize = 4_096;
 const BODY_CHARS_MAX: usize = 200;
-/// How many notifications a registration gets per [`TIMEOUT`]. One more follows at its end, for the messages beyond.
+/// Maximum notifications per registration and [`TIMEOUT`]. If more messages arrive, one further notification follows at the timeout.
 const BURST: u8 = 8;
 
 /// Key `push`.
@@ -120,23 +120,23 @@ struct Target {
 struct Registration {
     target: Target,
     resource: String,
-    /// The id of the device that made it, or empty without SASL2. Release 0.1.1 recorded neither this nor the generation.
+    /// The id of the registering device, or empty without SASL2. Release 0.1.1 recorded neither this nor the generation.
     device: Option<String>,
     generation: Option<Generation>,
     /// The publish options, which usually hold a secret.
     options: Option<Element>,
-    /// Permanent errors since the app server last took a notification.
+    /// The number of permanent errors since the app server last accepted a notification.
     errors: u32,
-    /// The notifications in the current burst, including those that were held back.
+    /// The number of notifications in the current burst, including those that the rate limit suppressed.
     burst: u8,
 }
 
-/// Oldest first. Cached unless it is empty.
+/// An account's registrations, oldest first. The list is cached unless it is empty.
 #[derive(Clone, Default)]
 struct Registrations(Vec<Registration>);
 
 impl Registration {
-    /// From `<enable/>` or its stored form.
+    /// Parses an `<enable/>` element or a stored registration.
     fn parse(element: &Element, resource: &str) -> Result<Self, StanzaError> {
         let target = Target { service: jid_of(element, "jid")?, node: element.attribute("node").map(str::to_owned) };
         Ok(Self {
@@ -162,7 +162,7 @@ impl Registration {
     }
 }
 
-/// The registrations whose access has not ended.
+/// Loads the registrations that belong to the account's current credential generation.
 async fn load(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
     let mut all = load_all(context).await?;
     if !all.0.is_empty() {
@@ -204,10 +204,10 @@ async fn save(context: &mut Context<'_>, all: Registrations) -> Result<(), Store
     context.reload_filters().await
 }
 
-/// Lets a session hibernate if its resource has a registration. A guest's may not, because anybody can be one.
+/// Lets a session hibernate if its resource has a registration. Guest sessions never hibernate, because anybody can create them.
 async fn allow_hibernation(context: &Context<'_>, session: &Session, all: &Registrations) {
     let may = all.0.iter().any(|it| it.resource == session.jid.resource()) && !context.is_guest(&session.jid);
-    // It fails only when the leadership ends, and is repeated when the session is detached.
+    // Setting the slot fails only when the leadership ends. It is tried again when the session is detached.
     if let Err(error) = context.set_slot(session, Slot::HIBERNATES, may.then(Default::default)).await {
         tracing::debug!(session = %session.jid, ?error, "cannot mark a session with push notifications");
     }
@@ -254,7 +254,7 @@ impl Hook<AccessEnded> for Push {
     }
 }
 
-/// Removes the registrations of one device, or all but those of the session that has changed the password.
+/// Removes the registrations of `device`. Without a device, removes all except those of the session that has changed the password.
 async fn revoke(context: &mut Context<'_>, device: Option<&str>) -> Result<(), StoreError> {
     let mut all = load_all(context).await?;
     if all.0.is_empty() {
@@ -267,7 +267,7 @@ async fn revoke(context: &mut Context<'_>, device: Option<&str>) -> Result<(), S
         })
     };
     if let Some(revoked) = device {
-        // One without a recorded device may be the revoked one's.
+        // A registration without a recorded device may belong to the revoked device, so it is removed too.
         all.0.retain(|it| it.device.as_deref().is_some_and(|its| its != revoked));
     } else {
         let generation = context.access().await?.map(|access| access.generation);
@@ -277,12 +277,12 @@ async fn revoke(context: &mut Context<'_>, device: Option<&str>) -> Result<(), S
     save(context, all).await
 }
 
-/// Whether a stanza is a message that a person wants to know of.
+/// Whether a stanza is a message that should trigger a push notification.
 fn is_important(context: &Context<'_>, stanza: &Envelope) -> bool {
     let (flags, Some(from)) = (stanza.flags, &stanza.from) else { return false };
     let has_content = flags.has(Flags::BODY) || flags.has(Flags::CONTENT);
     match stanza.kind {
-        // Neither a room's history nor the user's own words.
+        // Excludes a room's history and the echo of the user's own messages.
         StanzaType::Message(MessageType::Groupchat) => {
             has_content
                 && !flags.has(Flags::WELCOME)
@@ -294,7 +294,7 @@ fn is_important(context: &Context<'_>, stanza: &Envelope) -> bool {
 }
 
 impl Push {
-    /// Without a stanza, it stands for several.
+    /// Builds a notification's summary form. `stanza` is `None` for the notification that covers several rate-limited messages.
     fn summary(&self, stanza: Option<&Envelope>) -> Form {
         let sender = stanza.and_then(|it| it.from.as_ref()).filter(|_| self.0.include_sender);
         let body = stanza.filter(|_| self.0.include_body).and_then(body_of).filter(|body| !body.is_empty());
@@ -370,7 +370,7 @@ impl Watcher for Push {
         if is_important(context, stanza) {
             let mut active = context.sessions();
             active.retain(|session| context.activity(session) == Activity::Active);
-            // A room sends each of its occupant's resources a message of its own.
+            // A room sends a separate message to each resource of an occupant, so only the addressed resource is notified.
             let only = stanza
                 .to
                 .as_ref()
@@ -404,7 +404,7 @@ impl Hook<SessionActivity> for Push {
     }
 }
 
-/// The end of a burst.
+/// Ends a burst, and sends one more notification if the rate limit has suppressed any.
 #[async_trait]
 impl Hook<Timer> for FollowUp {
     async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
@@ -419,7 +419,7 @@ impl Hook<Timer> for FollowUp {
     }
 }
 
-/// §7.1. An app server that is down or unreachable must not cost its users their registrations.
+/// Whether an error counts towards removing the registration (§7.1). Errors from a failing or unreachable app server do not.
 fn is_permanent(response: &Envelope) -> bool {
     use Condition::{InternalServerError, RemoteServerNotFound, RemoteServerTimeout, ServiceUnavailable};
     let error = response.to_element().ok().and_then(|iq| iq.child(ns::CLIENT, "error").map(StanzaError::from_element));
@@ -468,7 +468,7 @@ mod tests {
 
     const JULIET: &str = "juliet@example.com";
 
-    /// Juliet's phone, registered with the app server, and Romeo.
+    /// Logs in Juliet, the app server and Romeo, and registers Juliet for push notifications.
     fn scene(world: &World) -> [Actor<'_>; 3] {
         let actors = users(world, ["juliet", "app", "romeo"]);
         let enable = format!(

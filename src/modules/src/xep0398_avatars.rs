@@ -1,8 +1,8 @@
 //! XEP-0398: User Avatar to vCard-Based Avatars Conversion (version 1.0.0).
 //!
-//! The PEP avatar (XEP-0084) is the account's avatar. A vCard's photo is published there, a vCard is read with the PEP avatar as its
-//! photo, and presence gets its hash (XEP-0153). Those without access to the avatar's nodes see no photo. Whoever has the
-//! user's directed presence, as a room does, counts as subscribed to it.
+//! The PEP avatar (XEP-0084) is the account's avatar. A vCard's photo is published there, a vCard is read with the PEP avatar as its photo,
+//! and presence gets its hash (XEP-0153). Readers without access to the avatar's nodes see no photo. An entity that has received the user's
+//! directed presence, such as a room, counts as a presence subscriber.
 
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ const VCARD_AVATARS: Spec = Spec {
 const DATA: &str = "urn:xmpp:avatar:data";
 const METADATA: &str = "urn:xmpp:avatar:metadata";
 const UPDATE: &str = "vcard-temp:x:update";
-/// A vCard is public, and so is the avatar made from it.
+/// The node options for an avatar made from a vCard photo. It is public, like the vCard.
 const PUBLIC: Preset = &[("access_model", "open")];
 
 /// The module that converts between PEP avatars and vCard avatars.
@@ -91,7 +91,7 @@ fn publications(card: &Element) -> Vec<Publication> {
     ]
 }
 
-/// The hash of the current avatar. The item that disables the avatar has no hash as its id.
+/// The hash of the current avatar. `None` if the last item's id is not a hash, as for the item that disables the avatar.
 async fn current(context: &Context<'_>, nodes: &mut Transaction<'_>) -> Result<Option<String>, Refusal> {
     Ok(nodes
         .last_id(context, METADATA)
@@ -163,7 +163,7 @@ impl Extension for Avatars {
         let mut nodes = self.0.open(context).await?;
         if nodes.options(METADATA).is_some() {
             let photo = photo(context, &mut nodes, reader).await?;
-            // A photo that is only a URL is no avatar, and stays.
+            // A photo that is only a URL is not converted to an avatar, so it stays in the vCard.
             if let Some(card) = card.as_mut().filter(|card| photo.is_some() || !publications(card).is_empty()) {
                 card.retain_children(|child| !child.is(ns::VCARD, "PHOTO"));
             }

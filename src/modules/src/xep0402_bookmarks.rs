@@ -1,7 +1,7 @@
-//! XEP-0402: PEP Native Bookmarks (version 1.2.0), kept in step with XEP-0048's bookmarks in PEP and in private XML storage.
+//! XEP-0402: PEP Native Bookmarks (version 1.2.0), kept in sync with XEP-0048's bookmarks in PEP and in private XML storage.
 //!
-//! The two PEP nodes mirror each other, and private storage is a view of them. What only one form can express is kept: URL bookmarks
-//! in the old node, and extensions in the new one.
+//! The two PEP nodes mirror each other, and private storage is a view of them. Data that only one format can express is preserved: URL
+//! bookmarks in the legacy node, and extensions in the native node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,7 +48,7 @@ pub(crate) fn extend(conversions: &mut Conversions) {
         .push((NATIVE, &[("access_model", "whitelist"), ("max_items", "max"), ("send_last_published_item", "never")]));
     conversions.presets.push((LEGACY, &[("access_model", "whitelist")]));
     conversions.imports.push(Import { key: xep0049_private::KEY, convert: import });
-    // Deleting the old node deletes no bookmarks.
+    // Deleting the legacy node does not delete the native bookmarks.
     conversions.mirrors.push(Mirror {
         from: LEGACY,
         to: NATIVE,
@@ -93,7 +93,7 @@ fn room(conference: &Element) -> Option<BareJid> {
     BareJid::parse(conference.attribute("jid").filter(|_| conference.is(LEGACY, "conference"))?).ok()
 }
 
-/// The parts that both forms of a bookmark have.
+/// Copies the fields that both bookmark formats share into a `<conference/>` in `namespace`.
 fn translate(conference: &Element, namespace: &str) -> Element {
     let text = |name| {
         conference
@@ -122,7 +122,7 @@ fn by_name<'a>(elements: impl Iterator<Item = &'a Element>) -> BTreeMap<(&'a str
     groups
 }
 
-/// A bookmark after an old client has saved it. Such clients drop the extensions that they do not know, so those stay (§3.4).
+/// The native bookmark after a legacy client has saved it. Such clients drop unknown extensions, so the earlier ones are kept (§3.4).
 fn update_native(conference: &Element, before: Option<&Element>) -> Element {
     let old = before.and_then(|it| it.child(NATIVE, "extensions"));
     let (kept, mut changed) = (by_name(old.into_iter().flat_map(Element::children)), by_name(conference.children()));
@@ -138,7 +138,7 @@ fn update_native(conference: &Element, before: Option<&Element>) -> Element {
     translated.with_children(Some(extensions).filter(|it| !it.nodes().is_empty()))
 }
 
-/// Adds what an old client has saved in a bookmark, and the new form cannot express.
+/// Adds the attributes and children that a legacy client has saved in a bookmark and that the native format cannot express.
 fn with_legacy_parts(conference: Element, before: Option<&Element>) -> Element {
     let Some(before) = before else { return conference };
     let attributes = before
@@ -154,7 +154,7 @@ fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
         .iter()
         .filter_map(|item| Some((item.id.clone(), item.payload.clone().filter(|it| it.is(NATIVE, "conference"))?)))
         .collect();
-    // As the client saved it, if it still says the same.
+    // Keep the element that the client saved if it still matches the native bookmarks.
     if let Some(storage) =
         storage(legacy).filter(|storage| to_native(storage, native).iter().map(|(id, it)| (id, it)).eq(&current))
     {

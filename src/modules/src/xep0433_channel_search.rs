@@ -1,6 +1,6 @@
 //! XEP-0433: Extended Channel Search (version 0.1.0), at the room service, for its public rooms.
 //!
-//! Results are sorted by address. They have no number of users, because only each room's own shard knows it.
+//! Results are sorted by address. They omit the number of users, because only each room's own shard knows it.
 
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ const TERMS_MAX: usize = 16;
 
 /// The channel search module.
 pub struct ChannelSearch {
-    /// Those of the room services.
+    /// The subdomains of the room services.
     pub subdomains: Vec<String>,
 }
 
@@ -86,7 +86,7 @@ fn empty_form() -> Element {
     Element::new(NAMESPACE, "search").with_child(form.to_element())
 }
 
-/// The words that a channel must contain. There are none if all channels are asked for.
+/// The words that a channel must contain. Empty if the form requests all channels.
 fn terms(form: &Form) -> Result<Vec<String>, Refusal> {
     let terms: Vec<_> = form.value("q").unwrap_or_default().split_whitespace().map(str::to_lowercase).collect();
     let bad = |kind, detail, text| Err(error(Condition::BadRequest, kind, detail, text));

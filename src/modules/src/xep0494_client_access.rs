@@ -13,7 +13,7 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, ns};
 
-/// What is implemented.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 494,
     title: "Client Access Management",

@@ -46,7 +46,7 @@ impl Release {
         Ok(archive)
     }
 
-    /// Verifies the archive, and unpacks what a browser needs. The main script comes last, because it marks the page as installed.
+    /// Verifies the archive and unpacks the files for browsers. The main script is written last, because it marks the page as installed.
     pub fn install(&self, archive: &[u8], directory: &Path) -> io::Result<()> {
         let hash = digest::digest(&digest::SHA512, archive);
         if hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect::<String>() != self.sha512 {

@@ -2,7 +2,7 @@
 
 use vesta_engine::Timestamp;
 
-/// Now.
+/// The current wall-clock time.
 #[allow(clippy::disallowed_methods, reason = "the rim: this is where time comes in")]
 pub fn now() -> Timestamp {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();

@@ -12,10 +12,10 @@ const NOTIFY: &str = "+notify";
 /// The capabilities that a presence advertises.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Advertised {
-    /// The disco node to ask for.
+    /// The disco node to query.
     pub(super) node: String,
     is_version_2: bool,
-    /// `None` for a function that is not supported here.
+    /// `None` if the hash function is not supported.
     function: Option<Hash>,
     hash: String,
 }
@@ -28,7 +28,7 @@ fn function(name: &str) -> Option<Hash> {
 }
 
 impl Advertised {
-    /// XEP-0390's if it can be verified, otherwise XEP-0115's.
+    /// Reads the capabilities in `parent`. Prefers XEP-0390's if their hash function is supported, otherwise XEP-0115's.
     pub(super) fn of(parent: &Element) -> Option<Self> {
         let version_2 = |element: &Element| {
             let (name, hash) = (element.attribute("algo")?, element.text().trim().to_owned());
@@ -47,7 +47,7 @@ impl Advertised {
         hashes.chain(version_1).min_by_key(|it| it.function.is_none())
     }
 
-    /// Names the features, whichever client has them. `None` if they cannot be verified.
+    /// Identifies the feature set independently of the client. `None` if the hash function is not supported.
     pub(super) fn key(&self) -> Option<String> {
         Some(format!("{}:{:?}:{}", u8::from(self.is_version_2) + 1, self.function?, self.hash))
     }
@@ -78,7 +78,7 @@ pub(super) fn advertise(software: &str, info: &Info) -> Vec<(Element, String)> {
     version_1.into_iter().chain(version_2).collect()
 }
 
-/// The nodes whose notifications the features ask for.
+/// The PEP nodes for which `info` has a `+notify` feature.
 pub(super) fn interests(info: &Info) -> impl Iterator<Item = &str> {
     info.features.iter().filter_map(|feature| feature.strip_suffix(NOTIFY))
 }
@@ -105,7 +105,7 @@ fn has_form_type(form: &Form) -> bool {
     form.field("FORM_TYPE").is_some_and(|field| field.kind == Some(FieldKind::Hidden))
 }
 
-/// XEP-0115 §5.1, with the checks of §5.4. `None`: the answer is ill-formed.
+/// The hash input of XEP-0115 §5.1. `None` if `info` fails the checks of §5.4.
 fn input_1(info: &Info) -> Option<String> {
     let (identities, features) = (identities(info), sorted(info.features.iter().map(String::as_str)));
     let mut forms: Vec<_> = info.forms.iter().filter(|form| has_form_type(form)).collect();
@@ -123,7 +123,8 @@ fn input_1(info: &Info) -> Option<String> {
             form_parts.extend(values);
         }
     }
-    // The input does not mark where its sections end. An answer that moves a feature into another one must not reach the shared cache.
+    // The hash input does not delimit its sections, so a response could move a feature into another section and keep the hash. Such a
+    // response must not reach the shared cache.
     let is_disguised =
         identity_parts.iter().map(String::as_str).chain(form_parts.iter().copied()).any(|part| part.ends_with(NOTIFY));
     let form_types: Vec<_> = forms.iter().map(|form| form.form_type()).collect();
@@ -133,7 +134,7 @@ fn input_1(info: &Info) -> Option<String> {
         .then(|| parts.iter().flat_map(|part| [*part, "<"]).collect())
 }
 
-/// XEP-0390 §4.1.
+/// The hash input of XEP-0390 §4.1. `None` if `info` has a form that the XEP forbids.
 fn input_2(info: &Info) -> Option<String> {
     if info.forms.iter().any(|form| !has_form_type(form) || !form.reported.is_empty() || !form.items.is_empty()) {
         return None;

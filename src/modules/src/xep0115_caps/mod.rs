@@ -46,9 +46,9 @@ const VERSION_2: Spec = Spec {
 const SOFTWARE: &str = "urn:vesta:server";
 const PREFIX: &str = "caps:";
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Hashes in a router's cache, which is emptied when it is full.
+/// Maximum number of hashes in a router's cache, which is emptied when it is full.
 const CACHED_MAX: usize = 4_096;
-/// Hashes that one account keeps in the database.
+/// Maximum number of hashes that one account stores in the database.
 const STORED_MAX: usize = 8;
 const NODES_MAX: usize = 128;
 const NODE_BYTES_MAX: usize = 256;
@@ -56,12 +56,12 @@ const NODE_BYTES_MAX: usize = 256;
 /// The nodes whose notifications a session wants.
 pub(crate) type Interests = Arc<BTreeSet<String>>;
 
-/// Is told of the nodes that a session has newly asked for.
+/// Receives the PEP nodes whose notifications a session has newly requested.
 #[async_trait]
 pub(crate) trait Listener: Send + Sync {
     async fn interested(&self, context: &mut Context<'_>, session: &Session, nodes: Vec<&String>);
 
-    /// Likewise, a resource of a contact on another server.
+    /// Reports the nodes whose notifications a resource of a remote contact has requested.
     async fn contact_interested(&self, context: &mut Context<'_>, resource: &vesta_xmpp::Jid, nodes: &Interests);
 }
 
@@ -77,9 +77,9 @@ struct Sessions(Vec<Known>);
 
 struct Known {
     session: u64,
-    /// Of [`Advertised::node`].
+    /// The disco node that the session advertises ([`AdvertisedCaps::node`]).
     node: String,
-    /// The earlier ones, while the client's answer is awaited.
+    /// While a disco#info query to the client is pending, these are the session's previous interests.
     interests: Interests,
 }
 
@@ -128,7 +128,7 @@ fn known<'a>(context: &'a Context<'_>, session: u64) -> Option<&'a Known> {
     context.account.cached::<Sessions>()?.0.iter().find(|known| known.session == session)
 }
 
-/// Replaces what is known of a session, and forgets the sessions that have ended.
+/// Replaces a session's cached capabilities, and removes those of sessions that have ended.
 fn remember(context: &mut Context<'_>, session: u64, known: Option<Known>) {
     let Some(mut sessions) =
         context.account.take_cached::<Sessions>().or_else(|| known.as_ref().map(|_| Sessions::default()))
@@ -155,7 +155,7 @@ impl Capabilities {
         cache.insert(key, interests);
     }
 
-    /// Whether an available session wants a node's notifications. If its client must be asked, `listener` is told later.
+    /// Whether an available session wants a node's notifications. If its client must be queried, `listener` gets the result later.
     pub(crate) async fn wants(
         self: &Arc<Self>,
         context: &mut Context<'_>,
@@ -169,7 +169,7 @@ impl Capabilities {
         known(context, session.key.number).is_some_and(|known| known.interests.contains(node))
     }
 
-    /// A session has sent presence. `listener` is told of the nodes that are new, now or when the client has answered.
+    /// Handles a session's presence. `listener` gets the newly requested nodes, immediately or when the client has answered.
     pub(crate) async fn update(
         self: &Arc<Self>,
         context: &mut Context<'_>,
@@ -269,7 +269,7 @@ impl Hook<IqResponse> for Query {
         let (Some(session), Some(before)) = (session, before) else { return Flow::Continue };
         let result = response.stanza.as_ref().filter(|stanza| stanza.kind == StanzaType::Iq(IqType::Result));
         let Some(info) = result.and_then(|stanza| Info::parse(&stanza.payload_element().ok()??).ok()) else {
-            // A detached client could not answer, and is asked again with the next notification.
+            // A detached client could not answer, so it is queried again at the next notification.
             if context.activity(&session) == Activity::Detached {
                 remember(context, self.session, None);
             }

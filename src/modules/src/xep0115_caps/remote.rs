@@ -1,4 +1,4 @@
-//! The capabilities of contacts on other servers, from the presence that they send to an account. They are only cached.
+//! Tracks the capabilities of contacts on other servers, from the presence that they send to an account. These are cached, not stored.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,14 +12,14 @@ use super::hashes::Advertised;
 use super::{Capabilities, Interests, Listener, PREFIX, TIMEOUT, interests_in};
 use crate::entity::hashed;
 
-/// Resources per account. Further ones are treated as unknown.
+/// Maximum number of remote resources tracked per account. Further ones are treated as unknown.
 const RESOURCES_MAX: usize = 1_024;
 
 /// Each available resource with its disco node, and its interests once they are known.
 #[derive(Default)]
 struct Resources(HashMap<Jid, (String, Option<Interests>)>);
 
-/// Where a node's notification for a remote contact goes: to the resources that want it, or to the bare JID if none is known
+/// The addresses that get a node's notification for a remote contact: the resources that want it, or the bare JID if no resource is known
 /// (XEP-0163 §4.3.2).
 pub(crate) fn recipients(context: &Context<'_>, contact: &Jid, node: &str) -> Vec<Jid> {
     let all = context.account.cached::<Resources>().into_iter().flat_map(|resources| &resources.0);
@@ -41,7 +41,7 @@ fn change<T>(context: &mut Context<'_>, change: impl FnOnce(&mut HashMap<Jid, (S
     result
 }
 
-/// Watches remote contacts' presence, and tells the listener of their interests.
+/// Watches remote contacts' presence, and reports their interests to the listener.
 #[derive(Clone)]
 pub(crate) struct Tracker(pub(crate) Arc<Capabilities>, pub(crate) Arc<dyn Listener>);
 

@@ -24,9 +24,9 @@ enum Step {
     Says { kind: Kind, to_resource: bool },
     /// Juliet binds her resource. She is not yet available for messages.
     Binds,
-    /// She sends her presence.
+    /// Juliet sends initial presence.
     Comes,
-    /// She loses her connection after receiving `after` more stanzas.
+    /// Juliet loses her connection after receiving `after` more stanzas.
     IsLost { after: usize },
     /// The store commits its oldest pending write, but does not report that yet.
     Commits,
@@ -143,7 +143,7 @@ fn happens(steps: &[Step], ordered: Kind, is_slow: bool) -> TestCaseResult {
             break;
         }
     }
-    prop_assert_eq!(talk.seen, (0..talk.said.len()).collect::<BTreeSet<_>>(), "something never came");
+    prop_assert_eq!(talk.seen, (0..talk.said.len()).collect::<BTreeSet<_>>(), "a message was never delivered");
     romeo.receives_nothing();
     Ok(())
 }

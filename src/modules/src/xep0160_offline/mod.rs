@@ -100,14 +100,14 @@ impl OfflineMessages {
         Self { messages_max: config.messages_max }
     }
 
-    /// Whether the account takes another offline message from this sender.
+    /// Whether the account's quota allows another offline message from this sender.
     async fn has_room(&self, context: &mut Context<'_>, sender: Option<BareJid>) -> Result<bool, StoreError> {
         let waiting = context.offline_messages().await?;
         let known = context.account.take_cached::<Senders>().filter(|it| it.waiting <= waiting);
         if waiting < self.messages_max {
             return Ok(true);
         }
-        // Another domain can make up any number of senders, so it must not get all of the reserve.
+        // Another domain can invent any number of senders, so remote senders get only half of the reserve beyond the limit.
         let is_local = sender.as_ref().is_some_and(|sender| sender.domain() == context.host.domain);
         let (reserve, share) = (self.messages_max / if is_local { 1 } else { 2 }, self.messages_max / 10);
         let mut counts = known.map(|it| it.counts).unwrap_or_default();
@@ -125,9 +125,9 @@ impl OfflineMessages {
     }
 }
 
-/// The offline messages of each sender who has written to a full account, so that a flood costs one query.
+/// Cached offline message counts per sender for an account that is over its limit, so that a flood costs only one query.
 struct Senders {
-    /// The account's offline messages at the last change. With fewer, some have been delivered, and the counts are stale.
+    /// The account's offline message count at the last update. If it has dropped since, messages were delivered and `counts` is stale.
     waiting: u64,
     counts: BTreeMap<BareJid, u64>,
 }
@@ -153,7 +153,7 @@ impl Hook<UndeliverableMessage> for OfflineMessages {
         match fate(event.stanza.flags) {
             Fate::SentBack => Flow::Continue,
             Fate::Dropped => Flow::Handled,
-            // A missing account must look as if it had stored the message (T14).
+            // A nonexistent account must appear to store the message, so that senders cannot probe for accounts (T14).
             Fate::Waits if !event.account_exists => Flow::Handled,
             Fate::Waits => match self.has_room(context, event.stanza.from_bare()).await {
                 Ok(false) => Flow::Reject(Condition::ServiceUnavailable.into()),

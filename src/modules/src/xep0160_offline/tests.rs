@@ -258,10 +258,10 @@ fn messages_older_than_the_queried_mam_range_are_flushed() {
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends(&from("2002-09-11T00:00:00Z"));
     juliet.sends("<presence/>");
-    assert_eq!(bodies(&juliet), [""; 0], "nothing older waits");
+    assert_eq!(bodies(&juliet), [""; 0], "no older offline message remains");
 }
 
-/// RFC 6121 §8.5.3.1: such a resource never gets offline messages, so direct delivery cannot reorder them.
+/// RFC 6121 §8.5.3.1: a resource with negative priority never gets offline messages, so direct delivery cannot reorder them.
 #[test]
 fn negative_priority_resource_gets_only_messages_to_its_full_jid() {
     let world = world(500);
@@ -300,7 +300,7 @@ fn mam_query_includes_the_message_sent_just_before_it() {
     juliet.sends("<iq type='set' id='1'><query xmlns='urn:xmpp:mam:2'/></iq>");
     juliet.receives_nothing();
     world.release_store();
-    let result = juliet.takes().expect("what it has sent").to_element().expect("XML");
+    let result = juliet.takes().expect("the sent message as a query result").to_element().expect("XML");
     assert!(result.to_bytes("").windows(4).any(|bytes| bytes == *b"sent"), "{result:?}");
     assert!(juliet.takes().is_some_and(|answer| !answer.kind.is_error()));
 }
@@ -433,7 +433,7 @@ fn leader_change_during_flush_neither_reorders_nor_duplicates_messages() {
     assert_eq!(bodies(&juliet), [""; 0]);
 }
 
-/// RFC 6121 §8.5.3.1. P3 orders messages per address, so offline messages to the bare JID hold nothing back.
+/// RFC 6121 §8.5.3.1. Messages are ordered per address (P3), so offline messages to the bare JID do not delay those to a full JID.
 #[test]
 fn a_resource_without_presence_gets_what_is_addressed_to_it() {
     for world in [world(500), with_archive()] {

@@ -106,7 +106,7 @@ async fn remove_node(call: Call, OneNode { account, node }: OneNode) -> Result<D
     }
     let delete = Element::new(ns::PUBSUB_OWNER, "delete").with("node", &node);
     call.ask_as_owner(&account, true, Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(delete)).await?;
-    // That request has no result.
+    // That request returns no result, so list the nodes again to check that it succeeded.
     match node_names(&call, &account).await?.contains(&node) {
         true => Err(ErrorKind::Unavailable.because("the node could not be removed; try again")),
         false => done(format!("Removed the node {node:?}.")),

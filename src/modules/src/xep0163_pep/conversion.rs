@@ -1,4 +1,4 @@
-//! Keeps personal nodes in step with older forms of the same data.
+//! Keeps PEP nodes in sync with legacy formats of the same data, such as vCard photos and XEP-0048 bookmarks.
 
 use vesta_engine::hooks::Context;
 use vesta_xmpp::Element;
@@ -9,10 +9,10 @@ use crate::entity::stored;
 use crate::refusal::Refusal;
 use crate::xep0060_pubsub::{Item, Notification, Preset, Transaction};
 
-/// What other modules add to PEP.
+/// The node presets, imports and mirrors that other modules register with PEP.
 #[derive(Default)]
 pub(crate) struct Conversions {
-    /// The default options of their nodes.
+    /// The default options, by node name.
     pub(crate) presets: Vec<(&'static str, Preset)>,
     pub(crate) imports: Vec<Import>,
     pub(crate) mirrors: Vec<Mirror>,
@@ -40,12 +40,12 @@ pub(crate) type Contents = Vec<(String, Element)>;
 pub(crate) struct Mirror {
     pub(crate) from: &'static str,
     pub(crate) to: &'static str,
-    /// From the items of both nodes. `None` leaves `to` as it is.
+    /// Computes the new contents of `to` from the items of `from` and `to`. `None` leaves `to` unchanged.
     pub(crate) convert: fn(&[Item], &[Item]) -> Option<Contents>,
 }
 
 impl Pep {
-    /// The account's nodes, after importing its older data.
+    /// Opens a transaction on the account's nodes. On first use, imports the account's legacy data.
     pub(crate) async fn open(&self, context: &mut Context<'_>) -> Result<Transaction<'_>, Refusal> {
         let nodes = Transaction::open(context, &self.profile).await?;
         let mut values = Vec::new();
@@ -55,7 +55,7 @@ impl Pep {
         if values.is_empty() {
             return Ok(nodes);
         }
-        // The module that owns a corrupt value reports it.
+        // A corrupt value is skipped here. The module that owns the value reports it.
         let publications = values
             .iter()
             .flat_map(|(import, value)| stored(value).map(|it| (import.convert)(&it)).unwrap_or_default())
@@ -78,7 +78,7 @@ impl Pep {
             }
             Ok(()) => nodes.initialize(),
         }
-        // Nothing is new to anyone, so nobody is notified.
+        // The imported data is not new, so no notifications are sent.
         Ok(nodes.commit(context).await.map(drop)?)
     }
 
@@ -93,7 +93,7 @@ impl Pep {
         self.finish(context, nodes).await
     }
 
-    /// Commits a transaction, then updates the mirrors of its nodes. `notifications` gets those of everything that is durable.
+    /// Commits a transaction, then updates the mirrors of its nodes. Appends each successful commit's notifications to `notifications`.
     pub(super) async fn commit(
         &self,
         context: &mut Context<'_>,

@@ -125,7 +125,7 @@ impl Module for Pep {
             "http://jabber.org/protocol/pubsub#presence-notifications",
             "http://jabber.org/protocol/pubsub#presence-subscribe",
         ];
-        // Smack and older clients look at the server instead of the account.
+        // Smack and older clients look for PEP in the server's disco#info instead of the account's.
         for disco in [&mut hooks.account, &mut hooks.server] {
             FEATURES
                 .iter()
@@ -213,7 +213,7 @@ impl Pep {
         self.finish(context, nodes).await
     }
 
-    /// What to tell `from` of a refusal. Strangers get one answer for everything but open nodes (T14).
+    /// The error to return to `from`. Strangers get the same error for all but open nodes, so they cannot probe for nodes (T14).
     async fn conceal(
         &self,
         context: &mut Context<'_>,
@@ -315,7 +315,7 @@ impl Listener for Pep {
             let ((contacts, mates), body) =
                 (context.contacts().await?.subscriptions(), interest(nodes.iter().copied()));
             context.signal(INTEREST, session.jid.resource(), body.clone(), &contacts);
-            // A large group would cost a database read per member and login.
+            // Only online group members are signalled. Otherwise each login would cost a database read per member.
             context.signal_online(INTEREST, session.jid.resource(), body, &mates);
             self.greet(context, &session.jid, nodes.iter().map(|node| node.as_str()).collect()).await
         }
@@ -324,7 +324,7 @@ impl Listener for Pep {
     }
 }
 
-/// A contact has approved the account's request, so its sessions get that contact's last items (§4.3.4).
+/// When a contact approves the account's subscription request, the account's sessions get that contact's last items (§4.3.4).
 #[async_trait]
 impl Hook<InboundSubscription> for Pep {
     async fn on(&self, context: &mut Context<'_>, event: &mut InboundSubscription) -> Flow {
@@ -345,7 +345,7 @@ impl Hook<InboundSubscription> for Pep {
     }
 }
 
-/// The owner's answer to a subscription request.
+/// Handles the owner's approval or denial of a request to subscribe to a node.
 #[async_trait]
 impl Hook<InboundMessage> for Pep {
     fn applies(&self, event: &InboundMessage) -> bool {
@@ -397,7 +397,7 @@ impl DiscoNodes for Pep {
 
 #[async_trait]
 impl Hook<GranteeRemoved> for Pep {
-    /// One record holds a member's relations to all nodes, so a ban must be separated from the rest.
+    /// Removes a deleted account from the nodes. One record holds its relations to all nodes, so its bans must be separated from the rest.
     async fn on(&self, context: &mut Context<'_>, event: &mut GranteeRemoved) -> Flow {
         if !context.routes.is_host(context.account.jid.domain()) {
             return Flow::Continue;

@@ -98,13 +98,13 @@ pub struct Config {
     pub is_searchable: bool,
 }
 
-/// What is archived for users who have not said what they want.
+/// The archiving policy for users who have set no preference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum DefaultPolicy {
     /// Everything.
     Always,
-    /// What comes from and goes to contacts in the roster.
+    /// Messages to and from contacts in the roster.
     Roster,
     /// Nothing.
     Never,

@@ -29,7 +29,7 @@ const PAGE_BYTES_MAX: usize = 512 * 1024;
 /// How many ids one query may name.
 const IDS_MAX: usize = 500;
 
-/// XEP-0431: the feature, and the form field.
+/// The disco feature for full-text search (XEP-0431).
 pub(super) const FULL_TEXT: &str = "urn:xmpp:fulltext:0";
 const FULL_TEXT_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
 
@@ -70,7 +70,7 @@ impl IqHandler for Pages {
         let text = form.as_ref().and_then(|form| form.value(FULL_TEXT_FIELD));
         query.unknown_fields.retain(|name| text.is_none() || name != FULL_TEXT_FIELD);
         let (results, end) = self.search(context, &query, text, Some).await?;
-        // A session that takes messages has already received the offline messages.
+        // A session that is available for messages has already received the offline messages.
         if !session.takes_messages()
             && text.is_none()
             && let Some(newest) = newest_read(context, session, &query, &end).await?
@@ -92,11 +92,11 @@ impl Pages {
         Self { page_default: config.page_default.clamp(1, page_max), page_max, is_searchable: config.is_searchable }
     }
 
-    /// Runs a `<query/>` on the archive of the context's account, and returns the result messages and the `<fin/>`. `shown` reduces a
+    /// Runs a `<query/>` on the archive of the context's account, and returns the result messages and the `<fin/>`. `redact` reduces a
     /// message to the parts that the requester may see.
     ///
     /// # Errors
-    /// Those of XEP-0313 §4 and of the store.
+    /// The errors of XEP-0313 §4, and store errors.
     pub(crate) async fn ask(
         &self,
         context: &Context<'_>,
@@ -106,7 +106,7 @@ impl Pages {
         self.search(context, query, None, shown).await
     }
 
-    /// As [`Pages::ask`], and only the messages that contain all words of `text`.
+    /// Like [`QueryHandler::run_query`], but with `text`, returns only the messages that contain all its words.
     async fn search(
         &self,
         context: &Context<'_>,
@@ -203,7 +203,7 @@ impl Pages {
     }
 }
 
-/// The id up to which a client needs no offline messages after this page, because it has found the earlier ones in the archive or had them
+/// The id up to which offline messages need not be flushed after this page, because the client has read them in the archive or had them
 /// already. `None` if the query skips messages, or if nothing depends on the id yet.
 async fn newest_read(
     context: &mut Context<'_>,

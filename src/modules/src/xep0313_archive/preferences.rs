@@ -62,7 +62,7 @@ pub(super) async fn want(context: &mut Context<'_>, default: Policy, peer: &Jid)
     }
 }
 
-/// An account's entries in other accounts' preferences.
+/// Erases an account's JID from other accounts' archiving preferences.
 pub(crate) struct InPreferences;
 
 #[async_trait::async_trait]
@@ -72,7 +72,7 @@ impl PersonalData for InPreferences {
     }
 }
 
-/// The request that stores the preferences without an account, if they list it.
+/// Builds the request that removes `account` from the stored preferences. `None` if they do not list it.
 fn erase_request(stored: &Element, account: &BareJid) -> Option<Element> {
     let mut preferences = Preferences::parse(stored).ok()?;
     let count = preferences.always.len() + preferences.never.len();
@@ -83,7 +83,7 @@ fn erase_request(stored: &Element, account: &BareJid) -> Option<Element> {
     is_changed.then(|| Element::new(admin_requests::NAMESPACE, "as-owner").with_child(preferences.to_element()))
 }
 
-/// A bare JID covers all of its resources.
+/// Whether a listed JID matches `peer`. A bare JID matches all of its resources.
 fn covers(listed: &Jid, peer: &Jid) -> bool {
     if listed.is_full() { listed == peer } else { listed.as_str() == peer.bare_str() }
 }

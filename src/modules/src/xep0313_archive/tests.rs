@@ -258,7 +258,7 @@ fn nobody_reads_somebody_elses_archive() {
     world.nobody_receives_anything();
 }
 
-/// §4.1.6
+/// §4.1.6: a query of type `get` returns the form.
 #[test]
 fn query_form_lists_the_supported_fields() {
     let world = world(Config::default());
@@ -274,7 +274,7 @@ fn query_form_lists_the_supported_fields() {
     );
 }
 
-/// §5
+/// §5: the metadata query.
 #[test]
 fn the_metadata_tell_where_an_archive_begins_and_ends() {
     let world = world(Config::default());
@@ -361,7 +361,7 @@ fn archiving_preferences_are_stored_and_size_limited() {
     set(&prefs("always", "", "<jid>romeo@example.net</jid>"));
     assert!(!archived(&romeo));
     world.forget_caches();
-    assert!(!archived(&romeo), "it is kept");
+    assert!(!archived(&romeo), "the preference is stored");
     set(&prefs("never", "<jid>romeo@example.net/field</jid>", ""));
     assert!(!archived(&romeo), "another resource");
     set(&prefs("never", &format!("<jid>{ROMEO}</jid>"), ""));
@@ -426,7 +426,7 @@ fn offline_messages_are_archived_once_and_flushed_only_to_non_mam_clients() {
     let narrow = "<x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field>\
                   <field var='with'><value>nurse@example.com</value></field></x>";
     asks(&reader, narrow);
-    reader.takes().expect("nothing");
+    reader.takes().expect("an empty result");
     let is_spared = || reader.session().is_some_and(|session| session.reads_archive.is_some());
     assert!(!is_spared());
     asks(&reader, "");
@@ -441,7 +441,7 @@ fn offline_messages_are_archived_once_and_flushed_only_to_non_mam_clients() {
          </message>"
     ));
     reader.receives_nothing();
-    assert_eq!(world.store().log(&account).len(), 1, "what is not archived is forgotten");
+    assert_eq!(world.store().log(&account).len(), 1, "the unarchived message is deleted after delivery");
     reader.disconnects();
     world.forget_received();
 
@@ -516,7 +516,7 @@ fn unacked_message_reaches_a_session_started_before_it_was_requeued() {
     world.online(JULIET).receives_nothing();
 }
 
-/// P3: the archive has the undelivered message in its correct position.
+/// P3: the session has already read the unacked message in the archive, in its correct position.
 #[test]
 fn unacked_message_is_not_redelivered_to_a_session_that_read_the_archive() {
     let world = world(Config::default());
@@ -598,7 +598,7 @@ fn plain_and_opaque_ids_page_through_one_archive() {
     assert_eq!(page("after", &opaque[0]), [opaque[1].clone()]);
 }
 
-/// XEP-0004 §3.2
+/// XEP-0004 §3.2: a field with an empty value is treated as unset.
 #[test]
 fn an_empty_filter_field_filters_nothing() {
     let world = world(Config::default());
@@ -687,7 +687,7 @@ fn a_removed_account_leaves_no_archive() {
     page(&juliet, "", true, &[]);
 }
 
-/// T25: the edge strips stanza ids that are forged in the server's name. This tests the call that it uses.
+/// T25: the connection manager strips stanza ids that are forged in the server's name. This tests the function that it calls.
 #[test]
 fn forged_stanza_id_is_stripped_at_the_edge() {
     let forged = "<message xmlns='jabber:client'><body>Hi</body>\

@@ -1,4 +1,4 @@
-//! An account's uploaded files: their list for administrators, their export and their erasure.
+//! Lists an account's uploaded files for administrators, and exports and erases them as personal data.
 
 use async_trait::async_trait;
 use schemars::JsonSchema;
@@ -31,7 +31,7 @@ async fn stored_files(database: &dyn Database, account: &BareJid) -> Result<Vec<
     Ok(files)
 }
 
-/// The segments of the account's folder in the file storage.
+/// The path segments of the account's folder in the file storage.
 fn folder(account: &BareJid) -> Vec<String> {
     vec![account.domain().into(), hashed(account.as_str())]
 }
@@ -74,7 +74,7 @@ impl PersonalData for Files {
         Ok(())
     }
 
-    /// The records are deleted with the account.
+    /// Counts the files now, because their records are deleted with the account.
     async fn prepare_erasure(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
         erasure.files_left += stored_files(call.database(), &erasure.account).await?.len();
         Ok(())

@@ -1,4 +1,4 @@
-//! The stored record of a file, and its way from an unused slot to a stored file. Times are seconds since 1970.
+//! The stored record of a file, and its state transitions from an unused slot to a stored file. Times are Unix seconds.
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::{Context, IqAnswer};
@@ -10,7 +10,7 @@ use super::{Config, INTERNAL};
 use crate::entity::stored;
 
 pub(crate) const PREFIX: &str = "file:";
-/// How long an upload that has begun may take.
+/// The time limit for an upload once it has started.
 const TRANSFER_SECONDS: u64 = 6 * 3600;
 
 #[derive(Clone, Debug)]
@@ -23,7 +23,7 @@ pub(crate) struct Record {
     pub(super) slot_until: u64,
     /// When the record expires in its current state.
     pub(super) until: u64,
-    /// The upload that has claimed the slot.
+    /// The id of the upload attempt that has claimed the slot.
     pub(super) attempt: Option<String>,
     pub(crate) is_stored: bool,
 }
@@ -88,7 +88,7 @@ impl Record {
     }
 }
 
-/// The entity's records that have not expired. Deletes the others.
+/// Returns the entity's unexpired records, and deletes the expired ones.
 pub(super) async fn live(context: &Context<'_>) -> Result<Vec<Record>, StoreError> {
     context.fence_off().await?;
     let (mut live, mut expired) = (Vec::new(), Vec::new());
@@ -123,7 +123,7 @@ pub(super) async fn answer(context: &Context<'_>, config: &Config, request: &Ele
             record.attempt = Some(attempt.ok_or(Condition::BadRequest)?.to_owned());
             record.until = now + TRANSFER_SECONDS;
         }
-        // A retransmission.
+        // A retransmitted request has already taken effect.
         "claim" | "stored" if is_claimant && (record.is_stored || request.name() == "claim") => return Ok(None),
         "stored" if is_claimant => {
             record.is_stored = true;

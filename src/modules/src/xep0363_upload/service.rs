@@ -19,13 +19,13 @@ use super::{INTERNAL, SUBDOMAIN, Upload};
 use crate::entity::{address, hashed};
 use crate::refusal::{Refusal, respond};
 
-/// Files and unused slots per account.
+/// Maximum number of files and unused slots per account.
 const FILES_MAX: usize = 5_000;
 /// The longest file name or media type.
 const NAME_BYTES_MAX: usize = 255;
 const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 
-/// A file's name and type are stored too, so a tiny file counts as much as they have.
+/// A file's size for the quota. Its name and media type are stored too, so a tiny file counts as their combined length.
 fn counted_bytes(record: &Record) -> u64 {
     record.size.max((record.name.len() + record.media_type.as_ref().map_or(0, String::len)) as u64)
 }
@@ -80,7 +80,7 @@ impl Service for Upload {
         Ok(Some(Element::new(INTERNAL, "list").with_children(live.iter().map(|record| file(&record.id)))))
     }
 
-    /// Without their records the files can't be downloaded, and the next sweep deletes their bytes.
+    /// Deletes the account's file records. The files can then no longer be downloaded, and the next sweep deletes their content.
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
         let account = &context.account.jid;
         let entity = address(Some(&hashed(account.as_str())), SUBDOMAIN, account.domain());
@@ -110,7 +110,7 @@ impl Upload {
         Ok(self.signer.get_or_init(|| Signer(secret)))
     }
 
-    /// §4.
+    /// Handles a slot request (§4): checks the quota, stores the record, and returns the PUT and GET URLs.
     async fn grant_slot(&self, context: &mut Context<'_>, from: &Jid, request: &Element) -> Result<Element, Refusal> {
         if from.domain() != context.host.domain || from.is_domain() {
             return Err(StanzaError::new(Condition::Forbidden)

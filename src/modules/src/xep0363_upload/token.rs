@@ -5,7 +5,7 @@
 use vesta_xmpp::Secret;
 use vesta_xmpp::sasl::{Hash, scram};
 
-/// A file: the entity that has its record, and its id there.
+/// Identifies a file by the entity that stores its record, and by its id within that entity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FileId {
     pub(super) owner: u128,
@@ -30,7 +30,7 @@ impl Signer {
         [file.id, file.owner ^ self.mask(file.id), self.mac("get", file)].map(format).concat()
     }
 
-    /// The signature that permits the upload. Those who get the link do not have it.
+    /// The signature that authorizes the upload. It is not part of the download link.
     pub(super) fn signature(&self, file: FileId) -> String {
         format(self.mac("put", file))
     }

@@ -1,4 +1,4 @@
-//! The administrators' list of reports, and the erasure of those about an account.
+//! Lists spam reports for administrators, and erases the reports about an account.
 
 use async_trait::async_trait;
 use schemars::JsonSchema;
@@ -28,7 +28,7 @@ impl PersonalData for InReports {
     }
 }
 
-/// The request for a reporter with these stored reports, if one of them is about the account.
+/// Builds the request that erases the reports about `account` from one reporter's stored `reports`. `None` if there are none.
 fn erase_request(reports: &Element, account: &BareJid) -> Option<Element> {
     let is_reported = reports.children().any(|report| names(report, "jid", account));
     is_reported.then(|| Element::new(ADMINISTRATION, "erase").with("jid", account.as_str()))

@@ -30,7 +30,7 @@ pub const ADMINISTRATION: &str = "urn:vesta:reports";
 const NAMESPACE: &str = "urn:xmpp:reporting:1";
 const OLD_NAMESPACE: &str = "urn:xmpp:reporting:0";
 const KEY: &str = "reports";
-/// An account keeps its newest reports.
+/// Maximum number of stored reports per reporter. The newest are kept.
 const REPORTS_MAX: usize = 50;
 const TEXT_CHARS_MAX: usize = 500;
 /// Accounts per page of the list.
@@ -71,7 +71,7 @@ impl Module for SpamReports {
     }
 }
 
-/// The report in an item of a block request, in its stored form.
+/// Converts the report in an item of a block request to its stored form.
 fn report(context: &Context<'_>, item: &Element) -> Option<Element> {
     let report = item.child(NAMESPACE, "report").or_else(|| item.child(OLD_NAMESPACE, "report"))?;
     let is_abuse = report.attribute("reason") == Some("urn:xmpp:reporting:abuse")
@@ -96,7 +96,7 @@ fn report(context: &Context<'_>, item: &Element) -> Option<Element> {
 }
 
 impl SpamReports {
-    /// Files the reports of a block request. A JID that the account has reported before is not reported again.
+    /// Stores the reports in a block request. A JID that the account has reported before is not reported again.
     pub(crate) async fn file(&self, context: &mut Context<'_>, block: &Element) -> Result<(), StoreError> {
         let mut new: Vec<_> = block.children().filter_map(|item| report(context, item)).take(REPORTS_MAX).collect();
         if new.is_empty() {

@@ -34,7 +34,7 @@ struct InInvitations;
 
 #[async_trait]
 impl PersonalData for InInvitations {
-    /// Deletes the invitations that the account has created, and those made out to its name or claimed for it. The service caches none.
+    /// Deletes the invitations that the account has created, and those issued or claimed for its user name. The service caches none.
     async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
         let account = &erasure.account;
         let Some(service) = service_address(account.domain()) else { return Ok(()) };

@@ -1,8 +1,8 @@
 //! XEP-0401: Ad-hoc Account Invitation Generation (version 0.5.0), with pre-authenticated subscriptions (XEP-0379) and registration
 //! (XEP-0445).
 //!
-//! An invitation is a link with a token, which can be used once. It makes its recipient a contact of its creator, lets the recipient
-//! register an account, or both. `tokens` stores them, and `commands` has those of administrators.
+//! An invitation is a link with a single-use token. It makes its recipient a contact of its creator, lets the recipient register an
+//! account, or both. `tokens` stores invitations, and `commands` has the administrators' commands.
 
 pub(crate) mod commands;
 mod tokens;
@@ -124,7 +124,7 @@ impl Module for Invitations {
     }
 }
 
-/// An invitation is a credential that its creator's login has issued.
+/// Revokes an account's invitations when its earlier logins end, because an invitation is a credential that such a login has issued.
 #[async_trait]
 impl Hook<AccessEnded> for Invitations {
     fn applies(&self, event: &AccessEnded) -> bool {
@@ -138,25 +138,25 @@ impl Hook<AccessEnded> for Invitations {
     }
 }
 
-/// Sends a request to the host's service. `None`: there is no invitation that allows it.
+/// Sends a request to the host's invitation service. Returns `None` if no invitation allows the request.
 async fn ask(context: &Context<'_>, request: Element) -> IqAnswer {
     let service = service_address(&context.host.domain).ok_or(Condition::InternalServerError)?;
     Ok(context.administer(&service, request).await?)
 }
 
-/// A request about the invitation whose token is in `preauth`.
+/// Builds a service request for the invitation whose token is in `preauth`.
 fn about(verb: &str, preauth: &Element) -> Element {
     Element::new(NAMESPACE, verb).with("id", hashed(preauth.attribute("token").unwrap_or_default()))
 }
 
-/// Approves a contact's subscription in advance, and asks for the same.
+/// Pre-approves a contact's subscription, and requests a subscription to the contact.
 async fn befriend(context: &mut Context<'_>, contact: &Jid, preauth: Option<&Element>) -> Result<(), StanzaError> {
     context.send_subscription(PresenceType::Subscribed, contact, None).await?;
     context.send_subscription(PresenceType::Subscribe, contact, preauth).await
 }
 
 impl Invitations {
-    /// With its configuration, and that of registration.
+    /// Creates the module from its own configuration and the registration module's.
     pub fn new(config: &Config, registration: &xep0077_registration::Config) -> Self {
         let is_registration_open = registration.enabled && registration.new_accounts;
         Self {
@@ -323,7 +323,7 @@ impl RegistrationHandler for Invitations {
             return Err(error);
         }
         context.count("invitations", "registered", 1);
-        // The creator's side then accepts the invitation, which removes it.
+        // When the creator's account receives the subscription request, it accepts the invitation and thereby removes it.
         match invitation
             .attribute("contact")
             .and(invitation.attribute("creator"))

@@ -1,5 +1,5 @@
-//! The open invitations of a host. They are the values of the service `invitations.HOST`, whose leader alone writes them, so that a token
-//! is used once. Only a token's hash is stored; it is also the invitation's id.
+//! Stores a host's open invitations as values of the service `invitations.HOST`. Only that service's leader writes them, so a token can be
+//! used only once. Only a token's hash is stored; it is also the invitation's id.
 
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
@@ -34,10 +34,10 @@ use crate::refusal::respond;
 pub const NAMESPACE: &str = "urn:vesta:invitations";
 pub(super) const PREFIX: &str = "invitation:";
 const OPEN_MAX: usize = 10_000;
-/// RFC 5122 §2.2.
+/// The characters that are percent-encoded in an XMPP URI (RFC 5122 §2.2).
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_').remove(b'@');
 
-/// The address of a host's service.
+/// The address of a host's invitation service.
 pub fn service_address(host: &str) -> Option<BareJid> {
     address(None, "invitations", host)
 }
@@ -49,14 +49,14 @@ fn is_open(context: &Context<'_>, invitation: &Element) -> bool {
         .is_some_and(|expires| expires > DateTime::from_unix_ms(context.now().0))
 }
 
-/// Whether the access of the administrator who has issued an invitation still lasts. They may be of another host.
+/// Whether the issuing administrator's credential generation is still current. The administrator may belong to another host.
 async fn has_valid_issuer(context: &Context<'_>, invitation: &Element) -> Result<bool, StoreError> {
     let Some(issuer) = invitation.attribute("issuer").and_then(|it| BareJid::parse(it).ok()) else { return Ok(true) };
     let issued = Generation::parse(invitation.attribute("generation"));
     Ok(context.store().access(&issuer).await?.is_some_and(|access| access.check(issued).is_ok()))
 }
 
-/// The invitations that can be used, and the others.
+/// Splits the stored invitations into usable ones and those that have expired or whose issuer is no longer valid.
 async fn partition(context: &Context<'_>) -> Result<(Vec<Element>, Vec<Element>), StoreError> {
     let (mut usable, mut ended, mut issuers) = (Vec::new(), Vec::new(), BTreeMap::new());
     for invitation in all(context).await? {
@@ -147,7 +147,7 @@ impl Invitations {
     }
 }
 
-/// A request about one invitation. `item-not-found` if it does not allow that.
+/// Applies a request to one invitation. Fails with `item-not-found` if the invitation does not allow the request.
 async fn use_invitation(context: &Context<'_>, request: &Element) -> IqAnswer {
     let value = context.store().data(&context.account.jid, &key(request)).await?;
     let mut invitation = value

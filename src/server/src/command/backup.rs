@@ -1,4 +1,4 @@
-//! `vesta backup`.
+//! `vesta backup`: copies a single process's SQLite database, uploaded files and certificates to a new directory.
 
 use std::fs::File;
 use std::io;
@@ -37,7 +37,7 @@ impl BackupArguments {
                 self.destination.display()
             )));
         }
-        // The copy gets its name when it is complete.
+        // The backup is written to a temporary directory, which is renamed when it is complete.
         let (failed, parent) = (
             io_failure(&self.destination),
             self.destination.parent().filter(|it| *it != Path::new("")).unwrap_or(Path::new(".")),
@@ -49,7 +49,7 @@ impl BackupArguments {
             .map_err(&failed)?;
         runtime(1)?.block_on(vesta_storage::snapshot(&data.join(DATABASE), &partial.path().join(DATABASE)))?;
         File::open(partial.path().join(DATABASE)).and_then(|file| file.sync_all()).map_err(&failed)?;
-        // After the database: a file is stored before the database says so.
+        // Files are copied after the database. A file is stored before its record, so every file that the snapshot records exists by now.
         let files = settings.files.directory.clone().unwrap_or_else(|| data.join("files"));
         for (from, name) in [(files, "files"), (data.join("certificates"), "certificates")] {
             copy(&from, &partial.path().join(name)).map_err(io_failure(&from))?;

@@ -64,7 +64,7 @@ async fn serve(settings: &Settings, bridges: Vec<Bridge>) -> Result<(), Failure>
     vesta_bridges::register_metrics(&mut registry);
     let registry = Arc::new(registry);
     let telemetry = telemetry.with_metrics(registry.clone());
-    // Without the key there is no listener, because a server on this machine may have the default port.
+    // Listen only if the key is set explicitly, because a server on this machine may be using the default port.
     let address = settings.administration.http.filter(|_| settings.explicit.sets("administration.http"));
     let metrics = async {
         let Some(address) = address else { return std::future::pending().await };
@@ -81,7 +81,7 @@ async fn serve(settings: &Settings, bridges: Vec<Bridge>) -> Result<(), Failure>
             .await
             .map_err(|reason| Failure::Io { what: format!("administration.http: cannot serve on {address}"), reason })
     };
-    // On a worker, so that no wake-up crosses threads.
+    // The bridges run on a worker thread, so that their wake-ups do not cross threads.
     let mut running = tokio::task::JoinSet::new();
     running.spawn(async { select_all(bridges).await.0 });
     let outcome = tokio::select! {

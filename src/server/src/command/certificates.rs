@@ -103,7 +103,7 @@ impl CertificatesAction {
     }
 }
 
-/// Begins a day ago, to allow for nodes whose clocks are behind.
+/// A validity period that ends in `days` days. It starts one day ago, to allow for nodes whose clocks are behind.
 fn validity(days: u32) -> Range<SystemTime> {
     const DAY: Duration = Duration::from_secs(24 * 3600);
     let now = SystemTime::UNIX_EPOCH + Duration::from_millis(clock::now().0);
@@ -125,7 +125,7 @@ fn write(directory: &Path, name: &str, pem: &Pem) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Never overwrites, so that a mistyped command cannot destroy a key that is in use.
+/// Creates a file. Fails if the file exists, so that a mistyped command cannot destroy a key that is in use.
 fn create(path: &Path, content: &str, mode: u32) -> Result<(), Failure> {
     let file = std::fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(path);
     let written = file.and_then(|mut file| file.write_all(content.as_bytes()));

@@ -1,4 +1,4 @@
-//! `vesta chat-page …`.
+//! `vesta chat-page …`: installs the files of the web chat page.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `vesta check …`.
+//! `vesta check …`: checks the DNS records of a deployment.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -64,7 +64,7 @@ async fn check_dns(settings: &Settings) -> Result<(), Failure> {
     }
 }
 
-/// `ok`, `optional` or `missing`, with what was found or what to add.
+/// Checks one SRV record. Returns `ok`, `optional` or `missing`, with the targets found or the record to add.
 async fn check(
     resolver: &Resolver,
     service: &str,

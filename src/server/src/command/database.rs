@@ -1,4 +1,4 @@
-//! What the commands share that use the database directly.
+//! Helpers for the commands that access the database directly, such as import, export and backup.
 
 use std::collections::BTreeMap;
 use std::io::{IsTerminal, Read};
@@ -62,7 +62,7 @@ impl Database {
         self.settings.hosts.iter().map(host).collect()
     }
 
-    /// A server caches accounts, so nothing may be replaced under it.
+    /// Fails if a server is using the database. A server caches accounts, so their data must not be replaced while it runs.
     pub(super) fn check_unused(&self, data: &Path, advice: &str) -> Result<(), Failure> {
         let others = self.store.as_ref().map_or(Ok(false), |store| self.runtime.block_on(store.has_other_users()));
         if others.map_err(|error: StoreError| ComposeError::from(error))?
@@ -95,7 +95,7 @@ pub(super) fn io_failure(path: &Path) -> impl Fn(std::io::Error) -> Failure + us
     move |reason| Failure::Io { what: what.clone(), reason }
 }
 
-/// Reads only a few bytes more than `limit`, so that the reader can refuse a larger file.
+/// Reads at most a few bytes more than `limit`, so that the caller can detect and refuse a larger file.
 pub(super) fn read_file(path: &Path, limit: usize) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
     std::fs::File::open(path)
@@ -104,10 +104,10 @@ pub(super) fn read_file(path: &Path, limit: usize) -> Result<Vec<u8>, Failure> {
     Ok(bytes)
 }
 
-/// A progress bar on a terminal. Elsewhere, a line for each tenth.
+/// Shows a progress bar on a terminal, and otherwise prints a line at every 10%.
 pub(super) struct Bar {
     bar: ProgressBar,
-    /// The tenths that have been printed. `None` on a terminal.
+    /// The last printed progress, in tenths. `None` on a terminal.
     tenths: Option<AtomicU64>,
 }
 

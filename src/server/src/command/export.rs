@@ -1,4 +1,4 @@
-//! `vesta export`.
+//! `vesta export`: writes the server's data as XEP-0227, or one account's data as a ZIP archive.
 
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -38,7 +38,7 @@ enum Reader {
     Ejabberd,
 }
 
-/// Writes a file that only its owner may read. It gets its name when it is complete.
+/// Writes a new file that only its owner may read. It is written under a temporary name and renamed when complete.
 fn write_new<T>(path: &Path, content: impl FnOnce(&mut dyn Write) -> vesta_migration::Result<T>) -> Result<T, Failure> {
     if path.exists() {
         return Err(Failure::Usage(format!("{} exists already", path.display())));

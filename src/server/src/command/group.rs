@@ -1,4 +1,4 @@
-//! The arguments and output of the released `vesta ctl group …` subcommands.
+//! The `vesta ctl group …` subcommands, with the arguments and output that earlier releases had.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use super::ctl::account_of;
 use super::request::{call, list, print_rows};
 use super::{Failure, output};
 
-/// Members per command, whose input is limited to 64 KiB.
+/// The number of members sent per command, because a command's input is limited to 64 KiB.
 const BATCH: usize = 200;
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
@@ -120,7 +120,7 @@ impl Members {
     }
 }
 
-/// UTF-8, or UTF-16 with a byte order mark, which PowerShell writes.
+/// Reads a file, or standard input for `-`, as UTF-8 or as UTF-16 with a byte order mark, which PowerShell writes.
 fn read(path: &Path) -> std::io::Result<String> {
     let source: Box<dyn Read> =
         if path == Path::new("-") { Box::new(std::io::stdin()) } else { Box::new(std::fs::File::open(path)?) };

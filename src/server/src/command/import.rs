@@ -1,4 +1,4 @@
-//! `vesta import`.
+//! `vesta import`: imports data from Openfire, XEP-0227 files, a CSV file or a single process's SQLite database.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -118,7 +118,7 @@ impl Common {
         Ok(database)
     }
 
-    /// `name` identifies the input.
+    /// Runs `read` with a new importer, and returns the report. `name` identifies the input across runs.
     fn import<T>(
         &self,
         database: &Database,
@@ -169,7 +169,7 @@ impl Common {
         if let Some(path) = config_file.filter(|path| path.exists()) {
             return Err(Failure::Usage(format!("{} exists already; --write-config needs a new file", path.display())));
         }
-        // A URL's credentials may change between two runs.
+        // The input's name omits a URL's credentials, because they may change between two runs.
         let name = source.location.split_once("://").map_or_else(
             || absolute(source.location.as_ref()),
             |(_, rest)| rest.rsplit('@').next().and_then(|place| place.split('?').next()).unwrap_or(rest).into(),

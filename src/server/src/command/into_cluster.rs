@@ -38,7 +38,7 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &Common) -> Res
     if !common.dry_run {
         database.check_unused(Path::new("/dev/null"), "stop the cluster's routers first")?;
     }
-    // The snapshot may be migrated, and the source stays as it is.
+    // Work on a snapshot, so that schema migrations do not change the source database.
     let scratch = tempfile::Builder::new()
         .prefix("copy-")
         .tempdir_in(directory)
@@ -50,7 +50,7 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &Common) -> Res
         let copy = SqliteCopy::open(&snapshot).await?;
         copy.tables.iter().for_each(|(table, rows)| report.imported(table, *rows as usize));
         bar.begin(copy.tables.iter().map(|(_, rows)| rows).sum());
-        // First, because running the command again copies the files again, but not the database.
+        // Files are copied first, because a second run of the command copies the files again, but not the database.
         files(&database, &directory.join("files"), common.dry_run, &mut report).await?;
         copy.run(database.existing(directory)?, common.overwrite, common.dry_run, &|rows| bar.advance(rows)).await?;
         Ok(report)

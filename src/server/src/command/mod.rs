@@ -115,7 +115,7 @@ pub enum Failure {
     Io {
         /// A description of the failed operation.
         what: String,
-        /// Why not.
+        /// The operating system's error.
         reason: std::io::Error,
     },
     /// An import or export has stopped.

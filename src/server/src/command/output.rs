@@ -1,5 +1,5 @@
-//! Everything that commands print. Each function escapes the characters that could forge a row or act on a terminal (T60), so callers
-//! pass users' text as it is. Line breaks and tabs between values come only from this file.
+//! Prints all command output. Each function escapes the characters that could forge a row or control a terminal (T60), so callers pass
+//! users' text unescaped. Line breaks and tabs between values come only from this file.
 
 use std::fmt::Display;
 use std::io::{ErrorKind, Write};
@@ -22,12 +22,12 @@ pub fn row<'a>(columns: impl IntoIterator<Item = &'a str>) {
     write(&(Vec::from_iter(columns.into_iter().map(escape)).join("\t") + "\n"));
 }
 
-/// Prints indented JSON. Its escapes do not change the value.
+/// Prints indented JSON. Escaping uses JSON's syntax, so the value is unchanged.
 pub fn json(value: &serde_json::Value) {
     text(format_args!("{value:#}\n"));
 }
 
-/// Prints a document with its line breaks and tabs. Its format must itself quote those in users' text, as JSON and TOML do.
+/// Prints a document, keeping its line breaks and tabs. Its format must escape those characters in users' text, as JSON and TOML do.
 pub fn text(text: impl Display) {
     write(&escape_document(&text.to_string()));
 }
@@ -47,7 +47,7 @@ fn escape_document(text: &str) -> String {
     Vec::from_iter(text.split('\n').map(line)).join("\n")
 }
 
-/// When the reader has gone (`vesta ctl … | head`), the command has done its work.
+/// Writes to standard output. If the pipe is closed (`vesta ctl … | head`), the process exits successfully.
 fn write(text: &str) {
     match std::io::stdout().lock().write_all(text.as_bytes()) {
         Ok(()) => {}

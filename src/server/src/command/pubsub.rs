@@ -1,4 +1,4 @@
-//! The arguments and output of the released `vesta ctl pubsub …` subcommands.
+//! The `vesta ctl pubsub …` subcommands, with the arguments and output that earlier releases had.
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! The registry's commands as subcommands of `vesta ctl`.
+//! Generates `vesta ctl` subcommands from the registry of administration commands.
 //!
 //! Some commands have a hand-written subcommand from an earlier release. It keeps its arguments and output, and this file takes
 //! over only for `--json` or for an option that the older subcommand lacks. Both run the same command at the server.
@@ -17,7 +17,7 @@ use super::{Failure, output};
 const GENERATED: &str = "input.";
 /// A hidden flag that marks a generated subcommand.
 const MARKER: &str = "generated-command";
-/// Older subcommands' arguments, with the fields that they are.
+/// Maps argument names of the hand-written subcommands to the registry's field names.
 const OLDER_NAMES: [(&str, &str); 4] =
     [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
 
@@ -99,14 +99,14 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
     )
 }
 
-/// A command line that the registry serves.
+/// A parsed invocation of a registry command.
 pub(super) struct Call {
     options: Options,
     command: &'static Command,
     input: Input,
 }
 
-/// `None` if a hand-written subcommand serves the command line.
+/// Parses the command line into a call of a registry command. `None` if a hand-written subcommand handles it.
 pub(super) fn select(ctl: &ArgMatches) -> Result<Option<Call>, Failure> {
     let options = Options::from_arg_matches(ctl).map_err(|error| Failure::Usage(error.to_string()))?;
     let Some((subject, matches)) = ctl.subcommand() else { return Ok(None) };
@@ -126,7 +126,7 @@ pub(super) fn select(ctl: &ArgMatches) -> Result<Option<Call>, Failure> {
         return Err(Failure::Usage(format!("--{option} cannot be combined with --json")));
     }
     let mut pairs = Vec::new();
-    // `--key` is the certificate's, and no command's field.
+    // `--key` is the global option for the certificate's key, not a command's `key` field.
     for (id, field) in given.iter().filter(|id| **id != "key").filter_map(|id| Some((id, field_of(command, id)?))) {
         pairs.extend(matches.get_raw(id).into_iter().flatten().map(|value| (&field.name, value.to_string_lossy())));
     }
@@ -155,7 +155,7 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
     }
     let wants_all = !input.contains_key("limit");
     let limit = command.input("limit").filter(|_| wants_all).map(|field| (field.name.clone(), Value::from(1000)));
-    // Each page of an audited read is an audit entry. For other lists, an older server may not know the field.
+    // Audited reads get large pages, because each page is an audit entry. For other lists, an older server may not know `limit`.
     if command.effect == vesta_admin::registry::Effect::AuditedRead {
         input.extend(limit.clone());
     }
@@ -201,7 +201,7 @@ fn print(command: &Command, result: &Value) {
         }
         None => {
             for name in names {
-                // A list continues on the next lines. Those have no tab, so they cannot pass for another field.
+                // A list continues on the next lines. Those have no tab, so they cannot be mistaken for another field.
                 let items = result[name].as_array().map_or(std::slice::from_ref(&result[name]), Vec::as_slice);
                 let first = items.first().map(text_of).unwrap_or_default();
                 output::row(has_several.then_some(name).into_iter().chain([first.as_str()]));

@@ -12,7 +12,7 @@ use vesta_xmpp::stanza_error::Condition;
 use super::Failure;
 use super::ctl::with_wait_notice;
 
-/// The outer error is the connection's.
+/// Sends a command to the server. The outer error is a transport failure, and the inner one is the command's own error.
 pub(super) async fn send(
     server: &AdministrationClient,
     name: &str,
@@ -56,10 +56,10 @@ pub(super) fn print_rows<const N: usize>(items: &[Value], fields: [&str; N]) {
     }
 }
 
-/// An item of `room.show` or `pubsub.show` as `NAME=VALUE`.
+/// Formats an item of `room.show` or `pubsub.show` as `NAME=VALUE`.
 pub(super) fn setting(item: &Value) -> String {
     let values = item["values"].as_array().map(|values| Vec::from_iter(values.iter().map(text_of)).join(","));
-    // Release 0.1.1 has only the text.
+    // A server of release 0.1.1 returns only `value`, not `values`.
     format!("{}={}", text_of(&item["name"]), values.unwrap_or_else(|| text_of(&item["value"]).replace('\n', ",")))
 }
 

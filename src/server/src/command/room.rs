@@ -1,4 +1,4 @@
-//! The arguments and output of the released `vesta ctl room …` subcommands.
+//! The `vesta ctl room …` subcommands, with the arguments and output that earlier releases had.
 
 use clap::Subcommand;
 use serde_json::json;
@@ -9,7 +9,7 @@ use vesta_wire::grpc::AdministrationClient;
 use super::request::{address, call, list, print_rows, setting};
 use super::{Failure, output};
 
-/// What may be done with rooms.
+/// The subcommands of `vesta ctl room`.
 #[derive(Debug, Subcommand)]
 pub enum Action {
     /// List the rooms of a service, including hidden ones.
@@ -81,7 +81,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
     match action {
         Action::List { domain } => {
             let (domain, mut rooms) = (address(domain)?, list(server, "room.list", json!({ "domain": domain })).await?);
-            // A service's domain stands for that service alone.
+            // If the domain is a room service's rather than a host's, list only that service's rooms.
             rooms.retain(|it| {
                 [format!("@{domain}"), format!(".{domain}")].iter().any(|end| text_of(&it["room"]).ends_with(end))
             });
@@ -128,7 +128,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
 
 async fn show(server: &AdministrationClient, room: &str) -> Result<(), Failure> {
     let settings = match list(server, "room.show", json!({ "room": room, "with_password": true })).await {
-        // Release 0.1.1.
+        // A server of release 0.1.1 rejects `with_password`, so retry without it.
         Err(Failure::Refused(error)) if error.detail.contains("with_password") => {
             list(server, "room.show", json!({ "room": room })).await?
         }

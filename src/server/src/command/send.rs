@@ -79,7 +79,7 @@ impl SendArguments {
         };
         let mut config = Config::new(&self.from, &password)
             .map_err(|error| format!("{:?} is not an account: {error}", self.from))?;
-        // A server with a directory offers only PLAIN.
+        // Allow all mechanisms, because a server that authenticates against LDAP offers only PLAIN.
         (config.mechanisms, config.reconnect) = (Mechanism::ALL.to_vec(), None);
         if let Some(server) = &self.server {
             let parts = server
@@ -94,7 +94,7 @@ impl SendArguments {
         Ok(config)
     }
 
-    /// A program's output may have any bytes, so those that XML cannot hold are removed.
+    /// The message text, from the argument or standard input. Characters that XML does not allow are removed.
     fn text(&self) -> Result<Option<String>, String> {
         let mut bytes = self.text.clone().unwrap_or_default().into_bytes();
         if self.text.is_none() && self.file.is_none() {
@@ -128,7 +128,8 @@ impl SendArguments {
             if self.nick.is_some() { MessageType::Groupchat } else { MessageType::Chat },
         );
         if let Some(nick) = &self.nick {
-            // Joining would create a mistyped room. One that only refuses discovery may still let us in.
+            // Check that the room exists, because joining would create a mistyped one. A room that refuses discovery may still allow a
+            // join.
             if matches!(client.info(to.to_bare(), None).await, Err(Error::Refused(it)) if it.condition == Condition::ItemNotFound)
             {
                 return Err(format!("the room {} does not exist", to.to_bare()).into());
@@ -147,7 +148,7 @@ impl SendArguments {
             }
             None => {}
         }
-        // Its answer comes after any error for the messages.
+        // The ping's response arrives after any error for the messages.
         if let Err(error) = client.ping(Some(to.to_bare().into())).await
             && !matches!(error, Error::Refused(_))
         {

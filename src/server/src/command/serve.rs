@@ -51,7 +51,7 @@ async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Re
     outcome
 }
 
-/// Reads the configuration again at each SIGHUP. An invalid one changes nothing.
+/// Reloads the configuration at each SIGHUP. An invalid configuration is ignored.
 async fn reload_on(mut hangups: Signal, file: Option<std::path::PathBuf>, live: LiveSettings) {
     let running = live.get();
     while hangups.recv().await.is_some() {

@@ -21,7 +21,7 @@ use super::{Failure, output, period};
 use crate::config::quantity::Period;
 use crate::kubernetes::Api;
 
-/// Logins of the second account, until a load balancer sends one to another connection manager than the first account's.
+/// How often the second account logs in again, to get the load balancer to place it on a different connection manager than the first.
 const PLACEMENT_ATTEMPTS: usize = 10;
 
 /// The options of `vesta ctl smoke-test`.
@@ -143,7 +143,7 @@ impl SmokeTest {
         Ok(())
     }
 
-    /// `None` if the domain has more sessions than one request lists.
+    /// The connection manager of the user's session. `None` if the domain has more sessions than one request lists.
     async fn manager_of(&self, server: &AdministrationClient, user: &User) -> Result<Option<String>, Failure> {
         let sessions = server.sessions(Some(user.jid.domain()), u32::MAX).await?;
         Ok(sessions.into_iter().find(|session| session.jid == user.jid).map(|session| session.manager))
@@ -185,7 +185,7 @@ impl Relay {
         let (port, cut, mut task) =
             (listener.local_addr().map_err(unusable)?.port(), Arc::new(Notify::new()), JoinSet::new());
         let (target, is_cut) = (target.to_owned(), cut.clone());
-        // One connection at a time, as one client makes them. Errors reach the client as a closed connection.
+        // Relays one connection at a time, which is enough for one client. Errors reach the client as a closed connection.
         task.spawn(async move {
             while let Ok((mut near, _)) = listener.accept().await {
                 let Ok(mut far) = TcpStream::connect(&target).await else { continue };
