@@ -22,8 +22,8 @@ async fn succeed(command: &mut Command) {
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// Has an external client send Juliet a message by STARTTLS and by direct TLS, with each password. `client` gets whether TLS is direct,
-/// the port, the sender, the password and the body.
+/// Checks that an external client can send Juliet a message over STARTTLS and direct TLS, with each password. `client` builds the command
+/// from: whether TLS is direct, the port, the sender, the password and the body.
 async fn sends_to_juliet(access: &Access, client: impl Fn(bool, u16, &str, &str, &str) -> Command) {
     access.add_user(&format!("juliet@{DOMAIN}")).await;
     let mut juliet = Player::online("juliet", access.client(&format!("juliet@{DOMAIN}/balcony"), 0)).await;
@@ -39,7 +39,7 @@ async fn sends_to_juliet(access: &Access, client: impl Fn(bool, u16, &str, &str,
     }
 }
 
-/// It ends every element with a line feed.
+/// go-sendxmpp sends a line feed after every element.
 #[test]
 fn go_sendxmpp_logs_in_and_sends() {
     run(async {

@@ -36,7 +36,7 @@ async fn write_server_file(url: &str, name: &str, text: &str) {
 async fn pgbouncer(directory: &Path, server: SocketAddr, mode: &str) -> (Process, String) {
     use std::os::unix::fs::MetadataExt;
     let (address, config) = (free_address(None), directory.join(format!("{mode}.ini")));
-    // It refuses to run as root.
+    // PgBouncer refuses to run as root.
     let user =
         if std::fs::metadata(directory).expect("the directory exists").uid() == 0 { "user = nobody" } else { "" };
     let text = format!(

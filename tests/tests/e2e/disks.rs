@@ -33,7 +33,7 @@ pub async fn shell(line: &str, arguments: &[&Path]) {
     assert!(status.success(), "{line} {arguments:?}");
 }
 
-/// Controls how syncs behave in processes started with [`Syncs::environment`]. See `failing_disk.c`.
+/// Makes fsync slow or failing in processes started with [`SyncFaults::environment`]. See `failing_disk.c`.
 struct Syncs(TempDir);
 
 impl Syncs {
@@ -104,7 +104,7 @@ fn f13_slow_disks_delay_only_operations_that_write_to_them() {
         println!("{overtaken} messages that nobody stores came before one that had to be stored");
         assert!(overtaken > 1, "the run is invalid, or everything waits for the database's disk");
 
-        // Each login is an entry in the log of a shard.
+        // Each login writes an entry to a shard's Raft log.
         logged.tell("300");
         for name in ["romeo", "juliet", "tybalt"] {
             let mut elsewhere = login_works(&cluster, name, "elsewhere", B).await;

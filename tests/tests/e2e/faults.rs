@@ -41,7 +41,7 @@ fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
             .await;
         told();
         let is_told_of = |node: &Node| node.process.log().contains(LOST);
-        assert!(cluster.routers.iter().any(is_told_of), "no router's log tells of the loss");
+        assert!(cluster.routers.iter().any(is_told_of), "no router logged the loss");
 
         // Sessions on the other connection manager continue.
         message_arrives(&mut romeo, &mut tybalt).await;
@@ -190,7 +190,7 @@ fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
         assert_eq!(answer.attribute("type"), Some("error"), "{answer:?}");
         let error = answer.children().find(|child| child.name() == "error").expect("an error");
         assert_eq!(error.attribute("type"), Some("wait"), "{answer:?}");
-        // So does a message that has to be stored.
+        // A message that must be stored also gets a temporary error.
         let id = romeo.fresh_id();
         let to = juliet.address().to_owned();
         romeo.send(&format!("<message to='{to}' type='chat' id='{id}'><body>Hark</body></message>")).await;
@@ -244,7 +244,7 @@ fn f11_requests_wait_out_a_short_database_outage() {
     });
 }
 
-/// P7: messages to other accounts do not wait for the whole storm to be processed.
+/// P7: messages to other accounts do not wait for the whole flood to be processed.
 #[test]
 fn message_flood_to_one_account_does_not_block_other_accounts() {
     /// The number of senders to the one account, and how many unacked messages each may have.
@@ -275,7 +275,7 @@ fn message_flood_to_one_account_does_not_block_other_accounts() {
             overtaken += usize::from(meanwhile < WRITERS * OPEN);
             reaches(before + 1).await;
         }
-        assert!(overtaken > 10, "only {overtaken} of 20 messages came before what the storm had open");
+        assert!(overtaken > 10, "only {overtaken} of 20 messages overtook the backlog of the flood");
         storm.shutdown().await;
     });
 }

@@ -1,4 +1,4 @@
-//! The next account of a name inherits nothing that was granted to the removed one (T37).
+//! Tests that a recreated account inherits no permission from the removed account of the same name (T37).
 
 use vesta_tests::deployment::{Access, Cluster, Single};
 use vesta_tests::player::Player;
@@ -9,7 +9,7 @@ use crate::plugins::ctl;
 use crate::verona::address;
 
 const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
-/// Personal nodes by their access models. The last one is open, and bans the user.
+/// PEP nodes, each named after its access model. The last one is open, but bans the user under test.
 const NODES: [&str; 4] = ["whitelist", "roster", "presence", "open"];
 
 async fn new_user(access: &Access, name: &str) -> Player {
@@ -47,7 +47,7 @@ async fn personal_grants_end(access: &Access) {
         );
         set(&mut ann, "", &format!("<pubsub xmlns='{PUBSUB}#owner'>{list}</pubsub>")).await;
     }
-    // Only Ann's roster knows of this subscription.
+    // This subscription exists only in Ann's roster, not in Ben's.
     ctl(access, &format!("user set-contact {} {name} --subscription from --groups Friends", address("ann"))).await;
     assert_eq!(readable(&mut ben).await, NODES[..3]);
 

@@ -1,12 +1,12 @@
-//! The folders of a crate form layers. Files of one folder may import each other, but no import cycle leaves or enters a folder.
+//! Checks that a crate's folders form layers: files of one folder may import each other, but no import cycle crosses a folder's boundary.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// A file's path without `.rs`. That of `mod.rs` or `lib.rs` ends with `mod`.
+/// The components of a file's path, without `.rs`. For `mod.rs` and `lib.rs`, the last component is `mod`.
 type File = Vec<String>;
 
-/// The source without comments and tests.
+/// Reads every source file below `directory` into `sources`, without comments and tests.
 fn read_sources(directory: &Path, prefix: &[String], sources: &mut BTreeMap<File, String>) {
     for entry in std::fs::read_dir(directory).expect("a directory") {
         let path = entry.expect("an entry").path();
@@ -24,7 +24,7 @@ fn read_sources(directory: &Path, prefix: &[String], sources: &mut BTreeMap<File
     }
 }
 
-/// Reads one path, or one tree of a `use`, from the start of `text`. Returns the rest.
+/// Parses one path or `use` tree from the start of `text` into `paths`. Returns the remaining text.
 fn read_tree<'a>(mut text: &'a str, mut path: Vec<&'a str>, paths: &mut Vec<Vec<&'a str>>) -> &'a str {
     loop {
         text = text.trim_start();
@@ -57,7 +57,7 @@ fn imports(file: &File, sources: &BTreeMap<File, String>) -> BTreeSet<File> {
             read_tree(code[at..].trim_start_matches("use "), own.clone(), &mut paths);
         }
     }
-    // A child module needs no prefix.
+    // Paths into a child module have no `crate::` or `super::` prefix.
     let children =
         sources.keys().filter(|it| it.len() > own.len() && it.iter().zip(&own).all(|(one, other)| one == other));
     for child in BTreeSet::from_iter(children.map(|it| it[own.len()].as_str())) {
@@ -82,7 +82,7 @@ fn imports(file: &File, sources: &BTreeMap<File, String>) -> BTreeSet<File> {
     paths.into_iter().filter_map(resolve).filter(|target| target != file).collect()
 }
 
-/// The folders that are on a cycle with their neighbours.
+/// The folders that are part of an import cycle with sibling files or folders.
 fn entangled(sources: &BTreeMap<File, String>) -> BTreeSet<String> {
     let mut edges: BTreeMap<File, BTreeSet<File>> = BTreeMap::new();
     for (from, to) in sources.keys().flat_map(|from| imports(from, sources).into_iter().map(move |to| (from, to))) {

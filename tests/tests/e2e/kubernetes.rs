@@ -85,7 +85,7 @@ async fn rotate_certificates(release: &Release, certificate: &Certificate) {
         .concat()
     };
     let before = all().await;
-    // With the same key, so that the clients trust it.
+    // Reuse the key, so that the clients still trust the renewed certificate.
     let key = KeyPair::from_pem(&std::fs::read_to_string(&certificate.key).expect("a key file")).expect("a key");
     let mut renewed = CertificateParams::new([DOMAIN.to_owned()]).expect("a plain name");
     renewed.not_after = date_time_ymd(2200, 1, 1);
@@ -129,7 +129,7 @@ fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
             release.upgrade(&format!("routers.replicas={routers}")).await;
             steps.done(&format!("routers to {routers} by helm upgrade"), routers, 2).await;
         }
-        // The two added routers find the volumes that they had before.
+        // The two added routers reuse their volumes from the previous scale-up.
         for routers in [5, 3] {
             release.kubectl(&format!("scale statefulset vesta-router --replicas {routers}")).await;
             steps.done(&format!("routers to {routers} by kubectl scale"), routers, 2).await;
@@ -152,7 +152,7 @@ fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
         steps.done("pod and volume deleted", 3, 2).await;
         rotate_certificates(&release, &certificate).await;
         steps.done("certificates rotated", 3, 2).await;
-        // The test deletes a connection manager, so its successor and its clients connect with the new certificates.
+        // `helm test` deletes a connection manager, so the replacement pod and the clients connect with the new certificates.
         let renewed = release.helm("test vesta --logs").await;
         assert!(renewed.contains("The smoke test passed"), "{renewed}");
         steps.done("helm test", 3, 2).await;

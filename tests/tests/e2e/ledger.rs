@@ -22,7 +22,7 @@ use vesta_tests::{http, postgres, run, sandbox, until};
 
 /// The minimum average rate of acked messages per second for a run to be valid.
 const TRAFFIC_MIN: f64 = 50.0;
-/// How many messages must get through between two faults.
+/// The number of messages that must be delivered between two faults.
 pub const BETWEEN: usize = 300;
 
 /// The pause between two messages of one client.
@@ -38,7 +38,7 @@ async fn relayed(access: &Access) -> (Vec<Relay>, Access) {
     (relays, Access { starttls, ..access.clone() })
 }
 
-/// Measures throughput from its creation until `end` is called.
+/// Measures throughput from its creation until `finish` is called.
 struct Traffic {
     begun: Instant,
     counted: usize,
@@ -101,7 +101,7 @@ fn planned<F: Copy + Debug>(faults: &[F]) -> Vec<F> {
     faults
 }
 
-/// Clients in front of a cluster, each of which sends a message every `pace`.
+/// Sets up clients that connect to the cluster through relays. Each client sends a message every `send_interval`.
 pub async fn scene(cluster: Cluster, database: postgres::Server, url: String, pace: Duration) -> Scene {
     let (relays, access) = relayed(&cluster.access).await;
     let plan = Plan { pairs: 16, away: 8, pace };
@@ -139,7 +139,7 @@ async fn history_of<F: Copy + Debug>(
         scene.crew.goes_on(BETWEEN).await;
         println!("the slowest messages of the pairs took {:?}", scene.crew.slowest_of_pairs());
         let ended = scene.crew.new_sessions() - scene.excused;
-        assert!(ended == 0, "after {fault:?} {ended} sessions did not go on");
+        assert!(ended == 0, "after {fault:?} {ended} sessions were lost");
         clock.tell(&format!("{fault:?} is got over"));
     }
     traffic.end(&scene.crew);
@@ -162,11 +162,11 @@ fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
         let cluster = Cluster::start_on(&roomy, &url).await;
         let seen = live_through(scene(cluster, database, url, PACE).await, &faults, Scene::suffer).await;
         let is_whole = Fault::ALL.iter().all(|fault| faults.contains(fault));
-        assert!(seen.resumptions > 0 || !is_whole, "no session went on after its connection was lost: {seen:?}");
+        assert!(seen.resumptions > 0 || !is_whole, "no session was resumed after its connection was lost: {seen:?}");
     });
 }
 
-/// The gate's short version of the test above.
+/// A short version of the test above, for the default test run.
 #[test]
 fn short_run_of_kills() {
     run(async {
@@ -178,7 +178,7 @@ fn short_run_of_kills() {
     });
 }
 
-/// P1 when messages for online users are not stored: two nodes hold each message.
+/// Tests P1 with the archive disabled: messages for online users are not stored, so two nodes hold each message in memory.
 #[test]
 fn nothing_acknowledged_is_lost_without_archives() {
     run(async {
@@ -200,7 +200,7 @@ fn nothing_acknowledged_is_lost_when_the_network_fails() {
     });
 }
 
-/// The gate's short version of the test above.
+/// A short version of the test above, for the default test run.
 #[test]
 fn short_run_with_a_partition() {
     sandbox::run(live_through_partitions(3, &[Partition::Minority]));
@@ -223,7 +223,7 @@ async fn live_through_partitions(routers: usize, partitions: &[Partition]) {
     let place = |name: &str| Place { host: Some(network.host(name)), ..Place::default() };
     let cluster = Cluster::start_at(routers, &options, &url, place).await;
     let suffer = async |scene: &mut Scene, partition| scene.suffer_partition(&network, partition).await;
-    // Use a slower pace: these faults last longer, and each one's backlog must clear before the next.
+    // Send more slowly: these faults last longer, and each one's backlog must clear before the next.
     let scene = Scene { redis: Some(redis), ..scene(cluster, database, url, 3 * PACE).await };
     live_through(scene, partitions, suffer).await;
 }
@@ -243,7 +243,7 @@ fn failover_to_an_asynchronous_standby_reports_data_loss() {
     });
 }
 
-/// F12: the address leads to the standby before it is promoted, and the old primary later returns unaware of the fail-over.
+/// F12: the database address points to the standby before it is promoted, and the old primary later returns unaware of the failover.
 /// `is_synchronous` says whether commits wait for the standby.
 async fn fail_over(is_synchronous: bool) -> History {
     let (primary, standby, url) = postgres::Server::start_pair().await;

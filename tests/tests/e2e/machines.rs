@@ -71,7 +71,7 @@ fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
             }
             scene.crew.goes_on(BETWEEN).await;
             let after = (scene.crew.disconnections(), scene.cluster.status().await.terms);
-            assert_eq!(after, before, "somebody has noticed");
+            assert_eq!(after, before, "a client disconnected or a leader changed");
         };
         let wrongs = [(3600, 0), (0, 0), (-3600, 0), (0, 10)];
         live_through(scene(cluster, database, url, PACE).await, &wrongs, go_wrong).await;
@@ -119,7 +119,7 @@ fn f23_cpu_starved_router_does_not_block_clients_permanently() {
 #[test]
 fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
     let crowd = setting("VESTA_CROWD", 1_000) as usize;
-    // The crowd runs on its own threads. Otherwise it would delay the other clients within the test process itself.
+    // The new clients need a multi-threaded runtime. Otherwise they would delay the existing clients within the test process itself.
     Runtime::new().expect("a runtime").block_on(async {
         // Raise the limit on open files, because each client has a connection.
         shell("prlimit --pid \"$PPID\" --nofile=\"$(ulimit -Hn)\":", &[]).await;

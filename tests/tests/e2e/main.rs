@@ -1,5 +1,5 @@
-//! The end-to-end tests, in one binary. `tests/run` provides the `vesta` binary and PostgreSQL, and `tests/nextest.toml` assigns
-//! each test to the gate or the full tier.
+//! The end-to-end tests, in one binary. `tests/run` provides the `vesta` binary and PostgreSQL, and `tests/nextest.toml` assigns each test
+//! to the default run or to `tests/run --full`.
 
 mod administration;
 mod backpressure;

@@ -48,7 +48,7 @@ fn one_certificate_per_role_serves_all_nodes_and_managers_write_nothing() {
             .success();
             let (certificate, key) = (format!("{directory}/{role}.pem"), format!("{directory}/{role}.key"));
             let mut variables = vec![("VESTA_CLUSTER_CERTIFICATE", certificate.as_str()), ("VESTA_CLUSTER_KEY", &key)];
-            // Without a name, both connection managers are called after this machine.
+            // Without a configured name, both connection managers use the machine's host name.
             variables.extend((role == "connection-manager").then_some(("VESTA_NAME", "")));
             for node in nodes {
                 restart_with(node, &variables).await;
@@ -106,7 +106,7 @@ fn surplus_router_hands_over_despite_sigterm_and_then_waits_or_rejoins() {
         let mut cluster = Cluster::start().await;
         cluster.access.administer(&["cluster", "size", "1"], "").await;
         for router in &mut cluster.routers[1..] {
-            // Kubernetes signals all surplus pods at once. One that has left already is gone.
+            // Kubernetes signals all surplus pods at once. A router that has already left the cluster has exited and needs no signal.
             if router.process.runs() {
                 router.process.signal("TERM").await;
             }
@@ -138,7 +138,7 @@ fn auto_recover_takes_over_a_database_only_after_its_cluster_is_gone() {
         cluster.access.add_user(&format!("juliet@{DOMAIN}")).await;
         let first = status(&cluster).await["cluster"].clone();
 
-        // A second installation on the same database, whose `join` does not lead to the first.
+        // Start a second installation on the same database. Its `cluster.join` does not point to the first.
         cluster.add_router().await;
         cluster.routers[1].process.kill().await;
         cluster.access.administer(&["cluster", "size", "1", "--wait"], "").await;

@@ -46,7 +46,7 @@ fn assert_result(answer: &Element) {
 
 #[test]
 fn acknowledged_items_and_subscriptions_survive_the_kill_of_a_leader() {
-    /// Enough that every router leads some.
+    /// Enough pubsub nodes that every router leads the shard of at least one.
     const NODES: usize = 16;
     const ITEMS: usize = 30 * NODES;
     run(async {

@@ -16,7 +16,7 @@ use vesta_tests::process::{Place, Process};
 use vesta_tests::prometheus::{Prometheus, deployed};
 use vesta_tests::{http, postgres, run, until};
 
-/// Values that a cluster under this load must show as positive. A metric that is registered but never updated would pass the rest.
+/// Series that must be positive under this load. The other checks would miss a metric that is registered but never updated.
 const POSITIVE: [&str; 17] = [
     "xmpp_server_delivery_duration_seconds_sum{kind='direct'}",
     "xmpp_server_delivery_duration_seconds_sum{kind='room'}",
@@ -53,7 +53,8 @@ fn dashboard_queries() -> [Vec<String>; 2] {
     [targets.map(query).collect(), boards.iter().flat_map(|it| list(&it["annotations"]["list"])).map(query).collect()]
 }
 
-/// Puts the cluster under load, and checks that every query is valid and has data. Counters start at zero, so that none is exempt.
+/// Puts the cluster under load, and checks that every query is valid and has data. Counters are exported from zero, so every query must
+/// have data, even for events that never happened.
 async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
     let plan = Plan { pairs: 2, away: 0, pace: Duration::from_millis(100) };
     let mut crew = Crew::assemble(plan, "monitoring", &cluster.access, cluster.access.clone()).await;

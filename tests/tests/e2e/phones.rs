@@ -1,4 +1,4 @@
-//! Clients that come and go: sleeping phones, and bots that fetch their messages and quit.
+//! Tests clients that are rarely connected: sleeping phones, and bots that fetch their messages and quit.
 
 use vesta_client::xmpp::sasl::encode_base64;
 use vesta_client::xmpp::{Element, ns};
@@ -19,7 +19,8 @@ fn has_body(body: &str) -> impl Fn(&Element) -> bool {
     move |stanza| stanza.child(ns::CLIENT, "body").is_some_and(|it| it.text() == body)
 }
 
-/// Romeo, who is also the app server, and the resumption id of Juliet's phone, which has lost its connection.
+/// Joins Romeo and Juliet's phone to a room, enables push and resumption on the phone, and drops its connection. Returns Romeo's client,
+/// which also acts as the push app server, and the phone's resumption id.
 async fn fall_asleep(access: &Access, manager: usize) -> (Player, String) {
     for name in ["romeo", "juliet"] {
         access.add_user(&format!("{name}@{DOMAIN}")).await;

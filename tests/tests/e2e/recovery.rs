@@ -14,7 +14,7 @@ use crate::ledger::{BETWEEN, PACE, scene};
 /// The number of repetitions of each failure.
 const TIMES: usize = 5;
 
-/// Prints the measured durations, and whether their median meets the target `asked`.
+/// Prints the measured durations, and whether their median meets `target`.
 pub fn report(what: &str, mut times: Vec<Duration>, asked: Duration) {
     times.sort_unstable();
     let median = times[times.len() / 2];

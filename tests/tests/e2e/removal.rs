@@ -5,7 +5,7 @@ use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options};
 use vesta_tests::player::Player;
 use vesta_tests::{postgres, run, until};
 
-/// Enough rooms that every router leads some.
+/// Enough rooms that every router leads the shard of at least one.
 const ROOMS: usize = 12;
 
 fn address(name: &str) -> String {
@@ -21,7 +21,7 @@ async fn new_user(access: &Access, name: &str) -> Player {
     Player::online(name, access.client(&format!("{}/pc", address(name)), 0)).await
 }
 
-/// The room's answer to a join.
+/// Sends a join presence, and returns the room's answer.
 async fn join(player: &mut Player, room: &str) -> Element {
     let occupant = format!("{room}/nick");
     player.send(&format!("<presence to='{occupant}'><x xmlns='{}'/></presence>", ns::MUC)).await;
@@ -76,7 +76,7 @@ fn removal_revokes_affiliations_and_stores_no_unacked_message() {
     });
 }
 
-/// The statements are the first step of a removal, after which its router is killed.
+/// The SQL statements simulate the first step of a removal, as if its router had been killed right after that step.
 #[test]
 fn an_interrupted_removal_is_finished_by_another_router() {
     run(async {

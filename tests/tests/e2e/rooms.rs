@@ -7,7 +7,7 @@
 //! | `VESTA_KILLS` | the number of routers killed, one after the other | 3 (all) |
 //!
 //! A debug build of the tests cannot keep up with more than about 200 occupants. For more, use release builds:
-//! `VESTA_ROOMS=50 VESTA_OCCUPANTS=100 tests/run --release --no-capture rooms_outlive`.
+//! `VESTA_ROOMS=50 VESTA_OCCUPANTS=100 tests/run --release --no-capture rooms_survive`.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ fn rooms_survive_the_loss_of_server_processes() {
             cluster.routers[router].restart();
             cluster.ready().await;
             // Wait until the router leads its shards again and every session is announced to its leader. If a connection manager dies
-            // before that, no node knows what its clients have sent.
+            // before that, no node knows which stanzas its clients have sent.
             cluster.settled().await;
             rooms.goes_on().await;
         }

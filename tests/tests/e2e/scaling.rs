@@ -90,7 +90,7 @@ fn routers_and_connection_managers_scale_without_losing_a_session() {
     });
 }
 
-/// The gate's short version of the test above: from one router to three, then the first one is decommissioned.
+/// A short version of the test above, for the default test run: scales from one router to three, then decommissions the first.
 #[test]
 fn short_run_of_scaling() {
     run(async {
@@ -233,13 +233,13 @@ fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
         }
         let undone = recover(&cluster.routers[LOST[0]], "yes\n").await;
         assert!(undone.errors.contains("nothing was changed"), "{undone:?}");
-        assert_eq!(crew.counted(), counted, "somebody was answered for without a majority");
+        assert_eq!(crew.counted(), counted, "a message was acked without a quorum");
         let done = recover(&cluster.routers[LOST[0]], "recover\n").await.success();
         assert!(done.contains("all clients log in again"), "{done}");
 
         cluster.routers[LOST[0]].restart();
         cluster.routers[LOST[0]].ready().await;
-        // It finds that its Raft data is obsolete, and joins as a new member.
+        // The surviving router finds that its Raft data is obsolete, and joins as a new member.
         cluster.routers[LEFT].restart();
         cluster.routers[LOST[1]].restart();
         cluster.ready().await;
@@ -250,7 +250,7 @@ fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
         let seen = summary(&history);
         println!("{seen:#?}");
         assert_eq!(check(&history), []);
-        assert!(seen.new_sessions >= 2 * plan.pairs as usize, "the run is invalid: somebody has noticed nothing");
+        assert!(seen.new_sessions >= 2 * plan.pairs as usize, "the run is invalid: a client kept its session");
     });
 }
 

@@ -16,7 +16,7 @@ pub async fn python() -> PathBuf {
     String::from_utf8_lossy(&output.stdout).trim().into()
 }
 
-/// Runs a script's clients. Calls `lose` when the script asks for Juliet's connection to be dropped.
+/// Runs a slixmpp script. Calls `drop_connection` when the script asks for Juliet's connection to be dropped.
 async fn play(script: &str, access: &Access, mut lose: impl AsyncFnMut()) {
     for name in ["romeo", "juliet"] {
         access.add_user(&format!("{name}@{DOMAIN}")).await;
@@ -39,13 +39,13 @@ async fn play(script: &str, access: &Access, mut lose: impl AsyncFnMut()) {
         }
     }
     let status = within("slixmpp to end", child.wait()).await.expect("it can be waited for");
-    assert!(status.success(), "slixmpp says no: {status}");
+    assert!(status.success(), "the slixmpp script failed: {status}");
 }
 
 #[test]
 fn slixmpp_xep_conformance_checks_pass() {
     run(async {
-        let nobody = async || panic!("nobody is to be lost");
+        let nobody = async || panic!("no connection is to be lost");
         play("conform.py", &Single::start().await.access, nobody).await;
         play("conform.py", &Cluster::start().await.access, nobody).await;
     });
@@ -54,7 +54,7 @@ fn slixmpp_xep_conformance_checks_pass() {
 #[test]
 fn slixmpp_muc_conformance_checks_pass() {
     run(async {
-        let nobody = async || panic!("nobody is to be lost");
+        let nobody = async || panic!("no connection is to be lost");
         play("rooms.py", &Single::start().await.access, nobody).await;
         play("rooms.py", &Cluster::start().await.access, nobody).await;
     });
@@ -64,7 +64,7 @@ fn slixmpp_muc_conformance_checks_pass() {
 #[test]
 fn slixmpp_completes_every_muc_use_case() {
     run(async {
-        let nobody = async || panic!("nobody is to be lost");
+        let nobody = async || panic!("no connection is to be lost");
         play("muc.py", &Single::start().await.access, nobody).await;
         play("muc.py", &Cluster::start().await.access, nobody).await;
     });
@@ -74,7 +74,7 @@ fn slixmpp_completes_every_muc_use_case() {
 #[test]
 fn slixmpp_administers_rooms_with_ad_hoc_commands() {
     run(async {
-        let nobody = async || panic!("nobody is to be lost");
+        let nobody = async || panic!("no connection is to be lost");
         let options = Options::with_overrides(&format!("modules.muc.administrators = ['juliet@{DOMAIN}']"));
         play("administer.py", &Single::start_with(&options).await.access, nobody).await;
         play("administer.py", &Cluster::start_with(&options).await.access, nobody).await;

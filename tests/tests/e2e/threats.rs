@@ -215,7 +215,7 @@ fn t11_login_attempts_per_stream_are_limited() {
         tybalt.open().await;
         let mut failures = 0;
         loop {
-            // \0tybalt\0wrong
+            // The payload is `\0tybalt\0wrong` in base64.
             tybalt
                 .try_send(
                     "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>AHR5YmFsdAB3cm9uZw==</auth>",

@@ -112,7 +112,7 @@ fn without_sampling_only_failed_and_requested_traces_are_exported() {
 fn slow_message_is_traced_without_being_sampled() {
     run(async {
         let receiver = Receiver::start().await;
-        // Everything is slower than this.
+        // With a threshold of zero, every message counts as slow.
         let cluster = start(&receiver, 0.0, "0 s").await;
         let (mut romeo, mut juliet) = (user(&cluster, "romeo", 0).await, user(&cluster, "juliet", 1).await);
         chat(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;

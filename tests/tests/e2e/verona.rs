@@ -65,7 +65,7 @@ pub async fn login_works(cluster: &Cluster, name: &str, resource: &str, manager:
     .await
 }
 
-#[allow(clippy::disallowed_methods)] // a record for people; nothing is decided by it
+#[allow(clippy::disallowed_methods)] // The duration is only printed; no assertion depends on it.
 pub fn record(what: &str) -> impl FnOnce() + use<'_> {
     let begun = Instant::now();
     move || println!("{what}: {} ms", begun.elapsed().as_millis())

@@ -22,7 +22,7 @@ pub fn write(directory: &Path, name: &str, text: &str) -> String {
     directory.join(name).display().to_string()
 }
 
-/// A directory that servers can read after they have given up root.
+/// Creates a directory that servers can still use after they drop root privileges.
 fn open_directory() -> tempfile::TempDir {
     let directory = tempfile::tempdir().expect("a directory");
     std::fs::set_permissions(directory.path(), std::os::unix::fs::PermissionsExt::from_mode(0o777))
@@ -46,7 +46,7 @@ pub async fn launch_system(program: &str, arguments: &[&str], directory: &Path, 
     launch(&system_program(program), arguments, directory, listens).await
 }
 
-/// The only bridge's row in the console, once it satisfies `holds`.
+/// Waits until the only bridge's row in `vesta ctl bridge list` satisfies `predicate`, and returns the row.
 async fn state(access: &Access, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
     until(what, async || Some(json(access, "bridge list").await["items"][0].clone()).filter(&holds)).await
 }
@@ -55,7 +55,8 @@ async fn connected(access: &Access) {
     state(access, "the bridge to connect", |it| it["status"] == "connected").await;
 }
 
-/// A server with the room, and a bridge in a process of its own. `keys` are those of its table.
+/// Starts a server with the room, and writes the configuration file for a separate bridge process. `keys` is extra TOML for the bridge's
+/// table. Returns the server and the file's path.
 async fn server_and_bridge(protocol: &str, keys: &str) -> (Single, String) {
     let (listen, domain) = (free_address(None), format!("{protocol}.{DOMAIN}"));
     let options = format!(

@@ -1,4 +1,4 @@
-//! MQTT.
+//! Tests the MQTT bridge against Mosquitto.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -20,7 +20,7 @@ struct Broker {
     process: Option<Process>,
     directory: TempDir,
     plain: SocketAddr,
-    /// The bridge's keys for the TLS listener.
+    /// The TOML settings that point the bridge at the broker's TLS listener.
     keys: String,
 }
 
@@ -51,7 +51,7 @@ impl Broker {
         self.process.take().expect("it runs").terminate().await;
     }
 
-    /// Runs `mosquitto_pub` with QoS 1, behind a shell command that may feed it.
+    /// Runs `mosquitto_pub` with QoS 1. `input` is empty, or a shell command ending in `|` that supplies its standard input.
     async fn publish(&self, input: &str, arguments: &str) {
         run_program(
             "sh",
@@ -60,7 +60,7 @@ impl Broker {
         .await;
     }
 
-    /// A subscriber with a persistent session, whose log has a line for each message.
+    /// Starts `mosquitto_sub` with a persistent session. Its output has one line per message.
     async fn subscribe(&self, name: &str, arguments: &str) -> Process {
         let arguments =
             format!("-oL mosquitto_sub -h 127.0.0.1 -p {} -d -v -q 1 -c -i {name} {arguments}", self.plain.port());

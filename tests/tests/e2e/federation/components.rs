@@ -22,7 +22,7 @@ pub const COMPONENT: &str = "gate.vesta.example";
 const PRIVILEGE: &str = "urn:xmpp:privilege:2";
 const DELEGATION: &str = "urn:xmpp:delegation:2";
 
-/// `grants` are further keys of the component's table.
+/// Options for a server with one component. `grants` is extra TOML for the component's table.
 pub fn options(listen: SocketAddr, grants: &str) -> Options {
     Options::with_overrides(&format!(
         "[components]\nlisten = ['{listen}']\n[[components.external]]\ndomain = '{COMPONENT}'\nsecret = 'secret'\n{grants}"
@@ -40,7 +40,7 @@ fn echo(component: Component, name: &'static str) -> Component {
     })
 }
 
-/// Runs a component until the result is dropped, and waits for its handshake.
+/// Starts a component and waits for its handshake. The component runs until the returned task set is dropped.
 async fn start(component: Component) -> (Link, JoinSet<Result<(), Error>>) {
     let ((connected, mut connections), mut task, link) = (mpsc::unbounded_channel(), JoinSet::new(), component.link());
     task.spawn(component.on_connect(move |_| std::future::ready(connected.send(()).map_err(|_| Error::Closed))).run());
@@ -122,7 +122,7 @@ fn instances_at_different_managers_share_the_senders() {
             start(echo(component(listen[1], "secret"), "second")).await,
         );
         let mut users = BTreeMap::new();
-        // Until each instance has a sender.
+        // Add users until each component instance has received a message from one.
         for number in 0..30 {
             cluster.access.add_user(&address(&format!("u{number}"))).await;
             let mut instances = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! Two clusters under faults.
+//! Tests federation between two clusters while nodes are killed.
 
 use std::cell::Cell;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Debian's Prosody, ejabberd and biboumi, in a network namespace with its own DNS server.
+//! Tests interoperability with Debian's Prosody, ejabberd and biboumi, in a network namespace with its own DNS server.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -17,7 +17,7 @@ use super::user::{User, converse};
 use super::{Authority, Site, peer};
 use crate::verona::address;
 
-/// The other server's ports for clients and servers. Vesta is found by SRV records too.
+/// The remote server's ports for clients and servers. The remote server and Vesta find each other through SRV records.
 const CLIENTS: u16 = 6222;
 const SERVERS: u16 = 6269;
 const DIRECT_TLS: u16 = 6270;
@@ -46,7 +46,8 @@ async fn listening(port: u16) {
         .await;
 }
 
-/// Each record is a service, a domain and a port. The domain's rooms get the same. Only Prosody listens at the IPv6 address.
+/// Starts dnsmasq with an SRV record for each (service, domain, port), and the same for the domain's `rooms.` subdomain. The target has an
+/// IPv4 and an IPv6 address; only Prosody listens on the IPv6 one.
 async fn dns(directory: &Path, records: &[(&str, &str, u16)]) -> Process {
     let resolver = write(directory, "resolv.conf", "nameserver 127.0.0.1\n");
     assert!(
@@ -130,7 +131,7 @@ fn ejabberd(
     )
 }
 
-/// For dialback, both sides have certificates of a CA that neither trusts.
+/// Federates Vesta with the server that `server` starts. With dialback, both sides have certificates from a CA that neither trusts.
 fn federate(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback: bool, has_direct_tls: bool) {
     sandbox::run(async {
         let (trusted, unknown, directory) =

@@ -1,4 +1,4 @@
-//! Other servers and external components.
+//! Tests federation with other servers, and external components.
 
 pub mod components;
 mod faults;
@@ -19,7 +19,7 @@ struct Authority {
     directory: TempDir,
 }
 
-/// ejabberd cannot read rcgen's default dates.
+/// Certificate parameters with explicit validity dates, because ejabberd cannot parse rcgen's defaults.
 fn parameters(names: &[String]) -> CertificateParams {
     let mut parameters = CertificateParams::new(names).expect("plain names");
     (parameters.not_before, parameters.not_after) =
@@ -42,7 +42,7 @@ impl Authority {
         self.directory.path().join("ca.pem").display().to_string()
     }
 
-    /// A certificate for a domain and its subdomains. Its `der` is the CA's, for clients to trust.
+    /// Issues a certificate for a domain and its subdomains. The result's `der` field holds the CA's certificate, for clients to trust.
     fn issue(&self, domain: &str, usages: &[ExtendedKeyUsagePurpose]) -> Certificate {
         let mut parameters = parameters(&[domain.into(), format!("*.{domain}")]);
         parameters.distinguished_name.push(DnType::CommonName, domain);
@@ -68,7 +68,7 @@ impl Site {
         Self { domain, certificate: authority.issue(domain, &[]), address: free_address(None) }
     }
 
-    /// `federation` has further keys of that table.
+    /// The server options for this site. `federation` is extra TOML for the `[federation]` table.
     fn options(&self, trusted: &Authority, federation: &str) -> Options {
         let Self { domain, certificate: Certificate { certificate, key, .. }, address } = self;
         Options::with_overrides(&format!(
@@ -78,7 +78,7 @@ impl Site {
         ))
     }
 
-    /// The key that routes another site here.
+    /// The TOML line that gives another site a static route to this one.
     fn route(&self) -> String {
         format!("routes.'{}' = '{}'\n", self.domain, self.address)
     }
@@ -98,7 +98,8 @@ impl Site {
     }
 }
 
-/// The last row of `vesta ctl federation list` for this domain, which is that of the virtual host and not of its rooms.
+/// Returns the last row of `vesta ctl federation list` for the peer `domain`. That row belongs to the local virtual host, not to its MUC
+/// service.
 async fn peer(access: &Access, domain: &str) -> Value {
     let list: Value =
         serde_json::from_str(&access.administer(&["--json", "federation", "list"], "").await).expect("JSON");

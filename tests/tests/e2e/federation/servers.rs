@@ -1,4 +1,4 @@
-//! Two single processes that reach each other by static routes.
+//! Tests federation between two single-process servers that reach each other by static routes.
 
 use vesta_client::{Security, Stream};
 use vesta_tests::deployment::{Single, free_address};
@@ -12,7 +12,7 @@ use super::{Authority, Site, peer};
 const ROMEO: &str = "romeo@verona.test";
 const JULIET: &str = "juliet@mantua.test";
 
-/// Verona and Mantua, with further keys for Verona.
+/// Starts the servers `verona.test` and `mantua.test`. `settings` is extra federation TOML for the first.
 async fn pair(authority: &Authority, keys: &str) -> [Single; 2] {
     let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| Site::new(domain, authority));
     [verona.start(authority, &(mantua.route() + keys)).await, mantua.start(authority, &verona.route()).await]
@@ -44,7 +44,7 @@ fn users_converse_across_servers_with_certificates() {
             .await;
         juliet.expect(&["from='pubsub.verona.test'", ">banished<"]).await;
 
-        // Romeo's client stands for the app server of an account in Mantua.
+        // Romeo's client acts as the push app server of an account on `mantua.test`.
         let mut sleeper = User::online(mantua.access.client("romeo@mantua.test", 0)).await;
         sleeper
             .ask("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='device'/>", romeo.full))
@@ -99,7 +99,7 @@ fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
         (0..300).for_each(|number| romeo.chat(JULIET, &number.to_string()));
         until("all to be queued", async || (peer(&verona.access, "mantua.test").await["queued"] == 300).then_some(()))
             .await;
-        // A write that is committed after those of the queue.
+        // This write commits after the queue's writes, so its response shows that the queue is on disk.
         romeo.ask("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:example'/></query>").await;
         verona.process.kill().await;
         verona.restart().await;
@@ -177,7 +177,7 @@ fn a_peer_ahead_of_its_rate_is_read_later_and_loses_nothing() {
     });
 }
 
-/// T54, T55. The test plays Mantua's server, without a client certificate.
+/// T54, T55. The test acts as the server of `mantua.test`, at first without a client certificate.
 #[test]
 fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
     run(async {
@@ -208,7 +208,7 @@ fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
             assert!(all.contains(condition), "{all}");
         }
 
-        // With Mantua's certificate, it may send from Mantua to Verona, and nothing else.
+        // With the certificate of `mantua.test`, the stream may only carry stanzas from that domain to `verona.test`.
         let mut roots = rustls::RootCertStore::empty();
         roots.add(mantua.certificate.der.clone()).unwrap();
         let tls = rustls::ClientConfig::builder_with_provider(rustls::crypto::aws_lc_rs::default_provider().into());

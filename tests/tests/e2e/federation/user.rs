@@ -1,4 +1,4 @@
-//! A client that answers capability queries by itself, and what two users on different servers do with each other.
+//! A test client that answers capability queries automatically, and a scenario for two users on different servers.
 
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -16,7 +16,7 @@ pub struct User {
     pub bare: String,
     out: mpsc::UnboundedSender<String>,
     inbox: mpsc::UnboundedReceiver<Element>,
-    /// What has arrived and was not expected yet.
+    /// Received stanzas that no call of `expect` has matched yet.
     pub unread: Vec<Element>,
     _task: JoinSet<()>,
 }
@@ -68,7 +68,7 @@ impl User {
         self.send(format!("<message to='{to}' type='chat' id='{body}'><body>{body}</body></message>"));
     }
 
-    /// The first stanza whose XML contains all these parts.
+    /// Waits for the first stanza whose XML contains all of `parts`, and returns it.
     pub async fn expect(&mut self, parts: &[&str]) -> Element {
         loop {
             if let Some(at) = self.unread.iter().map(xml).position(|it| parts.iter().all(|part| it.contains(part))) {
@@ -97,7 +97,7 @@ impl User {
         assert!(answer.contains("type='result'"), "{answer}");
     }
 
-    /// Enters a room, and unlocks it if it is new.
+    /// Joins a room, and unlocks it if it is new.
     pub async fn enter(&mut self, room: &str, nick: &str) {
         self.send(format!("<presence to='{room}/{nick}'><x xmlns='{}'/></presence>", ns::MUC));
         if xml(&self.expect(&[&format!("from='{room}/{nick}'"), "code='110'"]).await).contains("code='201'") {
@@ -108,7 +108,7 @@ impl User {
     }
 }
 
-/// Chat, subscriptions, presence, rooms and PEP, each in both directions. Rooms are at `rooms.DOMAIN`.
+/// Tests chat, subscriptions, presence, rooms and PEP between two users, each in both directions. Rooms are at `rooms.DOMAIN`.
 pub async fn converse(first: Config, second: Config) -> [User; 2] {
     let mut users = [User::online(first.clone()).await, User::online(second.clone()).await];
     for _ in 0..2 {

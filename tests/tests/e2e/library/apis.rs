@@ -1,4 +1,4 @@
-//! The typed APIs.
+//! Tests the client library's typed APIs: discovery, pubsub, profiles, rooms, messages, extensions, settings and accounts.
 
 use vesta_client::bookmarks::Bookmark;
 use vesta_client::extension::Payload;
@@ -47,7 +47,7 @@ async fn discovery(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     next(&mut requests).await;
     juliet.approve_subscription(&romeo.account).await?;
     assert!(romeo.capabilities(&next(&mut presence).await).await?.has("urn:example:rose"));
-    // Other servers learn which personal nodes a contact wants only from that contact's presence.
+    // Prosody and ejabberd learn which PEP nodes a contact wants only from that contact's presence.
     let mut requests = romeo.stanzas(|it| it.kind == StanzaType::Presence(vesta_xmpp::PresenceType::Subscribe));
     juliet.subscribe(&romeo.account).await?;
     next(&mut requests).await;
@@ -82,7 +82,7 @@ async fn profile(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     assert_eq!(juliet.avatar(&juliet.account).await?, None);
     juliet.set_vcard(&VCard::empty().with_field("NICKNAME", "Jule").with_field("FN", "Juliet Capulet")).await?;
     assert_eq!(romeo.vcard(&juliet.account).await?.field("NICKNAME").as_deref(), Some("Jule"));
-    // The server verifies the capabilities' hash before it notifies.
+    // The server verifies the capabilities hash before it sends PEP notifications.
     let mut changes = romeo.notifications(AVATAR_NODE);
     romeo.announce().await;
     let avatar = Avatar { media_type: "image/png".into(), bytes: (0..=255).collect() };
@@ -91,7 +91,7 @@ async fn profile(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     {
     }
     assert_eq!(romeo.avatar(&juliet.account).await?, Some(avatar));
-    // Prosody comes without search.
+    // Prosody has no user search here.
     if server.make != "prosody" {
         let service = romeo.find_services(search::NAMESPACE).await?.remove(0).0;
         let form = romeo.search_form(&service).await?.expect("a form");
@@ -113,7 +113,7 @@ async fn rooms(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     juliet.set_bookmark(&bookmark).await?;
     let (stored, joined) = juliet.autojoin().await?.remove(0);
     assert_eq!((stored, room.with_role(Role::Participant).await?[0].nick.as_deref()), (bookmark, Some("Jule")));
-    // The other two come without moderation.
+    // Prosody and ejabberd have no message moderation here.
     if server.make == "vesta" {
         let mut messages = romeo.messages();
         joined?.send("Spam").await?;
@@ -207,7 +207,7 @@ async fn settings(server: &Server, romeo: &User) -> Outcome {
     assert_eq!(next(&mut changes).await, blocking::Change::Blocked(romeo.block_list().await?));
     romeo.unblock(&tybalt).await?;
     assert_eq!(next(&mut changes).await, blocking::Change::Unblocked(vec![tybalt]));
-    // Prosody comes without push.
+    // Prosody has no push notifications here.
     if server.make != "prosody" {
         romeo.enable_push(&server.jid("pubsub."), "phone", &[("secret", "hush")]).await?;
         romeo.disable_push(&server.jid("pubsub."), Some("phone")).await?;

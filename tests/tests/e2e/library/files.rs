@@ -29,7 +29,7 @@ pub fn options(protocol: Protocol, in_band_only: bool) -> Options {
     options
 }
 
-/// Sends a file, and returns whether it went in band, which shows in the size of the first chunk.
+/// Sends a file, and returns whether the transfer was in-band, which the size of the first chunk reveals.
 async fn transfer(from: &User, to: &User, bytes: &[u8], sending: Options, receiving: &Options) -> bool {
     let (mut offers, directory, first) =
         (to.file_offers(), tempfile::tempdir().expect("a directory"), Arc::new(AtomicU64::new(0)));
@@ -68,7 +68,7 @@ pub async fn check(romeo: &User, juliet: &User) {
     assert!(downloaded == bytes && juliet.download(&url, 150_000, Vec::new(), &plain).await.is_err());
 }
 
-/// A file is declined, corrupt or cancelled, and nothing is left of it.
+/// Checks that declined, corrupt and cancelled transfers fail and leave no file behind.
 async fn failures(romeo: &User, juliet: &User, options: &Options) {
     let (mut offers, directory) = (juliet.file_offers(), tempfile::tempdir().expect("a directory"));
     let send = |file| romeo.send_file(juliet.jid.clone(), file, options);

@@ -1,4 +1,4 @@
-//! The code on the manual's page about the library.
+//! Runs the code samples from the manual's page about the client library.
 
 use vesta_client::xmpp::payload::muc::join::Join;
 use vesta_tests::{run, within};

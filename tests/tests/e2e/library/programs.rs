@@ -1,4 +1,4 @@
-//! The examples, and `vesta send`.
+//! Tests the client library's example programs and `vesta send`.
 
 use vesta_client::files::Options;
 use vesta_client::pubsub::Change;
@@ -29,7 +29,7 @@ pub fn example(server: &Server, name: &str, arguments: &[&str]) -> Process {
     Process::start_program(name, &program, arguments, &log, &Place { environment, ..Place::default() })
 }
 
-/// The message waits in offline storage until the bot is there.
+/// Checks that the bot echoes a message, which is stored offline until the bot logs in.
 async fn echoes(server: &Server, start: impl FnOnce(&[&str]) -> Process, romeo: &User) {
     let mut messages = romeo.messages();
     romeo.chat(server.jid("juliet@"), "Hello").await.expect("a session");
@@ -226,7 +226,7 @@ fn vesta_send_uploads_a_file_for_an_account() {
     }));
 }
 
-/// Only the ports differ from a first run.
+/// The configuration is that of a first run, except for the ports.
 #[test]
 fn files_go_over_https_with_the_ca_that_a_first_run_names() {
     run(Box::pin(async {

@@ -1,4 +1,4 @@
-//! A server of any make, and users who are online there.
+//! Starts Vesta, Prosody or ejabberd behind one interface, and logs users in to it.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -18,7 +18,7 @@ pub struct Server {
     pub make: &'static str,
     pub domain: &'static str,
     pub starttls: SocketAddr,
-    /// WebSocket and BOSH.
+    /// The WebSocket URL and the BOSH URL.
     pub urls: [String; 2],
     pub vesta: Option<Single>,
     trust: Trust,
@@ -68,7 +68,7 @@ impl Server {
         self.vesta.as_ref().expect("the server is Vesta")
     }
 
-    /// `prefix` ends with `@` or `.`, or is empty.
+    /// Returns `prefix` followed by the server's domain. `prefix` ends with `@` or `.`, or is empty.
     pub fn jid(&self, prefix: &str) -> Jid {
         Jid::parse(&format!("{prefix}{}", self.domain)).expect("a JID")
     }
@@ -78,7 +78,7 @@ impl Server {
         let config =
             config.with_server("127.0.0.1", self.starttls.port(), Security::StartTls).with_trust(self.trust.clone());
         let mut config = Config { require_tls: false, reconnect: None, ..config };
-        // ejabberd 23.01 offers channel binding, but knows no type that TLS 1.3 has.
+        // ejabberd 23.01 offers channel binding, but supports no binding type that works with TLS 1.3.
         config.mechanisms.retain(|it| self.make != "ejabberd" || !it.is_plus());
         config
     }
@@ -119,7 +119,7 @@ impl User {
         user
     }
 
-    /// Sends presence, and waits until the server has it.
+    /// Sends available presence, and waits for the server's echo.
     pub async fn announce(&self) {
         let own = self.jid.clone();
         let mut presence = self.stanzas(move |it| it.from.as_ref() == Some(&own));

@@ -1,4 +1,4 @@
-//! WebSocket, BOSH, host-meta and proxies.
+//! Tests the client library over WebSocket and BOSH, through proxies, and with host-meta discovery.
 
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -11,7 +11,7 @@ use super::apis::chat;
 use super::server::{Server, User};
 use crate::bridges::{launch_system, write};
 
-/// Messages go both ways, whole and in order.
+/// Checks that messages arrive intact and in order, in both directions.
 async fn converse(config: Config, romeo: &User) {
     let juliet = User::online(config).await;
     for (from, to) in [(romeo, &juliet), (&juliet, romeo)] {
@@ -78,7 +78,7 @@ fn host_meta_leads_to_a_secure_websocket() {
             .client(&format!("romeo@{DOMAIN}"), 0)
             .with_proxy(&format!("http://{}", proxy.local_addr().unwrap()))
             .unwrap();
-        // It stands in for DNS and port 443.
+        // This HTTP proxy replaces DNS and port 443: it forwards each `CONNECT` to the server's HTTPS listener.
         let forward = async {
             for host in [DOMAIN.to_owned(), format!("chat.{DOMAIN}")] {
                 let (mut client, mut head) = (BufReader::new(proxy.accept().await.unwrap().0), String::new());

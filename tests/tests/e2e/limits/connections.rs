@@ -27,12 +27,12 @@ fn request(line: &str, length: usize, body: &str) -> String {
     format!("{line} HTTP/1.1\r\nHost: a\r\nContent-Length: {length}\r\n\r\n{body}")
 }
 
-/// The first response to any of these requests. The connections stay open.
+/// Waits for the first response on any of these connections. The connections stay open.
 async fn first_response(connections: &mut [Raw<TcpStream>]) -> String {
     futures_util::future::select_all(connections.iter_mut().map(|it| Box::pin(it.read_to("\r\n")))).await.0
 }
 
-/// The paths to which a file is uploaded, and from which it is downloaded.
+/// Requests an upload slot, and returns its PUT and GET paths.
 async fn slot(player: &mut Player, size: usize) -> [String; 2] {
     let request = format!("<request xmlns='{}' filename='f' size='{size}'/>", ns::HTTP_UPLOAD);
     let answer = player.ask(&format!("type='get' to='upload.{DOMAIN}'"), &request).await;
@@ -40,7 +40,7 @@ async fn slot(player: &mut Player, size: usize) -> [String; 2] {
     ["put", "get"].map(|name| url(name).and_then(|url| Some(url[url.find("/upload/")?..].into())).expect("a slot"))
 }
 
-/// Returns the path of the stored file.
+/// Uploads a file of `size` bytes, and returns its download path.
 async fn upload(player: &mut Player, web: SocketAddr, size: usize) -> String {
     let [put, get] = slot(player, size).await;
     let response = send(1, web, &request(&format!("PUT {put}"), size, &"x".repeat(size))).await.read_to("\r\n").await;
@@ -48,7 +48,7 @@ async fn upload(player: &mut Player, web: SocketAddr, size: usize) -> String {
     get
 }
 
-/// Goes just past the limit of this row. `None`: it is not one of this file.
+/// Slightly exceeds the limit named `row`, and returns the server's refusal. Returns `None` if this file does not test that limit.
 pub async fn probe(server: &Single, [web, proxy]: [SocketAddr; 2], row: &str, name: &str) -> Option<String> {
     let (xmpp, mut stalled) = (server.access.starttls[0], Vec::new());
     let create = format!("<body xmlns='{}' rid='1' to='{DOMAIN}'", ns::HTTP_BIND);

@@ -25,7 +25,7 @@ use vesta_tests::run;
 const MANUAL: &str = include_str!("../../../../docs/operators/limits.md");
 const MEMORY_CAP: u64 = 160 << 20;
 
-/// The rows that affect the whole process, take a long time or refuse nothing, each with the test that covers it.
+/// Limits that other tests cover, each with that test's name. They affect the whole process, take long to reach or cause no refusal.
 const ELSEWHERE: [(&str, &str); 33] = [
     ("room messages for a [hibernating session](mobile.md#sleeping-phones)", "busy_room_loses_its_oldest_messages"),
     ("a response to a request", "a_long_response_arrives"),
@@ -62,7 +62,7 @@ const ELSEWHERE: [(&str, &str); 33] = [
     ("attempts to connect to other servers", "each_greedy_party_leaves_something"),
 ];
 
-/// Small enough to reach. Messages to `far.example` stay queued, because nothing listens at its address.
+/// Options with limits low enough to reach. Messages to `far.example` stay queued, because nothing listens at its address.
 fn options(proxy: SocketAddr) -> Options {
     let (listener, nobody) = (free_address(None), free_address(None));
     let pubsub =
@@ -90,7 +90,7 @@ fn options(proxy: SocketAddr) -> Options {
     ))
 }
 
-/// The name, the default and the last cell of each row.
+/// Parses the manual's table of limits into each row's name, default value and documented outcome.
 fn rows() -> Vec<[&'static str; 3]> {
     let table = MANUAL
         .lines()
@@ -101,13 +101,13 @@ fn rows() -> Vec<[&'static str; 3]> {
     cells.map(|cells| [cells[1], cells[2], cells[4]]).collect()
 }
 
-/// A new account, online.
+/// Creates an account and brings it online.
 async fn user(server: &Single, name: &str) -> Player {
     server.access.add_user(&format!("{name}@{DOMAIN}")).await;
     Player::online(name, server.access.client(&format!("{name}@{DOMAIN}/pc"), 0)).await
 }
 
-/// Goes just past the limit of a row, and returns the refusal.
+/// Slightly exceeds the limit named `row`, and returns the server's refusal.
 async fn probe(server: &Single, listeners: [SocketAddr; 2], row: &str, account: String) -> String {
     eprintln!("{account}: {row}");
     if let Some(refusal) = connections::probe(server, listeners, row, &account).await {

@@ -7,7 +7,7 @@ use vesta_xmpp::ns;
 use super::user;
 use crate::login::text;
 
-/// A session that acknowledges nothing by itself.
+/// Logs in and enables stream management. The client sends no acks automatically.
 async fn managed(server: &Single, address: &str) -> Player {
     let mut player = Player::logged_in(address, server.access.client(address, 0)).await;
     player.send("<enable xmlns='urn:xmpp:sm:3'/>").await;
@@ -15,7 +15,7 @@ async fn managed(server: &Single, address: &str) -> Player {
     player
 }
 
-/// Sends headlines of 200 KB.
+/// Sends `count` headline messages of 200 KB each.
 async fn flood(sender: &mut Player, to: &str, count: usize) {
     let message = format!("<message type='headline' to='{to}'><body>{}</body></message>", "x".repeat(200_000));
     for _ in 0..count {
@@ -23,7 +23,7 @@ async fn flood(sender: &mut Player, to: &str, count: usize) {
     }
 }
 
-/// Goes just past the limit of this row. `None`: it is not one of this file.
+/// Slightly exceeds the limit named `row`, and returns the server's refusal. Returns `None` if this file does not test that limit.
 pub async fn probe(server: &Single, row: &str, name: &str) -> Option<String> {
     let reader = format!("{name}-reader@{DOMAIN}");
     match row {

@@ -7,7 +7,7 @@ use vesta_xmpp::{Element, ns};
 use super::user;
 use crate::login::text;
 
-/// Sends a stanza, whose id is `ID`. Returns its answer: a response, a room's echo or a stream error.
+/// Sends a stanza after replacing `ID` with a fresh id. Returns the answer: a response, a room's echo or a stream error.
 async fn answer(player: &mut Player, stanza: &str) -> Element {
     let id = player.fresh_id();
     player.try_send(&stanza.replacen("ID", &id, 1)).await;
@@ -16,7 +16,7 @@ async fn answer(player: &mut Player, stanza: &str) -> Element {
     player.wait_for(&stanza.chars().take(80).collect::<String>(), is_answer).await
 }
 
-/// Only the last stanza may be refused. Returns its answer.
+/// Sends the stanzas one by one, and returns the answer to the last. Returns "too early" if an earlier one is refused.
 async fn refusal(player: &mut Player, stanzas: impl IntoIterator<Item = String>) -> String {
     let mut stanzas = Vec::from_iter(stanzas);
     let last = stanzas.pop().expect("a stanza");
@@ -29,7 +29,8 @@ async fn refusal(player: &mut Player, stanzas: impl IntoIterator<Item = String>)
     text(&answer(player, &last).await)
 }
 
-/// Sends messages that get no answer, and then one more. Returns the first error, if it is for that one.
+/// Sends `accepted` messages that should pass, and one more that should bounce. Returns that bounce, or "too early" if an earlier message
+/// bounces.
 async fn last_bounce(player: &mut Player, to: impl Fn(usize) -> String, accepted: usize, body: &str) -> String {
     for number in 0..=accepted {
         player
@@ -59,7 +60,7 @@ fn many(count: usize, stanza: impl Fn(usize) -> String) -> Vec<String> {
     (0..count).map(stanza).collect()
 }
 
-/// Goes just past the limit of this row, as a new account.
+/// Slightly exceeds the limit named `row` from a new account, and returns the server's refusal.
 pub async fn probe(server: &Single, row: &str, name: &str) -> String {
     let (mut player, row) = (user(server, name).await, row.trim_matches('`'));
     let filler = |bytes: usize| "x".repeat(bytes);
@@ -145,7 +146,8 @@ fn slot(size: usize) -> String {
     )
 }
 
-/// Each quotation mark is written as 6 bytes. The response would end the stream of the bystander, whose library reads 1 MiB.
+/// Sends ids that grow when escaped: each quotation mark becomes 6 bytes. If delivered, the IQ result would end the bystander's stream,
+/// because its client library reads at most 1 MiB per stanza.
 async fn escaped_id(player: &mut Player) -> String {
     let id = "\"".repeat(165_000);
     player.send(&format!("<iq type='result' to='bystander@{DOMAIN}/pc' id='{}'/>", "\"".repeat(250_000))).await;
@@ -167,7 +169,7 @@ async fn offline(server: &Single, flooder: &mut Player) -> String {
     refusal
 }
 
-/// One of the four shards is over its share after 2,049 queues at the latest.
+/// Opens queues to 2,049 domains, which takes at least one of the four shards over its share of the limit.
 async fn queues(player: &mut Player) -> String {
     for number in 0..2_049 {
         player.send(&format!("<message type='headline' to='a@{number}.far.example'/>")).await;
@@ -191,7 +193,7 @@ fn in_rooms(row: &str, name: &str) -> Vec<String> {
     };
     let inside = match row {
         "modules.muc.limits.rooms_per_account" => return many(3, join),
-        // Each counts for 10 of 20.
+        // Because of its size, each message uses 10 of the 20 messages allowed per minute.
         "modules.muc.limits.messages_per_minute" => many(3, |_| say(format!("<body>{}</body>", "x".repeat(37_000)))),
         "modules.muc.limits.presences_per_minute" => many(3, |at| presence(format!("><status>{at}</status>"))),
         "modules.muc.limits.requests_per_minute" => vec![["1", "2", "ID"].map(invite).concat()],
@@ -253,7 +255,7 @@ async fn in_pubsub(server: &Single, player: &mut Player, row: &str, name: &str) 
     refusal(player, stanzas).await
 }
 
-/// Leaves the nodes for the next row.
+/// Creates nodes until the service refuses one. The nodes remain, because the next limit's probe uses them.
 async fn fill_service(server: &Single) -> String {
     let create = |node: usize| pubsub(&format!("pubsub.{DOMAIN}"), format!("<create node='full-{node}'/>"));
     for owner in 0..6 {

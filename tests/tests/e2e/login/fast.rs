@@ -1,4 +1,4 @@
-//! SASL2, Bind 2, FAST, upgrade tasks and devices.
+//! Tests SASL2, Bind 2, FAST tokens, SCRAM upgrade tasks and device management.
 
 use std::sync::{Arc, Mutex};
 
@@ -72,7 +72,7 @@ fn a_token_is_refused_when_replayed_superseded_stolen_or_revoked() {
         with_token(access, "phone", &first, "count='1'", "").await;
         is_refused(access, "phone", &first, "count='1'").await;
         is_refused(access, "phone", &first, "").await;
-        // The answer with the next token may have been lost.
+        // The previous token stays valid, because the response that carried its successor may have been lost.
         let second = token_in(&with_token(access, "phone", &first, "count='2'", "").await.1);
         let third = token_in(&with_token(access, "phone", &second, "count='1'", "").await.1);
         is_refused(access, "phone", &first, "count='3'").await;

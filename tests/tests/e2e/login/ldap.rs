@@ -1,4 +1,4 @@
-//! OpenLDAP as a provider.
+//! Tests logins and synchronization with OpenLDAP as the identity provider.
 
 use vesta_client::xmpp::sasl::encode_base64;
 use vesta_client::xmpp::{Element, ns};
@@ -82,7 +82,7 @@ fn logins_survive_one_server_and_fail_temporarily_without_any() {
             assert_eq!(plain(access, name, "wrong").await, wrong);
             assert_eq!(first.requests() - before, 2, "{name}");
         }
-        // The server takes a DN with an empty password for an anonymous bind.
+        // The LDAP server treats a DN with an empty password as an anonymous bind, which must not count as a login.
         assert_eq!(plain(access, "ann", "").await, wrong);
         for name in ["*", "a*", "ann)(uid=*", "ann\\", "\\61nn", "uid=ann,dc=verona,dc=example", "ann,dc=verona"] {
             assert_eq!(plain(access, name, "ann's password").await, wrong, "{name}");

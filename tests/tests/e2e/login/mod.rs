@@ -22,7 +22,7 @@ pub fn text(element: &Element) -> String {
     String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
 }
 
-/// A user who may send their password by PLAIN.
+/// A client configuration that allows every SASL mechanism, including PLAIN.
 pub fn user(access: &Access, name: &str, password: &str) -> Config {
     Config {
         password: password.into(),
@@ -35,7 +35,7 @@ fn agent(id: &str) -> UserAgent {
     UserAgent { id: id.into(), software: "Tester".into(), device: "Phone".into() }
 }
 
-/// The mechanism of a successful login, or the condition of a failed one.
+/// Tries to log in. Returns the SASL mechanism on success, or the error condition on failure.
 pub async fn outcome(config: &Config) -> String {
     match Box::pin(Stream::connect(config)).await {
         Ok((stream, _)) => stream.mechanism().into(),
@@ -44,7 +44,7 @@ pub async fn outcome(config: &Config) -> String {
     }
 }
 
-/// A stream inside TLS, and its features.
+/// Opens a stream over TLS without authenticating. Returns the client and the stream features.
 pub async fn opened(config: Config) -> (Player, Element) {
     let mut player = Player::new("client", config);
     player.connect().await;

@@ -86,7 +86,7 @@ fn only_valid_tokens_of_the_provider_log_in() {
             .unwrap();
         assert_eq!(try_token("ben", &opaque).await, "not-authorized");
 
-        // Without a token, a client learns where to get one. With one, it need not know its address.
+        // A client without a token is sent the provider's discovery URL. A client with a token need not send its JID.
         let (mut client, _) = opened(user(access, "x", "")).await;
         let auth = |token: &str| {
             format!(

@@ -1,4 +1,4 @@
-//! An account has one owning provider, and only that provider's password opens it (T62).
+//! Tests that each account belongs to one identity provider, and that only that provider's password logs in to it (T62).
 
 use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single, free_address};
 use vesta_tests::pki::Ca;
@@ -46,7 +46,7 @@ fn a_stored_password_ends_when_the_directory_takes_its_account_over() {
         .await;
         assert_eq!(outcome(&user(access, "bot", PASSWORD)).await, "PLAIN");
 
-        // Ben never logs in through the directory, and its `bot` is younger than the internal one.
+        // Ben never logs in through LDAP. The LDAP entry `bot` is created after the internal account of that name.
         for entry in [person("bot"), admins] {
             let (dn, attributes) = entry.trim_start_matches("dn: ").split_once('\n').unwrap();
             slapd.change(dn.split(',').next().unwrap(), &format!("changetype: add\n{}", attributes.trim_end())).await;

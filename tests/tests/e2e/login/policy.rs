@@ -31,7 +31,7 @@ fn tls(
         .with_root_certificates(roots)
 }
 
-/// A user with a client certificate for these addresses.
+/// A client configuration with a client certificate for these JIDs.
 pub(super) fn certified(access: &Access, name: &str, ca: &Ca, addresses: &[&str]) -> Config {
     let name_of = |address: &&str| {
         SanType::OtherName((vec![1, 3, 6, 1, 5, 5, 7, 8, 5], OtherNameValue::Utf8String(address.to_string())))
@@ -136,7 +136,8 @@ fn weak_passwords_and_weak_connections_are_refused_with_the_reason() {
     });
 }
 
-/// Rooms, nodes and push registrations send to the addresses that their users name.
+/// Checks that a guest cannot reach remote servers through rooms, pubsub nodes or push registrations, which all send to JIDs that the user
+/// supplies.
 async fn assert_reaches_no_other_server_indirectly(guest: &mut Player, host: &str) {
     const MUC: &str = "http://jabber.org/protocol/muc";
     const PUBSUB: &str = "http://jabber.org/protocol/pubsub";

@@ -1,4 +1,4 @@
-//! What was derived from a login ends with the account's credential generation (T20).
+//! Tests that streams, resumption and push registrations are revoked when the account's credential generation rises (T20).
 
 use vesta_client::xmpp::ns;
 use vesta_client::xmpp::sasl::encode_base64;
@@ -14,7 +14,7 @@ use crate::verona::address;
 const ANN: &str = "ann@vesta.example";
 const BIND: &str = "<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>";
 
-/// A stream that has authenticated, and has no session yet.
+/// Returns a stream that has authenticated but has not bound a resource.
 async fn unbound(access: &Access) -> Player {
     let (mut player, _) = opened(user(access, "ann", "")).await;
     let message = encode_base64(format!("\0ann\0{PASSWORD}").as_bytes());
@@ -95,7 +95,7 @@ fn push_registrations_end_with_their_device_and_with_the_password() {
             assert_eq!(ann.ask("type='set'", &request).await.attribute("type"), Some("result"));
             ann.leave().await;
         };
-        // Notifications go out in the order of their registrations, so the first one shows that no earlier one is left.
+        // Notifications are sent in registration order, so the first one proves that no older registration remains.
         let mut first_notified = async |expected: &str| {
             pusher.send(&format!("<message to='{ANN}' type='chat'><body>wake up</body></message>")).await;
             let notification = text(&pusher.wait_for("a notification", |it| text(it).contains("<publish")).await);

@@ -1,4 +1,4 @@
-//! OpenLDAP on loopback.
+//! Runs an OpenLDAP server on loopback for tests.
 
 use std::net::SocketAddr;
 
@@ -17,21 +17,21 @@ pub struct Slapd {
     directory: TempDir,
 }
 
-/// A user whose password is `NAME's password`.
+/// The LDIF entry of a user whose password is `NAME's password`.
 pub fn person(name: &str) -> String {
     format!(
         "dn: uid={name},{BASE}\nobjectClass: inetOrgPerson\nuid: {name}\ncn: {name} Capulet\nsn: Capulet\nmail: {name}@mail.example\nuserPassword: {name}'s password\n\n"
     )
 }
 
-/// `members` are RDNs.
+/// The LDIF entry of a group. `members` are RDNs, such as `uid=ann`.
 pub fn group<S: AsRef<str>>(name: &str, members: impl IntoIterator<Item = S>) -> String {
     let members: String = members.into_iter().map(|member| format!("member: {},{BASE}\n", member.as_ref())).collect();
     format!("dn: cn={name},{BASE}\nobjectClass: groupOfNames\ncn: {name}\n{members}\n")
 }
 
 impl Slapd {
-    /// Without paging, a search returns at most three entries.
+    /// Starts slapd with these LDIF entries. It limits a search without paging to three entries.
     pub async fn start(ca: &Ca, entries: &str) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().display();
@@ -75,7 +75,7 @@ impl Slapd {
         .await;
     }
 
-    /// How many binds and searches it has served.
+    /// The number of binds and searches that slapd has served.
     pub fn requests(&self) -> usize {
         self.process.log().lines().filter(|line| line.contains(" SRCH base=") || line.contains(" method=128")).count()
     }

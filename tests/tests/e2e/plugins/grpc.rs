@@ -1,4 +1,4 @@
-//! Plug-ins written in Python.
+//! Tests gRPC plug-ins written in Python.
 
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, PASSWORD, Single, free_address};
 use vesta_tests::player::Player;
@@ -9,7 +9,7 @@ use crate::federation::user::{User, xml};
 use crate::login::{json, outcome, user};
 use crate::verona::address;
 
-/// Sends a word until it arrives in this form.
+/// Sends `word` repeatedly until the recipient receives it as `expected`.
 async fn until_arrives_as(from: &User, to: &mut User, word: &str, expected: &str) {
     until(expected, async || {
         from.send(format!("<message to='{}' type='chat' id='probe'><body>{word}</body></message>", to.full));
@@ -115,7 +115,7 @@ fn a_plug_in_filters_answers_authenticates_and_sends() {
         }
         romeo.expect(&["id='reject'", "<forbidden", "No &lt;way"]).await;
 
-        // It selects stanzas to Juliet also when a room passes them on.
+        // The plug-in's recipient filter also matches private messages that a room forwards to Juliet.
         let room = format!("ball@rooms.{DOMAIN}");
         ctl(access, &format!("room create {room} --owner {juliet_address}")).await;
         for (user, nick) in [(&mut *juliet, "J"), (&mut *romeo, "R")] {
@@ -125,7 +125,7 @@ fn a_plug_in_filters_answers_authenticates_and_sends() {
         romeo.chat(&format!("{room}/J"), "whom");
         juliet.expect(&[&format!("<body>{}</body>", juliet.bare)]).await;
 
-        // A session's end waits for its stanzas.
+        // A stanza that is still at the plug-in is delivered even if its sender closes the stream.
         let mut brief = Player::logged_in("brief", user(access, "nurse", PASSWORD)).await;
         brief
             .send(&format!(

@@ -13,7 +13,7 @@ use vesta_tests::{http, run, until};
 use crate::federation::user::User;
 use crate::verona::address;
 
-/// Starts a script with the Python that has gRPC. `script` is relative to the repository.
+/// Starts a script with the Python interpreter that has gRPC installed. `script` is relative to the repository.
 async fn start_python(script: &str, arguments: &[&str], log: &Path) -> Process {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let (python, path) =
@@ -39,7 +39,7 @@ pub async fn online<const N: usize>(access: &Access, names: [&str; N]) -> [User;
     users.try_into().ok().expect("one for each name")
 }
 
-/// Runs `vesta ctl` with arguments that have no spaces.
+/// Runs `vesta ctl` with `command`, split at spaces, and returns its output.
 pub async fn ctl(access: &Access, command: &str) -> String {
     access.administer(&Vec::from_iter(command.split(' ')), "").await
 }

@@ -1,4 +1,4 @@
-//! The built-in rules.
+//! Tests the built-in stanza filter rules of `vesta ctl rule`.
 
 use vesta_client::component::Component;
 use vesta_client::stanza;

@@ -1,4 +1,5 @@
-//! The data that no transcript can write: roles, tokens, locks, groups, run-time settings, the audit log and uploaded files.
+//! Writes and verifies the data that transcripts cannot create: roles, tokens, locks, groups, run-time settings, the audit log and uploaded
+//! files.
 
 use vesta_client::xmpp::ns;
 use vesta_tests::deployment::Access;
@@ -11,7 +12,7 @@ use crate::login::{json, outcome};
 use crate::plugins::ctl;
 
 const PUBLIC_URL: &str = "https://chat.vesta.example";
-/// Opens the listeners at free ports, and keeps files for ever.
+/// Settings that open the listeners on free ports, and disable the expiry of uploaded files.
 pub const SETTINGS: &str = "console.http = '127.0.0.1:0'\nweb.http = ['127.0.0.1:0']\nweb.https = ['127.0.0.1:0']\n\
     web.public_url = 'https://chat.vesta.example'\nmodules.upload.keep_seconds = 0";
 const FILE: &str = "A plague o' both your houses";

@@ -14,7 +14,7 @@ use vesta_tests::process::{Process, vesta};
 use vesta_tests::transcript::{Bindings, Transcript, continue_with};
 use vesta_tests::{postgres, run};
 
-/// A release, by its commit.
+/// A release, identified by its commit hash.
 #[derive(Clone, Copy, PartialEq)]
 struct Release(&'static str);
 
@@ -30,7 +30,7 @@ impl Release {
         std::fs::read_to_string(self.file(name)).unwrap_or_else(|error| panic!("cannot read {name}: {error}"))
     }
 
-    /// All of these transcripts share one virtual host.
+    /// Loads one of the release's transcripts. They all share one virtual host.
     fn transcript(self, name: &str) -> Transcript {
         let parsed = Transcript::parse("released", &self.read(&format!("{name}.xmpp")));
         let mut transcript = parsed.unwrap_or_else(|error| panic!("{name}.xmpp: {error}"));
@@ -44,13 +44,13 @@ impl Release {
 
     fn options(self, data: Option<&str>) -> Options {
         let (base, data) = (self.read("vesta.toml"), data.map(|name| self.file(name)));
-        // The harness sets this key by its first name, which every release knows.
+        // The harness sets this key by its original name, which every release accepts.
         let base = base.replace("\ndrain_timeout =", "\ndrain =");
         let overrides = if self == FIRST { "" } else { administration::SETTINGS }.into();
         Options { base, data, overrides, ..Options::with_hosts([self.host()]) }
     }
 
-    /// The ids that the release gave to its clients.
+    /// Loads the ids that the release's server sent to its clients during the recording.
     fn client_ids(self, name: &str) -> Bindings {
         Bindings(serde_json::from_str(&self.read(name)).expect("a JSON object of strings"))
     }

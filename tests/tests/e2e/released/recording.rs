@@ -1,4 +1,4 @@
-//! Records a new release's files.
+//! Records a new release's data files, for the compatibility tests.
 
 use std::path::Path;
 use std::process::Command;

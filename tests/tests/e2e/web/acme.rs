@@ -45,7 +45,7 @@ fn one_manager_orders_and_all_use_the_certificate() {
             "hosts = [{{ domain = '{DOMAIN}' }}]\nconsole.https = '127.0.0.1:0'\n[acme]\nenabled = true\nhttp = []\ndirectory = 'https://{acme}/dir'\nca = {:?}",
             own.certificate
         );
-        // Stands for the load balancer at port 80. The challenges wait in its backlog until the managers' addresses are known.
+        // This listener acts as the load balancer on port 80. ACME challenges wait in its backlog until the managers' addresses are known.
         let balancer = tokio::net::TcpListener::bind(port_80).await.unwrap();
         let mut cluster = Cluster::start_with(&options(&settings)).await;
         let first = address(&mut cluster.managers[0].process, "http").await;

@@ -1,4 +1,4 @@
-//! XEP-0124 and XEP-0206.
+//! Tests XMPP over BOSH (XEP-0124 and XEP-0206).
 
 use std::net::SocketAddr;
 
@@ -72,7 +72,7 @@ fn session_works_behind_a_round_robin_load_balancer() {
             assert_eq!(romeo.send("", "").await, response, "a retransmitted request gets the same response");
         }
 
-        // The other manager holds this request when the session's own one dies.
+        // The second manager is holding this request when the manager that owns the session is killed.
         romeo.managers.remove(0);
         let kill = async {
             juliet.wait_for("romeo's last message", |it| body(it) == "last").await;
@@ -145,7 +145,7 @@ fn bad_requests_get_their_terminal_conditions() {
     });
 }
 
-/// The closed request is at the session's own manager in one round, and at the other one in the next.
+/// The browser aborts a held request: in one round at the manager that owns the session, and in the next at the other manager.
 #[test]
 fn a_message_during_a_page_load_reaches_the_next_page() {
     run(async {
@@ -171,7 +171,7 @@ fn a_message_during_a_page_load_reaches_the_next_page() {
     });
 }
 
-/// A page that unloads. The request and the end of its connection arrive together.
+/// Simulates a page that unloads: the server receives the request and the end of the connection together.
 #[test]
 fn a_request_counts_although_its_connection_closes_at_once() {
     use std::io::Write;

@@ -1,4 +1,4 @@
-//! XEP-0363.
+//! Tests HTTP File Upload (XEP-0363).
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -14,7 +14,7 @@ use vesta_xmpp::ns;
 
 use super::{PUBLIC_URL, address, http, online, options};
 
-/// The paths of a slot.
+/// The PUT and GET paths of an upload slot.
 struct Slot {
     put: String,
     get: String,
@@ -116,7 +116,7 @@ fn slots_and_files_expire() {
     });
 }
 
-/// The account's buffers are enough for ten of them.
+/// The account's buffer quota allows ten of the 24 uploads at a time.
 #[test]
 fn uploads_that_wait_do_not_block_the_others_on_their_connection() {
     run(async {
@@ -163,7 +163,7 @@ fn memory_does_not_grow_with_the_size_of_a_file() {
     });
 }
 
-/// SeaweedFS with the bucket `files`, and its S3 address.
+/// Starts SeaweedFS with the bucket `files`. Returns the process and its S3 address.
 async fn s3_server(directory: &Path) -> (Process, SocketAddr) {
     let tool = std::process::Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("tool")).arg("weed").output();
     let weed = String::from_utf8(tool.expect("tests/tool runs").stdout).expect("a path");

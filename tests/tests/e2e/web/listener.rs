@@ -1,4 +1,4 @@
-//! What all routes share: protocols, discovery, CORS, and the clients' addresses behind proxies.
+//! Tests behaviour common to all web routes: HTTP versions, discovery, CORS, and client addresses behind proxies.
 
 use serde_json::Value;
 use vesta_tests::deployment::{DOMAIN, Single};
@@ -62,7 +62,7 @@ fn limits_apply_to_the_client_behind_a_trusted_proxy() {
             ("", "192.0.2.1", "101"),
             ("", "192.0.2.2", "101"),
             ("", "192.0.2.9, 192.0.2.1", "429"),
-            // The client of a PROXY protocol header is not trusted to name another one.
+            // The client named in a PROXY protocol header is not a trusted proxy, so its `X-Forwarded-For` is ignored.
             ("PROXY TCP4 192.0.2.3 127.0.0.1 1 2\r\n", "192.0.2.1", "101"),
             ("", "192.0.2.3", "429"),
         ] {

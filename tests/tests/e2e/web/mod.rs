@@ -1,4 +1,4 @@
-//! The web listener. `tests/browser` has the tests with a browser.
+//! Tests the web listener. The tests that use a browser are in `tests/browser`.
 
 mod acme;
 mod bosh;
@@ -19,7 +19,7 @@ use vesta_xmpp::scan::Item;
 
 const PUBLIC_URL: &str = "https://chat.vesta.example";
 
-/// Opens the web listeners at free ports.
+/// Options that open the web listeners on free ports.
 fn options(more: &str) -> Options {
     Options::with_overrides(&format!(
         "web.http = ['127.0.0.1:0']\nweb.https = ['127.0.0.1:0']\nweb.public_url = '{PUBLIC_URL}'\n{more}"
@@ -44,7 +44,7 @@ async fn online(access: &Access, name: &str) -> Player {
     Player::online(name, access.client(&format!("{name}@{DOMAIN}/pc"), 1)).await
 }
 
-/// A WebSocket on which no stream is open yet.
+/// Connects a WebSocket, without opening an XMPP stream on it.
 async fn websocket(address: SocketAddr, config: &Config, is_secure: bool) -> Stream {
     let mut stream = Stream::over(TcpStream::connect(address).await.expect("the listener is open"), config);
     if is_secure {
@@ -54,7 +54,7 @@ async fn websocket(address: SocketAddr, config: &Config, is_secure: bool) -> Str
     stream
 }
 
-/// Skips everything before the next element of this name.
+/// Returns the next element called `name`, and skips everything before it.
 async fn next(stream: &mut Stream, name: &str) -> Element {
     loop {
         let element = match within(name, stream.next()).await.expect("the stream goes on") {

@@ -1,4 +1,4 @@
-//! RFC 7395.
+//! Tests XMPP over WebSocket (RFC 7395).
 
 use std::net::SocketAddr;
 
