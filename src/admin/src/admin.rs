@@ -1,4 +1,4 @@
-//! A router's administration layer, and the ways in which commands reach accounts and services.
+//! A router's administration layer, with the methods through which commands reach accounts and services.
 
 use std::sync::{Arc, Weak};
 
@@ -22,19 +22,19 @@ pub struct Config {
     pub default_domain: String,
     /// The URL at which people reach the console, without a final slash.
     pub console_url: String,
-    /// The proxies whose `X-Forwarded-For` is believed.
+    /// The proxies whose `X-Forwarded-For` header is trusted.
     pub trusted_proxies: Vec<ipnet::IpNet>,
     /// The shared secret of scripts written for Openfire's REST API.
     pub openfire_secret: Option<Secret>,
 }
 
-/// What the administration layer is made of.
+/// The dependencies of the administration layer.
 pub struct Parts {
-    /// Its settings.
+    /// The administration layer's settings.
     pub config: Config,
     /// This node's router.
     pub router: Arc<Router>,
-    /// That router's own administration.
+    /// The router's interface for account and cluster commands.
     pub backend: Arc<dyn Administration>,
     /// The database.
     pub store: Arc<SqlStore>,
@@ -95,7 +95,7 @@ impl Admin {
         self.router.cancel.clone()
     }
 
-    /// The virtual host that a domain is, or whose service it is.
+    /// The virtual host that owns `domain`, which is either the host's own domain or that of one of its services.
     pub(crate) fn host_of(&self, domain: &str) -> Option<String> {
         self.router.engine().host_of(domain).map(str::to_owned)
     }
@@ -128,7 +128,7 @@ impl Admin {
         Ok(self.backend.administer(AccountCommand { account: account.clone(), action }).await?)
     }
 
-    /// Revokes all grants to a name that has no account, now instead of at the next round of pending removals.
+    /// Revokes all grants to a removed account now, instead of waiting for the next pass over pending removals.
     pub(crate) async fn finish_removal(&self, account: &BareJid) -> Result<()> {
         self.store.reopen_removal(account).await?;
         self.ask(account, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
@@ -144,7 +144,7 @@ impl Admin {
         }
     }
 
-    /// Sends an IQ to an account as if its owner had.
+    /// Sends an IQ to an account on behalf of the account's own user.
     pub(crate) async fn ask_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         self.ask(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
     }

@@ -1,4 +1,4 @@
-//! The state of bridges. Each one reports it to its virtual host in an IQ, so it may run anywhere.
+//! Collects and lists the status of bridges. Each bridge reports to its virtual host in an IQ, so it can run on any machine.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -19,10 +19,10 @@ use crate::types::{Page, Time, now, parse_document};
 
 const NAMESPACE: &str = "urn:vesta:bridge";
 const REPORT_BYTES_MAX: usize = 16 * 1024;
-/// Three times the bridges' interval.
+/// A bridge is listed as `silent` after this long without a report: three report intervals.
 const SILENCE_MS: u64 = 30_000;
 
-/// The module that takes the reports. One value serves all hosts.
+/// The module that receives bridges' status reports. One instance serves all hosts.
 #[derive(Default)]
 pub struct BridgeReports(OnceLock<Weak<Admin>>);
 

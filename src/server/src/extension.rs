@@ -1,4 +1,4 @@
-//! Extensions that are compiled into a binary of their own. `src/example-extension` is a complete one.
+//! The API for compiling extensions into a custom `vesta` binary. `src/example-extension` is a complete example.
 
 use std::process::ExitCode;
 use std::sync::{Arc, OnceLock};
@@ -22,13 +22,13 @@ pub type Metrics = prometheus_client::registry::Registry;
 
 /// A module with its configuration, commands and metrics. All nodes of a cluster must run the same binary.
 pub trait Extension: Send + Sync + 'static {
-    /// Its configuration is the table `[extensions.NAME]`.
+    /// The extension's name. Its configuration is the table `[extensions.NAME]`.
     const NAME: &'static str;
 
-    /// That table. A missing table is read as an empty one.
+    /// The type that `[extensions.NAME]` deserializes into. A missing table is read as an empty one.
     type Config: DeserializeOwned;
 
-    /// The module of one virtual host. It is made again when run-time settings change, so lasting state belongs in `self`.
+    /// Builds the module of one virtual host. Called again when run-time settings change, so long-lived state belongs in `self`.
     fn module(&self, config: Self::Config, host: &Host) -> Arc<dyn Module>;
 
     /// Declares the module's commands, periodic jobs and personal data, as a built-in module does.
@@ -41,10 +41,10 @@ pub trait Extension: Send + Sync + 'static {
     fn metrics(&self, _metrics: &mut Metrics) {}
 }
 
-/// [`Extension`] without its associated items.
+/// An object-safe form of [`Extension`].
 trait Installed: Send + Sync {
     fn name(&self) -> &'static str;
-    /// Reads the configuration, and makes the module if there is a host.
+    /// Parses the extension's configuration and, if `host` is given, builds that host's module.
     fn load(&self, settings: &Settings, host: Option<&Host>) -> Result<Option<Arc<dyn Module>>, ConfigError>;
     fn add_declarations(&self, declarations: &mut Declarations);
     fn add_commands(&self, commands: &mut Commands);
@@ -85,7 +85,7 @@ fn installed() -> &'static [Box<dyn Installed>] {
     INSTALLED.get().map_or(&[], Vec::as_slice)
 }
 
-/// The whole command line of `vesta`, with extensions.
+/// Builds and runs the `vesta` command line with extensions added.
 #[derive(Default)]
 pub struct Builder(Vec<Box<dyn Installed>>);
 

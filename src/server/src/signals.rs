@@ -24,7 +24,7 @@ pub fn hangups() -> std::io::Result<Signal> {
 
 static RESTART: AtomicBool = AtomicBool::new(false);
 
-/// Shuts this process down as SIGTERM does, for an administrator's order.
+/// Shuts this process down by sending it SIGTERM, at an administrator's request.
 pub fn stop_self(then_restart: bool) {
     RESTART.store(then_restart, Ordering::Relaxed);
     if let Err(error) = rustix::process::kill_process(rustix::process::getpid(), rustix::process::Signal::TERM) {
@@ -32,7 +32,7 @@ pub fn stop_self(then_restart: bool) {
     }
 }
 
-/// Replaces the process with a new one if a restart was ordered.
+/// Re-executes the process if an administrator requested a restart.
 pub fn restart_if_ordered() -> std::io::Result<()> {
     use std::os::unix::process::CommandExt;
     let mut arguments = std::env::args_os();

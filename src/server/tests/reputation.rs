@@ -112,7 +112,7 @@ async fn counts_failures(memory: &dyn Reputation) {
     assert_eq!(memory.failures(HOME, &juliet).await, Ok(Failures { at_account: 0, of_address: 3 }));
 }
 
-/// `memory` must have a short expiry time.
+/// Checks that failed logins expire. `reputation` must have a short expiry time.
 async fn forgets_failures(memory: &dyn Reputation) {
     let juliet = account("juliet");
     memory.failed(ELSEWHERE, &juliet).await.expect("it answers");
@@ -167,7 +167,7 @@ async fn connection_managers_share_reputation_through_redis() {
     assert_eq!(news.connections, [(HOME, 2)].into());
 }
 
-/// A name that leads to the current primary, as managed services have it. Open connections stay at the old primary.
+/// A TCP proxy simulates a managed service's DNS name: new connections reach the current primary, and open ones stay at the old one.
 #[tokio::test]
 async fn demoted_primary_is_left_for_the_new_one() {
     let (old, new) = Redis::pair().await;

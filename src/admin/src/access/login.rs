@@ -14,7 +14,7 @@ use crate::Admin;
 use crate::error::{ErrorKind, Result};
 
 impl Admin {
-    /// The answer is the same for a missing account, a wrong password and an account without a role.
+    /// Logs an administrator in. The error is the same for a missing account, a wrong password and an account without a role.
     pub(crate) async fn log_in(&self, name: &str, password: &str, client: IpAddr, via: &'static str) -> Result<Caller> {
         let refused =
             || ErrorKind::Unauthenticated.because("the account or password is wrong, or the account has no role");
@@ -43,7 +43,7 @@ impl Admin {
         self.login_succeeded(attempt).await
     }
 
-    /// Asks the host's providers, as a login over XMPP does. Returns the account's generation if they accept.
+    /// Checks a password with the host's providers, as an XMPP login does. Returns the account's credential generation on success.
     async fn verify(&self, account: &BareJid, password: Secret) -> Result<Option<Generation>> {
         let engine = self.router.engine().clone();
         let (internal, generation) = self.verify_stored(account, password.clone()).await?;
@@ -63,14 +63,14 @@ impl Admin {
         }
     }
 
-    /// Creates, updates or takes over the account of a provider's user, and returns its generation.
+    /// Creates, updates or takes over the local account of an identity provider's user, and returns its credential generation.
     pub(crate) async fn admit(&self, identity: &Identity, lookup: Option<&Lookup>) -> Result<Generation> {
         let account = &identity.account;
         if self.store.is_locked(account).await? {
             return Err(ErrorKind::Forbidden.because(format!("{account} is locked")));
         }
         if let Some(Lookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
-            // If the account is not the directory's, the login's own provider may still open it.
+            // A conflict means that the directory does not own the account. The login's own provider may still be allowed to open it.
             match self.ask(account, true, listed.to_request()).await {
                 Err(error) if error.kind != ErrorKind::Conflict => return Err(error),
                 _ => {}
@@ -90,7 +90,7 @@ impl Admin {
             .ok_or_else(|| ErrorKind::Forbidden.because(format!("{account} is disabled")))
     }
 
-    /// An imported account may have only one. All are read, so that the time does not show whether the account exists.
+    /// Returns any SCRAM verifier of the account; an imported one may have just one. Reads all, so timing hides whether the account exists.
     async fn any_verifier(&self, account: &BareJid) -> Result<Option<(Hash, (Verifier, Generation))>> {
         let mut found = None;
         for hash in [Hash::Sha1, Hash::Sha512, Hash::Sha256] {
@@ -99,12 +99,12 @@ impl Admin {
         Ok(found)
     }
 
-    /// The stored verifiers' answer, and the generation in which they were read.
+    /// Checks a password against the stored SCRAM verifiers. Also returns the credential generation that they belong to.
     async fn verify_stored(&self, account: &BareJid, password: Secret) -> Result<(Outcome, Option<Generation>)> {
         let found = self.any_verifier(account).await?;
         let (verifier, generation) = found.map(|(hash, (verifier, generation))| ((hash, verifier), generation)).unzip();
         let iterations = self.router.engine().settings().scram_iterations;
-        // A decoy takes as long.
+        // For a missing account, verify against a decoy, so that the check takes the same time.
         let key = || Secret::new([0; 32]);
         let decoy = || Verifier {
             salt: vec![0; 16],
@@ -123,7 +123,7 @@ impl Admin {
         Ok((outcome, generation))
     }
 
-    /// What release 0.1.1 expects in a session's name. Its routers check that during a rolling upgrade.
+    /// The password fingerprint that routers of release 0.1.1 expect in a console session's name, during a rolling upgrade.
     pub(super) async fn password_fingerprint(&self, account: &BareJid) -> Result<String> {
         Ok(self
             .any_verifier(account)

@@ -1,4 +1,4 @@
-//! Who may do what: roles, and the credentials that identify a caller.
+//! Access control for administration: roles, and the credentials that identify a caller.
 
 mod login;
 mod rights;
@@ -41,7 +41,7 @@ impl Grant {
     }
 }
 
-/// Who runs a command.
+/// The authenticated identity that runs an administration command.
 #[derive(Clone, Debug)]
 pub struct Caller {
     /// The name in the audit log.
@@ -49,7 +49,7 @@ pub struct Caller {
     /// The account that is logged in, or that has created the token.
     pub(crate) account: Option<BareJid>,
     pub(crate) grant: Grant,
-    /// The front end.
+    /// The front end that the command came through, such as `console` or `ctl`.
     pub(crate) via: &'static str,
     /// The account's credential generation that this caller was checked against. Its new sessions and tokens record it.
     pub(crate) generation: Option<Generation>,
@@ -58,7 +58,7 @@ pub struct Caller {
 }
 
 impl Caller {
-    /// Someone with the administration socket or an administrator's certificate.
+    /// The caller for `vesta ctl`, which is authenticated by the administration socket or an administrator's certificate.
     pub fn ctl() -> Self {
         Self::unrestricted("vesta ctl", "ctl")
     }
@@ -79,12 +79,12 @@ impl Caller {
 }
 
 impl Admin {
-    /// The domain that the roles from a host's providers are limited to. Those of the first host apply to all.
+    /// The domain to which roles from `host`'s identity providers are limited. `None` for the first host, whose roles apply to all domains.
     pub(crate) fn role_scope<'a>(&self, host: &'a str) -> Option<&'a str> {
         Some(host).filter(|host| *host != self.config.default_domain)
     }
 
-    /// The account's generation, if a credential that has recorded `issued` may be used now.
+    /// Returns the account's current credential generation, or `None` if a credential from generation `issued` is not valid now.
     pub(crate) async fn check_access(
         &self,
         account: &BareJid,
@@ -102,14 +102,14 @@ impl Admin {
         Ok(is_allowed.then(|| Caller::of_account(account, grant, generation, via)))
     }
 
-    /// Raises an account's credential generation, and has its leader end the sessions and tokens of the earlier one.
+    /// Increments an account's credential generation, and has its shard leader end the sessions and tokens of earlier generations.
     pub(crate) async fn end_access(&self, account: &BareJid, cause: Cause) -> Result<()> {
         self.store.end_generation(account).await?;
         let request = Element::new(vesta_engine::admin_requests::NAMESPACE, "revoke").with("cause", cause.name());
         self.ask(account, true, request).await.map(drop)
     }
 
-    /// Counts an event, and returns how many there have been since the counter began. It begins again after `seconds`.
+    /// Increments the database counter `name` and returns its new value. The counter resets after `seconds`.
     pub(crate) async fn count(&self, name: &str, seconds: u64) -> Result<u64> {
         let now = crate::types::now();
         Ok(self.store.raise_counter(name, now, now + seconds * 1000).await?)

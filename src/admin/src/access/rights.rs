@@ -12,7 +12,7 @@ use super::{Caller, Grant, Role};
 use crate::Admin;
 use crate::error::{ErrorKind, Result};
 
-/// Tells the engine of `administration.admins`, so that nobody registers those names and no login takes them over.
+/// Registers `administration.admins` with the engine, so that nobody can register those names or take them over through a login.
 pub struct ConfiguredAdministrators(pub Vec<BareJid>);
 
 impl Module for ConfiguredAdministrators {
@@ -32,11 +32,11 @@ impl Module for ConfiguredAdministrators {
     }
 }
 
-/// A stored role.
+/// A role that is stored for an account.
 pub(crate) struct HeldRole {
     pub(crate) account: BareJid,
     pub(crate) grant: Grant,
-    /// The provider whose groups give it. Empty if an administrator has granted it.
+    /// The identity provider whose groups grant the role. Empty if an administrator granted it.
     pub(crate) provider: String,
 }
 
@@ -51,12 +51,12 @@ impl Admin {
         Ok(granted.map(|held| held.grant))
     }
 
-    /// Whether a provider is in the list of the account's host.
+    /// Whether the account's host has `provider` enabled.
     pub(super) fn has_provider(&self, account: &BareJid, provider: &str) -> bool {
         self.router.engine().login_policy(account.domain()).is_some_and(|policy| policy.has(provider))
     }
 
-    /// The stored roles of one account or of all, in one domain or in all. Those of a provider that the host no longer has do not count.
+    /// The stored roles of one account or of all, in one domain or in all. Omits roles from providers that the host no longer enables.
     pub(crate) async fn roles(&self, account: Option<&BareJid>, domain: &str) -> Result<Vec<HeldRole>> {
         let (stored, mut roles) = (self.store.roles(account, domain).await?, Vec::new());
         for (account, role, provider) in stored {
@@ -67,7 +67,7 @@ impl Admin {
         Ok(roles)
     }
 
-    /// Everything that whoever controls the account could do, each as the role that allows as much.
+    /// All privileges of the account, each expressed as the role with equivalent rights.
     async fn rights_of(&self, account: &BareJid) -> Result<Vec<Grant>> {
         let as_grant = |(host, privilege): &(String, Privilege)| {
             let role = match privilege {
@@ -79,14 +79,14 @@ impl Admin {
         };
         let mut rights: Vec<_> = self.router.engine().privileges(account).iter().map(as_grant).collect();
         rights.extend(self.config.admins.contains(account).then_some(Grant::ALL));
-        // Also those of a provider that the host no longer has, because it may come back.
+        // Include roles from providers that the host has disabled, because they may be enabled again.
         for (_, role, _) in self.store.roles(Some(account), "").await? {
             rights.push(Grant::from_stored(&role)?);
         }
         Ok(rights)
     }
 
-    /// Nobody may change an account that has more rights than they have, or create one under such a name.
+    /// Fails if `account` has more rights than the caller, who then must not change or create it.
     pub(crate) async fn check_outranks(&self, caller: &Caller, account: &BareJid) -> Result<()> {
         if caller.grant == Grant::ALL {
             return Ok(());
@@ -105,7 +105,7 @@ impl Admin {
         if self.store.role(account).await? == role {
             return Ok(self.store.set_role(account, role.as_ref(), source).await?);
         }
-        // Before a grant, so that no earlier login has the role even if the rest fails.
+        // Revoke logins before granting, so that no earlier login gains the role even if a later step fails.
         if role.is_some() {
             self.end_access(account, Cause::Role).await?;
             return Ok(self.store.set_role(account, role.as_ref(), source).await?);

@@ -13,7 +13,7 @@ use crate::error::{ErrorKind, Result};
 const WINDOW_SECONDS: u64 = 300;
 const FAILURES_PER_ACCOUNT: u64 = 10;
 const FAILURES_PER_ADDRESS: u64 = 100;
-/// Each of them makes this router call the identity provider.
+/// The limit on single sign-on requests per address and window. Each request makes this router call the identity provider.
 const SSO_REQUESTS_PER_ADDRESS: u64 = 200;
 
 /// A login that counts as failed until it has succeeded.
@@ -22,10 +22,10 @@ pub(super) struct Attempt {
 }
 
 impl Admin {
-    /// Counts a login before its check, so that parallel guesses cannot overtake the count.
+    /// Counts a login as failed before checking it, so that parallel guesses cannot exceed the limit.
     pub(super) async fn begin_login(&self, client: IpAddr, account: Option<&BareJid>) -> Result<Attempt> {
         let (network, limits) = (network_of(client), &self.limits);
-        // An exempt address is still throttled at each account, and at the shared secret, which has no account.
+        // An exempt address is still throttled per account, and for guesses of the shared secret, which has no account.
         let of_address = (account.is_none() || !limits.is_exempt(client))
             .then(|| (format!("login {network}"), FAILURES_PER_ADDRESS.min(limits.failed_logins.max(1).into())));
         let of_account =

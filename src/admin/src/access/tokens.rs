@@ -1,7 +1,7 @@
 //! Bearer secrets: API tokens, console sessions and set-up links. The database has only their hashes.
 //!
-//! Each is derived from a parent, and has no more rights or lifetime than that. The parent of what a login creates is the account, in
-//! its current credential generation. The parent of what a token creates is that token.
+//! Each secret has a parent, and never exceeds its parent's rights or lifetime. For a secret created after a login, the parent is the
+//! account in its current credential generation. For a secret created with a token, the parent is that token.
 
 use vesta_identity::oidc;
 use vesta_storage::tokens::StoredToken;
@@ -13,21 +13,21 @@ use crate::Admin;
 use crate::error::{ErrorKind, Result, invalid};
 use crate::types::{DAY_MS, now};
 
-/// Precedes the name of a session that carries its own role.
+/// The name prefix of a console session whose role comes from single sign-on and is stored with the session.
 const EXTERNAL_ROLE: &str = "sso ";
 const SESSION_MS: u64 = DAY_MS / 2;
 const SESSION_IDLE_MS: u64 = 30 * 60 * 1000;
 /// `used_at` is updated at most this often.
 const TOUCH_MS: u64 = 60 * 1000;
-/// How many tokens can descend from one another. Each use checks them all.
+/// The maximum length of a chain of tokens created by tokens. Each use of a token checks its whole chain.
 const DEPTH_MAX: usize = 8;
 
-/// A token, as the parent of those that it creates.
+/// The token that a caller presented. It becomes the parent of any token that the caller creates.
 #[derive(Clone, Debug)]
 pub(crate) struct Parent {
     hash: String,
     expires_at: u64,
-    /// 1 for a token that no token has created.
+    /// The token's position in its chain: 1 if it has no parent token.
     depth: usize,
 }
 
@@ -77,7 +77,7 @@ impl Admin {
         Ok(secret)
     }
 
-    /// A secret that has not expired and whose ancestors all exist, with its depth.
+    /// Looks up the token for `secret`, and returns it with its chain depth. Fails if it has expired or an ancestor was revoked.
     async fn find(&self, kind: &str, secret: &str) -> Result<(StoredToken, usize)> {
         let token = self.store.token(&digest(secret)).await?;
         let token = token.filter(|token| token.kind == kind && token.expires_at > now()).ok_or_else(expired)?;
@@ -101,7 +101,7 @@ impl Admin {
         Ok(self.store.delete_token(&digest(secret)).await?)
     }
 
-    /// An account's token works only in the generation that created it, and while the account has at least its role.
+    /// Authenticates an API token. An account's token is valid only in its credential generation, and while the account still has its role.
     pub(crate) async fn token_caller(&self, secret: &str, via: &'static str) -> Result<Caller> {
         let (token, depth) = self.find("api", secret).await?;
         let (grant, mut generation) = (Grant::from_stored(&token.role)?, None);
@@ -116,14 +116,14 @@ impl Admin {
         Ok(Caller { name: format!("token {name:?}{owner}"), account, grant, via, generation, token })
     }
 
-    /// `is_role_external`: the caller's role comes from its groups at an OpenID provider.
+    /// Creates a console session and returns its secret. `is_role_external` means that the role comes from an OpenID provider's groups.
     pub(crate) async fn begin_session(&self, caller: &Caller, is_role_external: bool) -> Result<String> {
         let fingerprint = self.password_fingerprint(caller.account.as_ref().ok_or_else(expired)?).await?;
         let name = [if is_role_external { EXTERNAL_ROLE } else { "" }, &fingerprint].concat();
         self.issue(caller, "session", &name, &caller.grant, SESSION_MS).await
     }
 
-    /// A session works only in the generation of its login. Only a person's action keeps it alive.
+    /// Authenticates a console session, which is valid only in its login's credential generation. Only a user action resets its idle timer.
     pub(crate) async fn session_caller(&self, secret: &str, is_action: bool) -> Result<Caller> {
         let (session, _) = self.find("session", secret).await?;
         let account =

@@ -19,7 +19,7 @@ use crate::error::Result;
 use crate::registry::{Command, Input, text_of};
 use crate::types::now;
 
-/// An entry whose command is running.
+/// An audit entry whose command is still running.
 pub(crate) struct Started {
     id: u64,
     subjects: String,
@@ -64,7 +64,7 @@ pub(crate) async fn finish(admin: &Admin, Started { id, subjects }: Started, err
     }
 }
 
-/// Records something that has happened already. If the database is unavailable, the entry goes to the log instead.
+/// Records an action that has already finished. If the database is unavailable, logs a warning with the entry instead.
 pub(crate) async fn record(
     admin: &Admin,
     caller: &Caller,

@@ -1,4 +1,4 @@
-//! Replaces an erased account in the audit entries that have it as a subject. Each entry still says who did what to whom.
+//! Replaces an erased account with a pseudonym in the audit entries that name it. Each entry keeps its actor, command and target.
 //!
 //! A pseudonym is random. One that was derived from the name, even with a secret key, could be found by erasing guessed names.
 
@@ -14,12 +14,12 @@ use crate::mentions::{self, PSEUDONYM_PREFIX};
 use crate::registry::Input;
 use crate::types::now;
 
-/// Replaces personal data other than the address.
+/// The placeholder for erased personal data other than the address.
 const ERASED: &str = "(erased)";
-/// How often a step is read again because another command has changed one of its entries.
+/// How often a batch is attempted when another command changes one of its entries concurrently.
 const ATTEMPTS: usize = 10;
 
-/// The fields that describe the account in another field: the command, that other field, and the fields.
+/// The input fields that hold personal data, as (command, field that names the account, fields with that account's data).
 const PERSONAL: [(&str, &str, &[&str]); 7] = [
     ("user.update", "account", &["name", "email"]),
     ("user.add", "account", &["name", "email"]),
@@ -33,14 +33,14 @@ const PERSONAL: [(&str, &str, &[&str]); 7] = [
 /// The entries that an erasure may change.
 #[derive(Clone, Copy)]
 pub(crate) struct Reach<'a> {
-    /// Only this domain's.
+    /// If set, only the entries of this domain.
     domain: Option<&'a str>,
-    /// Also those of the account's own actions.
+    /// Whether entries in which the erased account is the actor are included.
     includes_actor: bool,
 }
 
 impl<'a> Reach<'a> {
-    /// A caller with an account may be a second account of the erased administrator, so it cannot replace an actor.
+    /// The caller's scope. A caller with an account must not pseudonymize actors: it could be the erased administrator's second account.
     pub(crate) fn of(caller: &'a Caller) -> Self {
         Self { domain: caller.grant.domain.as_deref(), includes_actor: caller.account.is_none() }
     }
@@ -50,7 +50,7 @@ impl<'a> Reach<'a> {
     }
 }
 
-/// Pseudonymizes an account in the entries within reach. Returns how many others still name it.
+/// Pseudonymizes an account in the entries within `scope`. Returns how many entries outside the scope still name it.
 pub(crate) async fn apply(admin: &Admin, account: &BareJid, reach: Reach<'_>) -> Result<u64> {
     let mut random = [0; 8];
     aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.because("no randomness is available"))?;
@@ -69,7 +69,7 @@ pub(crate) async fn apply(admin: &Admin, account: &BareJid, reach: Reach<'_>) ->
     Ok(left)
 }
 
-/// Returns how many entries were out of reach, and where the next step begins.
+/// Pseudonymizes one batch of entries. Returns how many were out of scope, and the cursor of the next batch.
 async fn step(admin: &Admin, erasure: &Erasure<'_>, reach: Reach<'_>, after: u64) -> Result<(u64, Option<u64>)> {
     for _ in 0..ATTEMPTS {
         let (entries, next) = admin.store.audit_entries_about(erasure.account, after).await?;
@@ -131,7 +131,7 @@ impl Erasure<'_> {
         Some(Entry { subjects: Some(json!(subjects).to_string()), ..entry })
     }
 
-    /// Replaces the subject `at` and returns its spelling. Its text may be gone, if release 0.1.1 has erased the entry's input.
+    /// Replaces the subject at `index` with the pseudonym, and returns the original text. `None` if release 0.1.1 already erased that text.
     fn replace_subject(
         &self,
         actor: &mut String,
@@ -155,7 +155,7 @@ impl Erasure<'_> {
         Some(spelling)
     }
 
-    /// The name of one of the account's tokens stays unless it contains the user name.
+    /// Erases a token's name from the entry if it contains the account's user name.
     fn erase_token_names(&self, entry: &mut Entry, input: &mut Input, actor: &mut Subject) {
         let has_user_name = |name: &str| self.account.local().is_some_and(|user| name.to_lowercase().contains(user));
         let token = entry.actor.get(..actor.bytes.start).and_then(|it| it.strip_prefix("token ")?.strip_suffix(" of "));
@@ -169,7 +169,7 @@ impl Erasure<'_> {
     }
 }
 
-/// Erases the values that describe the subject in the field `of`. The fields stay, and so do the keys of properties.
+/// Erases the personal data of the account named in `subject_field`. Field names and property keys are kept.
 fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subject], of: &str) {
     let rows = PERSONAL.iter().filter(|(command, subject, _)| *command == entry.command && *subject == of);
     for field in rows.flat_map(|(.., fields)| *fields) {
@@ -188,7 +188,7 @@ fn free_texts<'v>(field: &str, value: &'v mut Value, subjects: &[Subject]) -> Ve
     texts(value).into_iter().enumerate().filter(|(item, _)| !taken.contains(item)).map(|(_, text)| text).collect()
 }
 
-/// Replaces a value that an error message quotes. An outcome is escaped once more.
+/// Replaces a quoted value in an error outcome. Stored outcomes are escaped a second time, so the search text is too.
 fn replace_quoted(outcome: &mut String, value: &str, replacement: &str) {
     let quoted = |text: &str| format!("{text:?}").escape_debug().to_string();
     *outcome = outcome.replace(&quoted(value), &quoted(replacement));

@@ -6,13 +6,13 @@ use crate::Admin;
 use crate::error::Result;
 use crate::types::now;
 
-/// Entries per statement.
+/// The number of entries that one SQL statement deletes.
 const STEP: u64 = 1_000;
-/// Statements per call. The next call continues.
+/// The maximum number of batches per call. The next call deletes the rest.
 const STEPS_MAX: usize = 200;
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// It is idempotent, and one index lookup if nothing is due, so every router may call it.
+/// Deletes expired audit entries. It is idempotent and costs one index lookup if none has expired, so every router may call it.
 pub(crate) async fn apply(admin: &Admin) -> Result<()> {
     let Some(retention) = admin.configuration.audit_retention() else { return Ok(()) };
     let before = now().saturating_sub(retention.as_millis().try_into().unwrap_or(u64::MAX));

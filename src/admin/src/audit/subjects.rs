@@ -1,5 +1,5 @@
-//! The subjects of an audit entry: the actor's account, and the addresses in the input fields that hold addresses. Free text, such as
-//! a reason, has none.
+//! Finds the subjects of an audit entry: the actor's account, and the accounts in address-valued input fields. Free text, such as a
+//! reason, is not searched.
 
 use std::ops::Range;
 
@@ -19,11 +19,11 @@ pub(super) struct Subject {
     pub(super) field: Option<String>,
     /// The position in the field, if that is a list.
     pub(super) item: usize,
-    /// The bytes of that text that spell the address, with its resource.
+    /// The byte range of the address within the text, including any resource.
     pub(super) bytes: Range<usize>,
 }
 
-/// How a text holds addresses.
+/// The syntax in which an input field contains addresses.
 #[derive(Clone, Copy)]
 enum Syntax {
     /// One address.
@@ -34,11 +34,11 @@ enum Syntax {
     List,
     /// One address after this character, as in `NAME=VALUE`.
     After(char),
-    /// XML without text, whose attributes are listed in [`in_request`].
+    /// XML without text, with addresses in the attributes that [`find_in_request`] lists.
     Request,
 }
 
-/// The fields that hold addresses without the type to say so, and those of the entries that no command of the registry writes.
+/// The syntax of fields whose declared type does not mark them as addresses, and of entries that no registered command writes.
 fn untyped(command: &str, field: &str) -> Option<Syntax> {
     Some(match (command.split('.').next()?, field) {
         (_, "account") | ("group", "accounts") | ("ldap", "user") => Syntax::User,
@@ -55,13 +55,13 @@ fn syntax(command: &str, field: &str) -> Option<Syntax> {
     let typed = registry::command(command).ok().and_then(|command| command.input(field));
     match typed.map(|field| field.item_format()) {
         Some("account") => Some(Syntax::User),
-        // A room's field accepts an account too, and a domain's field is recorded before it is refused.
+        // A room field also accepts an account, and a domain field is audited before validation, so either may hold an account.
         Some("address" | "room" | "domain") => Some(Syntax::Address),
         _ => untyped(command, field),
     }
 }
 
-/// The strings of a field: itself, or its items.
+/// The strings in a JSON value: the value itself, or the items of an array.
 pub(super) fn texts(value: &mut Value) -> Vec<&mut String> {
     match value {
         Value::String(text) => vec![text],
@@ -70,7 +70,7 @@ pub(super) fn texts(value: &mut Value) -> Vec<&mut String> {
     }
 }
 
-/// Finds the subjects in the other columns, so it also works for the entries whose writer has recorded none.
+/// Derives an entry's subjects from its actor and input, so it also works for entries that were stored without subjects.
 pub(super) fn find(entry: &Entry, default_domain: &str) -> Vec<Subject> {
     let subject = |field, item, (account, bytes): Found| Subject { account: account.to_string(), field, item, bytes };
     let mut subjects = Vec::from_iter(in_actor(&entry.actor).map(|found| subject(None, 0, found)));
@@ -88,10 +88,10 @@ pub(super) fn find(entry: &Entry, default_domain: &str) -> Vec<Subject> {
     subjects
 }
 
-/// An account, and the bytes that spell it.
+/// An account, and the byte range where the text names it.
 type Found = (BareJid, Range<usize>);
 
-/// An actor is an account, `token "NAME" of ACCOUNT`, or something without an account. A token's name can be any text.
+/// Finds the account in an actor: `ACCOUNT`, `token "NAME" of ACCOUNT`, or a name without an account. `NAME` can be any text.
 fn in_actor(actor: &str) -> Option<Found> {
     let start = match actor.starts_with("token \"") {
         true => actor.rfind('"').filter(|quote| actor[*quote..].starts_with("\" of "))? + "\" of ".len(),
@@ -135,7 +135,7 @@ fn in_request(xml: &str, domain: &str) -> Vec<Found> {
     found
 }
 
-/// The account that a part of `text` spells. With a domain, a user name is enough.
+/// Parses the range `part` of `text` as an account. If `domain` is given, a bare user name is accepted too.
 fn address(text: &str, part: Range<usize>, domain: Option<&str>) -> Option<Found> {
     let spelling = text[part.clone()].trim();
     let start = part.end - text[part].trim_start().len();

@@ -1,4 +1,4 @@
-//! Roles and API tokens.
+//! Commands that manage roles and API tokens.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,7 @@ use crate::registry::{Call, Effect, Registry};
 use crate::settings::Source;
 use crate::types::{Account, DAY_MS, Domain, Done, Listing, Page, Paging, Period, Saved, Time, done, saved};
 
-/// A token's id is the beginning of its hash.
+/// The length of a token's id, which is a prefix of its hash.
 const ID_DIGITS: usize = 12;
 
 pub(super) fn register(registry: &mut Registry) {
@@ -117,7 +117,7 @@ async fn roles(call: Call, RoleList { domain, listing }: RoleList) -> Result<Pag
     listing.arrange(found, |holder| format!("{} {}", holder.account, holder.provider.as_deref().unwrap_or_default()))
 }
 
-/// The greatest of the account's roles, among those that the caller can list.
+/// Returns the account's highest role among those that the caller may see.
 async fn get_role(call: Call, OneAccount { account }: OneAccount) -> Result<Holder> {
     let is_visible = |it: &Holder| call.caller.grant.domain.is_none() || it.domain == call.caller.grant.domain;
     let holders = holders(&call, Some(&account), &None).await?.into_iter().filter(is_visible);
@@ -184,7 +184,7 @@ async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<D
     if roles.is_empty() {
         return Err(missing(format!("role of {account}")));
     }
-    // First, so that a failure leaves no console session with a role that is no longer listed.
+    // Revoke logins first, so that a failure cannot leave a console session with a role that is no longer listed.
     if call.store.sso_role(&account).await?.is_some() {
         call.end_access(&account, Cause::Role).await?;
         call.store.set_sso_role(&account, None).await?;
@@ -253,7 +253,7 @@ async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: New
         return Err(invalid("the name must have 1 to 100 characters"));
     }
     let grant = Grant { role, domain: domain.map(|domain| domain.to_string()) };
-    // Such a token would be refused at its first use.
+    // A token with more rights than its account's granted role would be refused at its first use.
     if let Some(account) = &call.caller.account
         && !call.grant_of(account).await?.is_some_and(|own| own.covers(&grant))
     {

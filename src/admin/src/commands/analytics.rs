@@ -1,4 +1,4 @@
-//! The history that `statistics` keeps.
+//! Commands that report a domain's usage history, as recorded by `statistics`.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

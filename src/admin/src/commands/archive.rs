@@ -1,4 +1,4 @@
-//! Users' content: archives, and live traces of stanzas. Every access is recorded in the audit log.
+//! Commands that read users' content: message archives and live stanza traces. Every access is recorded in the audit log.
 
 use std::time::Duration;
 
@@ -91,7 +91,7 @@ fn message(archive: &str, id: LogId, stanza: &[u8]) -> Message {
     Message { time: Time(id.at().0), from: attribute(&stanza, "from"), to, body, archive: archive.into(), id }
 }
 
-/// The cursor is the first message of the page, as `ID ARCHIVE`. Returns the bounds just above it.
+/// Parses the cursor, `ID ARCHIVE`, which names the page's first message. Returns the exclusive upper bound just above that message.
 fn upper_bound(paging: &Paging, end: LogId) -> Result<(LogId, String)> {
     let Some(cursor) = &paging.cursor else { return Ok((end, String::new())) };
     let parsed =

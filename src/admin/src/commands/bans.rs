@@ -1,4 +1,4 @@
-//! Banned addresses.
+//! Commands that list, add and lift bans of IP addresses.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -37,7 +37,7 @@ async fn bans(call: Call, paging: Paging) -> Result<Page<Ban>> {
     let mut bans: BTreeMap<_, _> = reported.map(|(network, until)| (network, (until, "automatic"))).collect();
     for entry in call.entries().await?.into_iter().filter(|entry| entry.key == BAN) {
         let until = entry.value.parse().unwrap_or(0);
-        // The reports lag behind a ban that was just lifted.
+        // For 10 s a lifted ban still overrides the connection managers' reports, which lag behind.
         if until > now() || entry.changed_at + 10_000 > now() {
             bans.insert(entry.scope, (until, "administrator"));
         }

@@ -1,4 +1,4 @@
-//! The cluster: its load, nodes, shards, certificates and warnings.
+//! Commands that inspect and control the cluster: its load, nodes, shards, certificates and warnings.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

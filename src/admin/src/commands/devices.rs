@@ -1,4 +1,4 @@
-//! The clients that have logged in to an account with SASL2.
+//! Commands that list and revoke an account's devices: the clients that have logged in with SASL2.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Virtual hosts and settings.
+//! Commands that manage virtual hosts and run-time settings.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -94,7 +94,7 @@ async fn add(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> {
 /// its host or service was removed, can be claimed by an administrator of all domains.
 async fn check_stored_data(call: &Call, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
     let mut entries = call.entries().await?;
-    // Invalid rows have no owners, and must stay correctable.
+    // If the stored settings are invalid, the owners are unknown. Allow the change, so that the settings can be corrected.
     let Ok(before) = call.configuration.data_owners(&entries) else { return Ok(()) };
     entries.retain(|entry| entry.scope != scope || entry.key != key);
     entries.extend(value.map(|value| Entry {
@@ -140,7 +140,7 @@ pub(super) async fn describe(call: &Call, domain: &Option<Domain>) -> Result<Vec
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
     let domain = domain.as_ref().map(|domain| domain.as_str());
     let described = call.configuration.describe(&call.entries().await?, domain);
-    // Rows that this configuration cannot take must still be listed, so that they can be reset.
+    // If the stored settings are invalid, list the keys without them, so that they can still be reset.
     described.or_else(|_| call.configuration.describe(&[], None)).map_err(invalid)
 }
 
@@ -167,7 +167,7 @@ pub(super) async fn change(call: &Call, domain: &Option<Domain>, key: &str, valu
     if key.starts_with("authentication.") {
         super::identity::require_all_domains(call)?;
     }
-    // Such an entry protects the account from its own domain's administrators.
+    // Listing an account in these keys shields it from its own domain's administrators, so no other domain's administrator may add it.
     let entries = value.filter(|_| key.ends_with(".administrators") || key.ends_with(".notify")).unwrap_or_default();
     let mut accounts =
         entries.split(|it: char| it.is_whitespace() || ",[]\"'".contains(it)).filter_map(|it| BareJid::parse(it).ok());

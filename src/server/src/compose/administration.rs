@@ -1,4 +1,4 @@
-//! A router's administration layer.
+//! Starts a router's administration layer and gives it access to the configuration.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use super::router::RouterParts;
 use crate::config::authentication::Authentication;
 use crate::config::{LiveSettings, Settings, runtime, secrets};
 
-/// Starts the layer, with the run-time settings applied. Also returns the console's URL, if it listens.
+/// Starts the administration layer and applies the run-time settings. Also returns the console's URL, if the console listens.
 pub(super) async fn start(
     live: &LiveSettings,
     engines: &EngineBuilder,
@@ -64,7 +64,7 @@ pub(super) async fn start(
 struct RouterConfiguration {
     /// The configuration at start-up.
     file: Arc<Settings>,
-    /// The rows in use, and their result.
+    /// The run-time settings rows that were last applied, and the resulting configuration.
     applied: Mutex<(Vec<Entry>, Arc<Settings>)>,
     limits: vesta_admin::listener::Limits,
     live: LiveSettings,

@@ -1,4 +1,4 @@
-//! The engine's and the connection manager's rules for logins.
+//! Builds the login rules of the engine and the connection manager from `[authentication]`.
 
 use std::collections::{BTreeMap, HashSet};
 use std::io::Read;
@@ -22,10 +22,10 @@ fn invalid(key: &'static str) -> impl Fn(String) -> ConfigError {
     move |reason| ConfigError::Invalid { key, reason }
 }
 
-/// Each host's providers and rules, as a router needs them.
+/// Builds each virtual host's login policy (identity providers and password rules) for a router.
 ///
 /// # Errors
-/// A file that they name is unusable.
+/// A file named in the settings is unusable.
 pub fn policies(settings: &Settings, plugins: &Arc<Extensions>) -> Result<BTreeMap<String, Policy>, ConfigError> {
     let (mut policies, mut deny_lists) = (BTreeMap::new(), BTreeMap::new());
     for host in &settings.hosts {
@@ -44,7 +44,7 @@ pub fn policies(settings: &Settings, plugins: &Arc<Extensions>) -> Result<BTreeM
                 )),
             })
         };
-        // Hosts share a list that they inherit.
+        // Hosts that inherit the same deny list share one copy of it.
         let source = (config.password_deny_list.clone(), config.password_deny_list_file.clone());
         let denied = deny_lists.get(&source).cloned().map_or_else(|| deny_list(&config), Ok)?;
         deny_lists.insert(source, denied.clone());
@@ -82,7 +82,7 @@ fn deny_list(config: &Authentication) -> Result<Arc<HashSet<String>>, ConfigErro
     Ok(Arc::new(listed.map(str::to_lowercase).collect()))
 }
 
-/// Reads UTF-8 or UTF-16. Published lists have lines that are neither, which then match nothing.
+/// Reads a UTF-8 or UTF-16 file. Published deny lists contain invalid lines, which are decoded lossily and match no password.
 fn read_text(path: &Path) -> Result<String, String> {
     let mut bytes = Vec::new();
     let read = std::fs::File::open(path).and_then(|file| file.take(DENY_LIST_BYTES_MAX + 1).read_to_end(&mut bytes));
@@ -117,7 +117,7 @@ pub fn client_cas(settings: &Settings) -> Result<BTreeMap<String, ClientCa>, Con
     Ok(cas)
 }
 
-/// Sets what each host offers to clients.
+/// Sets the login mechanisms and TLS requirements that the connection manager offers for each host.
 pub(super) fn configure_manager(manager: &mut Config, settings: &Settings, engine: &Engine) -> Result<(), ConfigError> {
     manager.client_cas = client_cas(settings)?;
     for host in &settings.hosts {

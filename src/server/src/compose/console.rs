@@ -1,4 +1,4 @@
-//! The console's listeners.
+//! Binds and serves the web console's HTTP and HTTPS listeners.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -75,7 +75,7 @@ impl Listeners {
     }
 }
 
-/// The keys of the client listeners that also apply to the console.
+/// The console's limits, taken from the configuration keys of the client listeners.
 pub(super) fn limits(settings: &Settings) -> Limits {
     let limits = &settings.limits;
     Limits {
@@ -106,7 +106,7 @@ fn address_of(key: &'static str, socket: &TcpListener) -> Result<SocketAddr, Com
     socket.local_addr().map_err(|reason| ComposeError::Listen { key, address: "its address".into(), reason })
 }
 
-/// The URL as browsers write it in `Origin`. The certificate's `name` does not lead to a listener on loopback.
+/// The console's URL, in the form of a browser's `Origin` header. A loopback listener is not reachable under the certificate's `name`.
 fn https_url(address: SocketAddr, name: &str) -> String {
     let url = match address.ip() {
         ip if ip == Ipv4Addr::LOCALHOST => format!("https://localhost:{}", address.port()),

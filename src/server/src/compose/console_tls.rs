@@ -1,4 +1,4 @@
-//! The certificates of `console.https`.
+//! Loads and reloads the TLS certificates of the `console.https` listener.
 //!
 //! | case | source | kept current by |
 //! |---|---|---|
@@ -21,7 +21,7 @@ use super::router::RouterParts;
 use super::{CertificateExpiry, ComposeError};
 use crate::config::{ConfigError, LiveSettings, Settings};
 
-/// How often a router looks for the renewal of a certificate from ACME.
+/// How often a router checks the database for a renewed ACME certificate.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
 /// The key under which the module `shared_state` stores an entity's value.
 const SHARED_VALUE: &str = "value";
@@ -73,7 +73,7 @@ pub fn check_console_certificate(settings: &Settings) -> Result<(), ConfigError>
 }
 
 impl Certificates {
-    /// `of_manager` is `None` on a cluster's router.
+    /// Loads the console's certificates. `manager_certificates` is `None` on a cluster's router, which has no connection manager.
     pub(super) fn load(
         live: &LiveSettings,
         data: &Path,
@@ -108,7 +108,7 @@ impl Certificates {
         Ok(Self { name, source, live: live.clone() })
     }
 
-    /// Starts the tasks that follow renewals and new hosts. They end with the router.
+    /// Spawns the tasks that load renewed certificates and those of new hosts. The tasks end when the router stops.
     pub(super) fn keep_current(self, parts: &RouterParts) -> Arc<SetOnce<HttpsCertificates>> {
         let settings = self.live.get();
         let (certificates, hosts) = match self.source {
@@ -154,7 +154,7 @@ async fn refresh(certificates: &HttpsCertificates, follower: Option<&mut HostFol
 struct HostFollower {
     config: TlsConfig,
     acme: Option<AcmeConfig>,
-    /// Holds the shared state.
+    /// The first virtual host, whose `shared_state` module stores the ACME certificates.
     first_host: String,
     /// Each host's certificate from ACME, and when the database was last read for it.
     installed: HashMap<String, (String, Instant)>,

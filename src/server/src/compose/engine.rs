@@ -14,7 +14,7 @@ use super::{ComposeError, Roles};
 use crate::config::authentication::{Authentication, Provider};
 use crate::config::{ConfigError, Settings, load, secrets};
 
-/// What all engines of a process have in common.
+/// Builds engines, and holds the state that they share across rebuilds.
 #[derive(Clone)]
 pub struct EngineBuilder {
     pub roles: Roles,
@@ -30,7 +30,7 @@ impl EngineBuilder {
         Self { roles, service_administration, bridge_reports, hub, started_at: crate::clock::now() }
     }
 
-    /// The engine of the configuration file.
+    /// Builds the engine at start-up, from the configuration file without run-time settings.
     ///
     /// # Errors
     /// As [`EngineBuilder::build`], or the file gives an address two owners.
@@ -40,7 +40,7 @@ impl EngineBuilder {
         Ok(engine)
     }
 
-    /// The engine, with each host's modules. A connection manager only reads its features, and has no access to the modules' secrets.
+    /// Builds the engine with each host's modules. A connection manager needs only the engine's features, so it loads no module secrets.
     ///
     /// # Errors
     /// A host's modules are misconfigured.
@@ -62,7 +62,7 @@ impl EngineBuilder {
             config.archive.is_searchable = settings.storage.search_index;
             config.components.external = super::peers::components_of(settings, &host.domain);
             let mut modules = vesta_modules::all(&config, self.started_at);
-            // Before the capabilities, which hash the features of all other modules.
+            // Insert before the entity capabilities module, which must be last because it hashes the features of all others.
             let (host, at) = (Host { domain: host.domain.clone() }, modules.len().saturating_sub(1));
             let own: [Arc<dyn Module>; 5] = [
                 vesta_modules::disabled(&config),
@@ -95,13 +95,13 @@ impl EngineBuilder {
 /// Checks that the configuration file gives each address one owner, without reading any secret.
 ///
 /// # Errors
-/// It does not.
+/// Two hosts, services or components claim the same address.
 pub fn check_addresses(settings: &Settings) -> Result<(), ComposeError> {
     EngineBuilder::new(Roles::ConnectionManager).build_first(settings).map(drop)
 }
 
-/// A host or component may replace a built-in service at its default address, as an external upload service does. Any other collision is
-/// a mistake (T63).
+/// Rejects address collisions (threat T63). The exception is a host or component that replaces a built-in service at its default
+/// address, as an external upload service does.
 fn check_collisions(settings: &Settings, engine: &Engine) -> Result<(), ConfigError> {
     let defaults = vesta_modules::Config::default();
     for collision in engine.collisions() {

@@ -12,7 +12,7 @@ use vesta_wire::tls::NodeTls;
 
 type HostExpiries = Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>;
 
-/// Reports the certificates that it has been given. Clones share them.
+/// The collector of the certificate expiry metric. Clones share the watched certificates.
 #[derive(Clone, Default)]
 pub struct CertificateExpiry {
     node: Arc<OnceLock<NodeTls>>,
@@ -21,17 +21,17 @@ pub struct CertificateExpiry {
 }
 
 impl CertificateExpiry {
-    /// Reports the node's certificate and its CA from now on.
+    /// Adds the node's certificate and its CA to the metric.
     pub(super) fn watch_node(&self, tls: &NodeTls) {
         self.node.get_or_init(|| tls.clone());
     }
 
-    /// Reports the virtual hosts' certificates from now on.
+    /// Adds the virtual hosts' certificates to the metric.
     pub(super) fn watch_hosts(&self, expiries: impl Fn() -> Vec<(String, i64)> + Send + Sync + 'static) {
         self.hosts.get_or_init(|| Box::new(expiries));
     }
 
-    /// Reports the certificates that only the console uses from now on.
+    /// Adds the certificates that only the console uses to the metric.
     pub(super) fn watch_console(&self, certificates: HttpsCertificates) {
         self.console.get_or_init(|| certificates);
     }

@@ -56,7 +56,7 @@ pub async fn router_address(settings: &Settings, name: &str) -> String {
     let address = cluster.address.clone().unwrap_or_else(|| format!("{name}:{}", cluster.listen.port()));
     let (own, parts) = (host_name(), address.rsplit_once(':'));
     let Some((host, Ok(port))) = parts.map(|(host, port)| (host, port.parse::<u16>())) else { return address };
-    // With more labels than these, the name is not the pod's own but that of something in front of it.
+    // A name with more labels than `pod.service.namespace[.svc…]` belongs to something in front of the pod, such as a load balancer.
     let labels: Vec<_> = host.split('.').collect();
     if !kubernetes::is_pod() || labels[0] != own || labels.get(3).is_some_and(|label| *label != "svc") {
         return address;

@@ -56,7 +56,7 @@ pub fn routers(settings: &Settings) -> Vec<Arc<str>> {
     settings.cluster.join.iter().map(|name| name.as_str().into()).collect()
 }
 
-/// The Redis through which the connection manager `name` shares limits.
+/// Creates the Redis store through which the connection manager `name` shares limits and bans with the others.
 pub fn redis(credentials: &Credentials, name: &str) -> Result<Arc<RedisReputation>, ComposeError> {
     let redis = RedisReputation::new(credentials, name, FORGOTTEN_AFTER);
     redis.map(Arc::new).map_err(|reason| ComposeError::Setting { key: "redis.url", reason })
@@ -76,7 +76,7 @@ pub fn host_certificates(settings: &Settings) -> Vec<HostCertificate> {
     given.chain(super::web::certificate(settings)).collect()
 }
 
-/// Where the hosts' certificates come from.
+/// The TLS configuration: the hosts' certificate files, the directory of self-issued certificates, and the reload interval.
 pub(super) fn tls(settings: &Settings, data: &Path) -> TlsConfig {
     let reload_every = certificate_reload_interval(settings);
     TlsConfig { certificates: host_certificates(settings), data: data.join(CERTIFICATES), reload_every }
@@ -86,7 +86,7 @@ pub(super) fn certificate_reload_interval(settings: &Settings) -> Duration {
     settings.clients.certificate_reload_interval.0.max(Duration::from_secs(1))
 }
 
-/// The rate of one address's new connections.
+/// The rate limit on new connections from one IP address.
 pub(super) fn connection_rate(settings: &Settings) -> Rate {
     let per_second = settings.limits.connections_per_second;
     Rate { per_second, burst: 10.0 * per_second }

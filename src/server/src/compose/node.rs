@@ -35,7 +35,7 @@ use crate::kubernetes::Api;
 /// The name of the administration socket in the data directory.
 pub const SOCKET: &str = "administration.sock";
 
-/// The roles of this process.
+/// A running Vesta process with its roles: router, connection manager or both.
 pub struct Node {
     /// The configuration at start-up.
     settings: Arc<Settings>,
@@ -102,7 +102,7 @@ impl Node {
         };
         node.health.set("started", || Some("starting".into()));
         if let Err(error) = node.start_roles(roles, manager_metrics, router_metrics).await {
-            // Stopped first, so that the error is the last line of the log.
+            // Stop the node before returning, so that the error is the last line of the log.
             node.stop().await;
             return Err(error);
         }
@@ -207,7 +207,7 @@ impl Node {
         Ok(())
     }
 
-    /// Returns the service for `vesta ctl`.
+    /// Attaches a router to this node, and starts its readiness checks and administration layer. Returns the service for `vesta ctl`.
     async fn adopt_router(&mut self, parts: &RouterParts) -> Result<Arc<dyn Administration>, ComposeError> {
         self.router = Some(parts.clone());
         readiness::watch_router(&self.health, parts);
@@ -322,7 +322,7 @@ impl Node {
             if let Err(error) = serve_socket(listener, administration, stop).await {
                 tracing::error!(%error, "the administration socket failed; restart this node to use `vesta ctl` here");
             }
-            // The next start replaces a file that is left behind.
+            // The error can be ignored: the next start replaces a leftover socket file.
             let _ = std::fs::remove_file(path);
         });
         Ok(())
@@ -367,7 +367,7 @@ impl Node {
         }
         if let Some(handle) = self.manager.take() {
             match self.router {
-                // No other node could take the clients.
+                // A single process does not drain, because no other node could take its clients.
                 Some(_) => handle.shutdown().await,
                 None => handle.leave(manager::leaving(&self.settings)).await,
             }

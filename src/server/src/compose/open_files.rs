@@ -1,4 +1,4 @@
-//! The limit on open files. Every client connection takes one.
+//! Manages the process's limit on open files. Every client connection uses one file descriptor.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -18,7 +18,7 @@ pub fn raise_limit() {
     }
 }
 
-/// How many client connections the limit leaves room for.
+/// The number of client connections that fit within the limit on open files.
 pub fn connections_max() -> usize {
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     usize::try_from(limit - RESERVE.min(limit / 2)).unwrap_or(usize::MAX)

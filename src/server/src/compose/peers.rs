@@ -53,7 +53,7 @@ pub fn trust(settings: &Settings) -> Result<Trust, ConfigError> {
         .map_err(|error| ConfigError::Invalid { key: "federation.ca", reason: error.to_string() })
 }
 
-/// `None` without a listener.
+/// The connection manager's configuration for federation and components. `None` if neither has a listener.
 pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<PeersConfig>, ConfigError> {
     let Settings { federation, components, .. } = settings;
     let listeners = [

@@ -19,7 +19,7 @@ pub fn watch_router(health: &Health, parts: &RouterParts) {
     let router = parts.router.clone();
     health.set("replicas", move || router.problem());
 
-    // All leaders at first. Later a majority is enough: no other router could serve a shard that has lost its quorum either.
+    // At start-up every shard needs a known leader. Later a majority suffices: no other router can serve a shard without quorum either.
     let (router, were_known) = (parts.router.clone(), AtomicBool::new(false));
     health.set("leaders", move || {
         let leaders = router.leaders();

@@ -1,8 +1,8 @@
 //! Bootstraps a new cluster on a database whose routers have all lost their disks (`cluster.auto_recover`).
 //!
 //! The database records which cluster it belongs to, so that routers with empty disks never start a second one by accident. That
-//! record may be deleted only if the old cluster is gone. It could still be running where `cluster.join` does not lead, for example
-//! in another namespace, so members also write a heartbeat to the database.
+//! record (the bootstrap marker) may be deleted only if the old cluster is gone. That cluster could be running out of reach of
+//! `cluster.join`, for example in another namespace, so members also write a heartbeat to the database.
 
 use std::time::Duration;
 
@@ -15,14 +15,14 @@ use crate::clock;
 
 const HEARTBEAT: &str = "cluster-heartbeat";
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
-/// How long the old cluster must show no sign of life.
+/// How long the old cluster's heartbeat must stay unchanged before the cluster counts as abandoned.
 const SILENCE: Duration = Duration::from_secs(20);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Writes the heartbeat until the router ends. To be started once the router is a member.
 pub async fn write_heartbeats(parts: RouterParts) {
     loop {
-        // Only changes matter, so clocks need not agree.
+        // Readers only check whether the value changes, so clocks need not agree.
         if let Err(error) = parts.store.set_deployment_secret(HEARTBEAT, &clock::now().0.to_be_bytes()).await {
             tracing::debug!(%error, "cannot write the cluster heartbeat");
         }
@@ -30,7 +30,7 @@ pub async fn write_heartbeats(parts: RouterParts) {
     }
 }
 
-/// Frees the database of an abandoned cluster. Returns when this router is a member of any cluster.
+/// Deletes the bootstrap marker of an abandoned cluster, so that a new one can bootstrap. Returns once this router is a cluster member.
 pub async fn release_abandoned_database(parts: RouterParts) {
     let mut unchanged: Option<(Signs, Instant)> = None;
     loop {
@@ -50,7 +50,7 @@ pub async fn release_abandoned_database(parts: RouterParts) {
             Some((before, since)) if *before == signs && since.elapsed() < SILENCE => {}
             Some((before, _)) if *before == signs => {
                 tracing::warn!("the database's previous cluster is gone; bootstrapping a new one with the stored data");
-                // Conditional, because another router may have bootstrapped in the meantime.
+                // Delete the marker only if it is unchanged, because another router may have bootstrapped in the meantime.
                 if let Err(error) = parts.store.forget_deployment_secret_if(MARK, &signs.cluster).await {
                     tracing::warn!(%error, "cannot release the database; retrying");
                 }
@@ -61,7 +61,7 @@ pub async fn release_abandoned_database(parts: RouterParts) {
     }
 }
 
-/// The database's record of its cluster, and that cluster's latest heartbeat.
+/// The bootstrap marker in the database, and the latest heartbeat of the cluster that wrote it.
 #[derive(PartialEq, Eq)]
 struct Signs {
     cluster: Vec<u8>,
@@ -71,7 +71,7 @@ struct Signs {
 impl Signs {
     /// `None` if the database belongs to no cluster.
     async fn read(parts: &RouterParts) -> Result<Option<Self>, StoreError> {
-        // Fails at once where reads would wait out an outage, which must not count as silence.
+        // Ping first. It fails at once during a database outage, whereas reads would retry and make the outage look like a dead cluster.
         vesta_engine::Store::ping(&*parts.store).await?;
         let Some(cluster) = parts.store.find_deployment_secret(MARK).await? else { return Ok(None) };
         Ok(Some(Self { cluster, heartbeat: parts.store.find_deployment_secret(HEARTBEAT).await? }))

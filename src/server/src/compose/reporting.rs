@@ -1,4 +1,4 @@
-//! A connection manager's part in administration: it reports to the routers, and applies their answers.
+//! Sends a connection manager's periodic status report to the routers, and applies the settings, bans and commands that they return.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ use super::engine::EngineBuilder;
 use super::{Roles, manager};
 use crate::config::{LiveSettings, Settings, runtime};
 
-/// The interval until the first settings have arrived.
+/// The report interval at start-up, until the run-time settings have arrived.
 const FIRST_INTERVAL: Duration = Duration::from_millis(100);
 
 pub struct Reporter {

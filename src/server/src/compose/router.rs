@@ -179,7 +179,8 @@ pub async fn forget_cluster(settings: &Settings, data: &Path) -> Result<(), Comp
     Ok(())
 }
 
-/// Reports how far promise P1 holds with this database's settings (D4): in a metric, and in the log whenever that changes.
+/// Periodically checks whether the database's settings keep committed writes through a crash and a failover (promise P1, decision D4).
+/// Reports the result in a metric, and logs it when it changes.
 async fn watch_durability(store: Arc<SqlStore>, note: Arc<RwLock<String>>, metrics: Arc<RouterMetrics>) {
     loop {
         if let Ok(Durability { crash, failover, note: text }) = store.durability_note().await {

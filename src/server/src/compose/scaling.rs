@@ -63,7 +63,7 @@ impl StatefulSet {
             return Ok(false);
         }
         order(parts, ClusterCommand::Resize { size: size_of(&ordinals) }).await?;
-        // The size alone would let a scale-up cancel the removal, although this pod cannot stop terminating.
+        // Decommission explicitly: with only a resize, a later scale-up would cancel the removal although this pod is terminating.
         order(parts, ClusterCommand::Decommission { router: name.clone() }).await?;
         Ok(true)
     }
@@ -90,7 +90,7 @@ pub async fn finish_leaving(parts: &RouterParts, statefulset: Option<&StatefulSe
     }
 }
 
-/// The cluster ends this wait by removing the router, which cancels it.
+/// Waits while this router is leaving the cluster. Its removal cancels the router, and with it this future.
 async fn wait_while_leaving(parts: &RouterParts, statefulset: Option<&StatefulSet>) {
     let router = &parts.router;
     let is_surplus = match statefulset {

@@ -1,4 +1,4 @@
-//! The web listener's configuration, from the server's. `vesta serve` has defaults here that a cluster's nodes do not have.
+//! Derives the web listener's configuration from the server's settings. `vesta serve` has defaults that a cluster's nodes lack.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -22,6 +22,8 @@ fn listeners(settings: &Settings, roles: Roles) -> (Vec<SocketAddr>, Vec<SocketA
     }
 }
 
+/// Builds the web listener's configuration.
+///
 /// # Errors
 /// The S3 secret cannot be read.
 pub fn config(settings: &Settings, data: &Path, roles: Roles) -> Result<WebConfig, ConfigError> {
@@ -54,7 +56,7 @@ fn storage(settings: &Settings, data: &Path) -> Result<Storage, ConfigError> {
     })
 }
 
-/// The file storage for exports, erasure and copies. A router may know only the bucket's name, or not have the directory.
+/// Opens the storage of uploaded files for exports, erasure and copies. Fails on a router that lacks bucket access or the directory.
 pub fn files(settings: &Settings, data: &Path) -> vesta_migration::personal::Files {
     match storage(settings, data).map_err(|error| error.to_string())? {
         Storage::S3(S3Config { endpoint: None, region: None, credentials: None, .. }) => {
@@ -100,7 +102,7 @@ pub fn upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<Str
     }
 }
 
-/// The URL for files in sessions from the HTTP listener, if that is on the user's own machine.
+/// The upload URL for sessions on the plain HTTP listener. Set only for `vesta serve` on `localhost` without a public URL.
 pub fn plain_upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
     let is_local = roles == Roles::All && domain == "localhost" && settings.web.public_url.is_none();
     listeners(settings, roles).0.first().filter(|_| is_local).map(|http| format!("http://localhost:{}/", http.port()))
@@ -118,7 +120,7 @@ pub fn certificate(settings: &Settings) -> Option<HostCertificate> {
     Some(HostCertificate { host: own_name(settings)?, certificate, key })
 }
 
-/// The certificates to order.
+/// The ACME configuration, with the DNS names that need a certificate. `None` if ACME is disabled.
 pub fn acme(settings: &Settings) -> Option<AcmeConfig> {
     let Settings { acme, web, .. } = settings;
     let hosts = settings.hosts.iter().filter(|host| host.certificate.is_none()).flat_map(|host| {
@@ -129,7 +131,7 @@ pub fn acme(settings: &Settings) -> Option<AcmeConfig> {
         let others = crate::config::peers::service_domains(&modules, &host.domain).into_iter().chain(components);
         std::iter::once(host.domain.clone()).chain(others.filter(|_| settings.federation.is_enabled()))
     });
-    // Without an HTTPS listener, a proxy has that name's certificate.
+    // Without an HTTPS listener, a reverse proxy terminates TLS for `web.public_url` and holds that certificate.
     let needs_own = web.certificate.is_none() && web.https.as_ref().is_some_and(|https| !https.is_empty());
     acme.enabled.then(|| AcmeConfig {
         names: hosts.chain(own_name(settings).filter(|_| needs_own)).collect(),

@@ -1,5 +1,4 @@
-//! Listen addresses as people write them: `127.0.0.1:5222`, `[::1]:5222`, `localhost:5222`, and `:5222`, `*:5222` or `5222` for all
-//! interfaces.
+//! Parses listen addresses: `127.0.0.1:5222`, `[::1]:5222`, `localhost:5222`, and `:5222`, `*:5222` or `5222` for all interfaces.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -27,7 +26,7 @@ fn parse<E: Error>(text: &str) -> Result<Address, E> {
     }
 }
 
-/// A key that takes one address. "All interfaces" means IPv4.
+/// Deserializes one listen address. "All interfaces" means IPv4 only.
 pub(super) fn one<'de, D: Deserializer<'de>>(deserializer: D) -> Result<SocketAddr, D::Error> {
     Ok(match parse(&String::deserialize(deserializer)?)? {
         Address::Exact(address) => address,
@@ -39,7 +38,7 @@ pub(super) fn optional<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Opt
     one(deserializer).map(Some)
 }
 
-/// A key that takes a list. "All interfaces" means IPv4 and IPv6.
+/// Deserializes a list of listen addresses. "All interfaces" means IPv4 and IPv6.
 pub(super) fn list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<SocketAddr>, D::Error> {
     let mut addresses = Vec::new();
     for text in Vec::<String>::deserialize(deserializer)? {

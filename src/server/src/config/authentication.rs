@@ -1,4 +1,4 @@
-//! The table `[authentication]`.
+//! The `[authentication]` table of the configuration file.
 
 use std::path::PathBuf;
 
@@ -100,10 +100,10 @@ impl Default for Authentication {
 }
 
 impl Authentication {
-    /// The settings of one virtual host.
+    /// The effective authentication settings of one virtual host, including its overrides.
     ///
     /// # Errors
-    /// Its own table is invalid.
+    /// The host's `authentication` table is invalid.
     pub fn of(settings: &Settings, host: &Host) -> Result<Self, ConfigError> {
         super::load::overridden(&settings.authentication, host.authentication.as_ref(), || {
             format!("hosts.authentication of {}", host.domain)

@@ -1,4 +1,4 @@
-//! Connects the bridges that name no server to this process.
+//! Configures bridges that have no `server` key to connect to this process as components.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::LazyLock;
@@ -8,15 +8,15 @@ use vesta_common::secret::Hidden;
 use super::Settings;
 use super::peers::External;
 
-/// It is the same for each reading of the configuration, and never leaves the process.
+/// The generated component secret of in-process bridges. It stays the same across reloads, and never leaves the process.
 static SECRET: LazyLock<String> = LazyLock::new(vesta_plugins::webhook::new_secret);
 
-/// Whether a bridge works only inside `vesta serve`.
+/// Whether a bridge uses the generated in-process secret, and so can run only inside `vesta serve`.
 pub fn is_local(component: &vesta_bridges::ComponentConfig) -> bool {
     component.secret.as_ref().is_some_and(|it| it.0 == *SECRET)
 }
 
-/// Declares each such bridge as a component, with a listener on loopback unless there is one.
+/// Declares each bridge without a `server` key as an external component. Adds a loopback listener if components have no listener.
 pub(super) fn connect_locally(Settings { bridges, components, hosts, .. }: &mut Settings) {
     for component in bridges.components().filter(|it| it.server.is_none()) {
         if components.listen.is_empty() {

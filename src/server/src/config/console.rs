@@ -1,4 +1,4 @@
-//! The table `[console]`.
+//! The `[console]` table of the configuration file.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -46,7 +46,7 @@ impl Default for Console {
 }
 
 impl Console {
-    /// The warning about a plain listener that other machines can reach.
+    /// A warning for the operator if other machines can reach the console's plaintext listener.
     pub fn plaintext_warning(&self) -> Option<String> {
         let address = self.http.filter(|address| self.enabled && !address.ip().to_canonical().is_loopback())?;
         Some(format!(

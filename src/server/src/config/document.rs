@@ -65,7 +65,7 @@ impl<'a> Node<'a> {
         self.resolve().schema.get("properties").and_then(Value::as_object)
     }
 
-    /// A field.
+    /// The schema of the field `name`, if this node is a table that has it.
     pub fn field(self, name: &str) -> Option<Node<'a>> {
         Some(Node { root: self.root, schema: self.properties()?.get(name)? })
     }

@@ -12,13 +12,13 @@ use tonic::metadata::{AsciiMetadataKey, AsciiMetadataValue, MetadataMap};
 pub struct Headers(Vec<(AsciiMetadataKey, AsciiMetadataValue)>);
 
 impl Headers {
-    /// These headers and those in `text`, which has one `name=value` or `name: value` per line.
+    /// Returns these headers plus those in `text`, which has one `name=value` or `name: value` per line.
     pub(super) fn with_lines(&self, text: &str) -> Result<Self, String> {
         let mut given = BTreeMap::new();
         for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
             let invalid = || format!("line {number} is not a header in the form name=value");
             let (name, value) = line.split_once(['=', ':']).ok_or_else(invalid)?;
-            // The error of `try_from` would quote the name, which is part of a secret if the line lacks a real one.
+            // Check the name here: `try_from` would quote it in its error, and in a malformed line the "name" may be part of a secret.
             name.trim().parse::<AsciiMetadataKey>().map_err(|_| invalid())?;
             given.insert(name.trim().to_owned(), toml::Value::from(value.trim()));
         }
@@ -37,7 +37,7 @@ impl Headers {
         Self::try_from(given?).ok()
     }
 
-    /// Adds the headers to a request's.
+    /// Adds the headers to a request's metadata.
     pub fn add_to(&self, metadata: &mut MetadataMap) {
         for (name, value) in &self.0 {
             metadata.insert(name.clone(), value.clone());

@@ -1,4 +1,4 @@
-//! The configuration as SIGHUP reloads it, and the loop that applies reloadable values.
+//! Holds the current configuration, which SIGHUP reloads, and applies changed values while the server runs.
 
 use std::fmt::Display;
 use std::sync::{Arc, LazyLock};
@@ -73,7 +73,7 @@ impl LiveSettings {
     ) {
         let (mut reloads, mut last_error) = (self.0.subscribe(), None);
         loop {
-            // The timeout is the poll.
+            // Wake on a reload or after the poll interval, whichever comes first.
             let _ = tokio::time::timeout(POLL_INTERVAL, reloads.changed()).await;
             let outcome = read(&self.get()).map_err(|error| error.to_string()).and_then(|value| {
                 if value != current {
@@ -108,7 +108,7 @@ pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<
     fn differences(old: &serde_json::Value, new: &serde_json::Value, path: &str, out: &mut Vec<String>) {
         match old.as_object() {
             _ if old == new || RELOADABLE.contains(&path) => {}
-            // The URL of a server can change, but not whether there is one.
+            // The database and Redis URLs are reloadable, but switching to or from SQLite, or Redis on or off, needs a restart.
             _ if ["storage.url", "redis.url"].contains(&path)
                 && [old, new].iter().all(|it| it.as_str().is_some_and(|it| it != "sqlite")) => {}
             Some(fields) => {

@@ -64,9 +64,9 @@ fn hint(nearest: &Option<String>) -> String {
     nearest.as_ref().map_or_else(String::new, |nearest| format!(": did you mean {nearest:?}?"))
 }
 
-/// Nodes exchange stanzas in batches, in messages of up to 16 MiB.
+/// The upper bound of `limits.stanza`. Nodes exchange stanzas in batches, in messages of up to 16 MiB.
 const STANZA_MAX: u64 = 4 * 1024 * 1024;
-/// The bytes queued for one client are counted in 32 bits.
+/// The upper bound of `limits.send_buffer`. The bytes queued for one client are counted in 32 bits.
 const OUTGOING_MAX: u64 = 1024 * 1024 * 1024;
 
 /// Reads the file, if one is given, and applies the overrides in `environment`.
@@ -281,7 +281,7 @@ pub fn modules_of(
     overridden(common, host.modules.as_ref(), origin)
 }
 
-/// A table with a host's own keys laid over it.
+/// Returns `common` with a host's overrides merged into it.
 pub(super) fn overridden<T: Clone + serde::Serialize + serde::de::DeserializeOwned>(
     common: &T,
     own: Option<&toml::Table>,

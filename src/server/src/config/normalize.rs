@@ -10,7 +10,7 @@ use super::quantity::Size;
 pub(super) fn normalize(table: &mut toml::Table, node: Node) {
     let root = Node { root: node.root, schema: node.root };
     for (key, value) in table.iter_mut() {
-        // A host's own tables have the keys of the top-level ones.
+        // A host's `modules` and `authentication` tables use the schema of the top-level ones.
         let parent = if key == "modules" || key == "authentication" { root } else { node };
         if let Some(field) = parent.field(key) {
             normalize_value(key, value, field);
@@ -22,7 +22,7 @@ fn normalize_value(key: &str, value: &mut Value, field: Node) {
     if field.has_type("array") && !value.is_array() {
         *value = Value::Array(match &*value {
             Value::String(text) => {
-                // Lines allow items that contain commas, such as DNs.
+                // Split at line breaks if there are any, so that items such as LDAP DNs can contain commas.
                 text.split(if text.contains('\n') { '\n' } else { ',' })
                     .map(str::trim)
                     .filter(|item| !item.is_empty())

@@ -1,4 +1,4 @@
-//! The tables `[federation]` and `[components]`.
+//! The `[federation]` and `[components]` tables of the configuration file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -85,7 +85,7 @@ impl Default for Federation {
 }
 
 impl Federation {
-    /// Whether there is a listener.
+    /// Whether federation is enabled, which it is if it has a listener.
     pub fn is_enabled(&self) -> bool {
         !self.starttls.is_empty() || !self.direct_tls.is_empty()
     }

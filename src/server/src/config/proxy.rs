@@ -1,4 +1,4 @@
-//! The table `[proxy]`.
+//! The `[proxy]` table of the configuration file.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 

@@ -1,4 +1,4 @@
-//! Lays the hosts and settings that administrators change at run time under the configuration file, which wins.
+//! Merges the configuration file with the hosts and settings that administrators store at run time. The file takes precedence.
 
 use std::sync::LazyLock;
 
@@ -23,7 +23,7 @@ const GLOBAL_KEYS: [&str; 8] = [
     "authentication.scram_iterations",
     "telemetry.log",
 ];
-/// Parts of keys that only the file may set: secrets, and what stored data depends on.
+/// Only the file may set a key that contains one of these substrings. Such keys hold secrets, or stored data depends on them.
 const FILE_ONLY: [&str; 4] = ["secret", "_file", "subdomain", "shared_state"];
 
 /// Whether a domain can have its own value of a key.
@@ -33,7 +33,7 @@ fn is_per_host(key: &str) -> bool {
 
 static SCHEMA: LazyLock<serde_json::Value> = LazyLock::new(schema);
 
-/// The changeable keys, with their documentation.
+/// The keys that can change at run time, with their documentation.
 static KEYS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let describe = |path: Vec<String>| {
         let (key, node) = (path.join("."), path.iter().try_fold(root(), |node, name| node.field(name))?);
@@ -50,7 +50,7 @@ fn root() -> Node<'static> {
     Node { root: &SCHEMA, schema: &SCHEMA }
 }
 
-/// The table that a configuration was read from. It is not compared and not printed, because it may hold secrets.
+/// The keys that the file and the environment set explicitly. Ignored by `PartialEq` and hidden by `Debug`, as they may hold secrets.
 #[derive(Clone, Default)]
 pub struct Explicit(pub(super) Table);
 
@@ -91,7 +91,7 @@ fn set_if_missing(table: &mut Table, key: &str, value: &str) {
     }
 }
 
-/// Adds a row to its list in `[plugins]`, unless the file has an entry of that name.
+/// Adds a stored plug-in, webhook or rule to its list in `[plugins]`, unless the file has an entry of that name.
 fn append_plugin(table: &mut Table, entry: &Entry) -> Result<(), String> {
     let value: Value = serde_json::from_str(&entry.value).map_err(|error| format!("{}: {error}", entry.scope))?;
     if let Value::Table(plugins) = table.entry("plugins").or_insert(Value::Table(Table::new()))
@@ -103,13 +103,13 @@ fn append_plugin(table: &mut Table, entry: &Entry) -> Result<(), String> {
     Ok(())
 }
 
-/// The file's own table of a host.
+/// The `[[hosts]]` table of `domain` in the configuration file.
 fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Table> {
     file.explicit.0.get("hosts")?.get(file.hosts.iter().position(|host| host.domain == domain)?)?.as_table()
 }
 
-/// The configuration that results from the file and the rows. Rows with unknown keys are ignored, because a newer node may have
-/// written them.
+/// Merges the file with the stored run-time settings in `entries`. Entries with unknown keys are ignored, because a newer node may
+/// have written them.
 ///
 /// # Errors
 /// The result is invalid.
@@ -142,7 +142,7 @@ pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
     validate(Settings { explicit: file.explicit.clone(), ..settings }).map_err(|error| error.to_string())
 }
 
-/// The changeable settings of one domain, or those for all. `effective` is the [`overlay`] of `file` and `entries`.
+/// Lists the run-time settings of one domain, or the global ones. `effective` is the [`overlay`] of `file` and `entries`.
 ///
 /// # Errors
 /// The domain's modules are misconfigured.

@@ -1,4 +1,4 @@
-//! The tables `[web]`, `[files]` and `[acme]`.
+//! The `[web]`, `[files]` and `[acme]` tables of the configuration file.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -109,7 +109,7 @@ impl Default for Acme {
 /// Parses an `http` or `https` URL that paths can be appended to.
 ///
 /// # Errors
-/// It is not one. The error names `key`.
+/// `text` is not such a URL. The error names `key`.
 pub fn base_url(key: &'static str, text: &str) -> Result<Url, ConfigError> {
     let is_base = |url: &Url| matches!(url.scheme(), "http" | "https") && url.query().or(url.fragment()).is_none();
     Url::parse(text.trim()).ok().filter(is_base).ok_or_else(|| ConfigError::Invalid {

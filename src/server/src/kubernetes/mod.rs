@@ -87,7 +87,7 @@ impl Api {
     fn request(&self, method: Method, path: &[&str]) -> Result<RequestBuilder, ApiError> {
         let mut url = self.base.clone();
         url.path_segments_mut().expect("an https URL has a path").pop_if_empty().extend(path);
-        // The kubelet rotates the token.
+        // Read the token for each request, because the kubelet rotates it.
         Ok(self.client.request(method, url).bearer_auth(account_file("token")?.trim()))
     }
 

@@ -15,12 +15,12 @@ use crate::config::settings::{OtlpProtocol, Telemetry};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const QUEUE: usize = 2_048;
-/// The SDK allocates its queue at once.
+/// Limits the configurable queue size, because the SDK allocates the whole queue up front.
 const QUEUE_MAX: usize = 1 << 20;
 const GRPC_PORT: u16 = 4317;
 const HTTP_PORT: u16 = 4318;
 
-/// What is exported, and where to.
+/// The resolved OTLP export settings for traces, metrics and logs.
 #[derive(Debug)]
 pub struct Export {
     pub(super) traces: Option<Destination>,
@@ -35,10 +35,10 @@ pub struct Export {
     pub warnings: Vec<String>,
 }
 
-/// Where one signal goes.
+/// The OTLP endpoint and connection options of one signal (traces, metrics or logs).
 #[derive(Clone, Debug)]
 pub(super) struct Destination {
-    /// For HTTP, with the signal's path.
+    /// The endpoint. For HTTP it includes the signal's path, such as `/v1/logs`.
     pub(super) url: Url,
     pub(super) protocol: OtlpProtocol,
     pub(super) headers: Headers,
@@ -100,7 +100,7 @@ struct Variables {
 }
 
 impl Variables {
-    /// A variable's value. The warning does not show it, because it may be a secret.
+    /// Parses a variable, or records a warning if it is invalid. The warning omits the value, which may be a secret.
     fn get<T>(&mut self, name: &str, expected: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
         let value = parse(self.values.get(name)?.trim());
         if value.is_none() {

@@ -24,7 +24,7 @@ use crate::config::settings::LogFormat;
 /// [`super::signal`] reports the problem once.
 pub(super) fn filter(directives: &str) -> Result<EnvFilter, ParseError> {
     let mut filter = EnvFilter::builder().parse(directives)?.add_directive("opentelemetry=off".parse()?);
-    // The Raft log's storage engine reports routine work at the info level. Naming it in the directives shows that.
+    // The Raft log's storage engine logs routine work at the info level. Hide that unless the directives name its crates.
     if filter.max_level_hint().is_none_or(|level| level > LevelFilter::WARN) {
         for library in ["fjall", "lsm_tree", "sfa"].into_iter().filter(|library| !directives.contains(library)) {
             filter = filter.add_directive(format!("{library}=warn").parse()?);
@@ -36,7 +36,7 @@ pub(super) fn filter(directives: &str) -> Result<EnvFilter, ParseError> {
 /// Replaces the directives of a filter that is in use.
 pub(super) type FilterHandle = reload::Handle<EnvFilter, Registry>;
 
-/// The events that pass both [`filter`] and `wanted`. Spans are only for traces, and cost one comparison if no receiver is set.
+/// A filter for events that pass both [`filter`] and `wanted`. It rejects spans, which then cost one comparison unless they are exported.
 pub(super) fn events(
     directives: &str,
     wanted: fn(&Metadata<'_>) -> bool,
@@ -77,7 +77,7 @@ impl<'writer> FormatFields<'writer> for HarmlessFields {
     }
 }
 
-/// A writer of escaped lines.
+/// A writer that escapes control characters in each log line.
 struct HarmlessLines<W>(W);
 
 impl<'writer, W: MakeWriter<'writer>> MakeWriter<'writer> for HarmlessLines<W> {

@@ -52,7 +52,7 @@ impl MetricsExport {
         Self { connection, resource: resource.into(), registry, signal, start: now() }
     }
 
-    /// Exports immediately, then at the interval `every`, and once more when `stop` is cancelled.
+    /// Exports immediately, then every `interval`, and once more when `stop` is cancelled.
     pub(super) async fn run(self, every: Duration, stop: CancellationToken) {
         let mut timer = tokio::time::interval(every);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -101,7 +101,7 @@ pub fn start(settings: &Settings, roles: Roles) -> Result<Telemetry, TelemetryEr
 /// Checks a value of `telemetry.log`.
 ///
 /// # Errors
-/// It is invalid.
+/// `directives` is not a valid log filter.
 pub fn check_log_level(directives: &str) -> Result<(), TelemetryError> {
     Ok(logs::filter(directives).map(drop)?)
 }

@@ -1,7 +1,7 @@
 //! The export pipelines of spans, log records and metrics.
 //!
-//! Spans and log records go through the SDK's batch processors, each with its own thread. Metrics are sent by a task. Events of the
-//! libraries that the export uses stay on stderr, or each export would cause the next.
+//! Spans and log records go through the SDK's batch processors, each with its own thread. Metrics are sent by a task. Log events from
+//! the exporter's own libraries go only to stderr, because otherwise each export would trigger another.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -104,7 +104,7 @@ impl Otlp {
         }))
     }
 
-    /// The layer that exports the events that are logged.
+    /// The layer that exports log events over OTLP.
     pub(super) fn log_layer(
         &self,
         directives: &str,
@@ -137,14 +137,14 @@ impl Otlp {
         }
     }
 
-    /// Flushes all signals, for `limit` at most.
+    /// Flushes all signals, waiting for at most `timeout`.
     pub(super) async fn end(self, limit: Duration) {
         self.stop.cancel();
         self.tasks.close();
         let Self { spans, logs, tasks, .. } = self;
         let (metrics, spans, logs) = tokio::join!(
             tokio::time::timeout(limit, tasks.wait()),
-            // These block until their threads end.
+            // The providers' shutdown calls block until their export threads end.
             tokio::task::spawn_blocking(move || spans.map_or(Ok(()), |spans| spans.shutdown_with_timeout(limit))),
             tokio::task::spawn_blocking(move || logs.map_or(Ok(()), |logs| logs.shutdown_with_timeout(limit))),
         );

@@ -26,7 +26,7 @@ pub static QUEUES: [&Queue; 2] = [&SPANS, &LOGS];
 /// The export counters. They are global because telemetry, like logging, is process-wide.
 pub(super) static METRICS: LazyLock<ExportMetrics> = LazyLock::new(ExportMetrics::default);
 
-/// A label: traces, metrics, logs or stderr.
+/// The `signal` label of the export counters: traces, metrics, logs or stderr.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct BySignal {
     signal: &'static str,
@@ -66,7 +66,7 @@ pub(super) struct Signal {
     name: &'static str,
     /// The receiver's address, for log messages.
     receiver: String,
-    /// How many items may wait.
+    /// The maximum number of queued items.
     pub(super) limit: usize,
     queue: &'static Queue,
     waiting: AtomicUsize,

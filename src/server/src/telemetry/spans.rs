@@ -1,4 +1,4 @@
-//! Turns the spans of messages and logins into the SDK's, and passes them to the processor that `tracing`'s spans also use.
+//! Converts message and login spans to OpenTelemetry SDK spans, and passes them to the processor that also exports `tracing` spans.
 
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -12,7 +12,7 @@ use vesta_telemetry::{FinishedSpan, Value};
 
 use super::signal::Bounded;
 
-/// A batch processor with several owners.
+/// A batch span processor that the message tracer and the SDK's tracer provider share.
 #[derive(Clone, Debug)]
 pub(super) struct SharedProcessor(Arc<Bounded<BatchSpanProcessor>>);
 

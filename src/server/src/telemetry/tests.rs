@@ -32,7 +32,7 @@ use super::*;
 pub(super) struct Lines(Arc<Mutex<Vec<u8>>>);
 
 impl Lines {
-    /// All that was logged.
+    /// Returns the captured log output.
     pub(super) fn text(&self) -> String {
         String::from_utf8(self.0.lock().expect("no writer has panicked").clone()).expect("text")
     }
@@ -56,11 +56,11 @@ impl MakeWriter<'_> for Lines {
     }
 }
 
-/// An OTLP receiver that keeps what it gets.
+/// An OTLP receiver that records the data it receives.
 #[derive(Clone, Default)]
 pub(super) struct Sink(Arc<Mutex<Received>>);
 
-/// What a [`Sink`] got.
+/// The data that a [`TestReceiver`] has received.
 #[derive(Default)]
 pub(super) struct Received {
     pub(super) resources: Vec<Resource>,

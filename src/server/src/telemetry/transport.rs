@@ -27,19 +27,19 @@ use crate::config::headers::Headers;
 use crate::config::settings::OtlpProtocol;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a receiver that owes an answer may be silent before it is pinged, and then how long it has to respond.
+/// The HTTP/2 keepalive interval while a request is pending, and also the timeout of each keepalive ping.
 const PING: Duration = Duration::from_secs(4);
 
 /// The headers from the configuration, which are reloaded. Clones share them.
 pub(super) type SharedHeaders = Arc<RwLock<Headers>>;
 
-/// The connection of one signal.
+/// The connection over which one signal (traces, metrics or logs) is exported.
 #[derive(Clone, Debug)]
 pub(super) struct Connection {
     pub(super) destination: Destination,
     pub(super) transport: Transport,
     headers: SharedHeaders,
-    /// The SDK exports from threads of its own, which have no runtime.
+    /// The runtime that sends HTTP requests. The SDK exports from its own threads, which have no Tokio runtime.
     runtime: Handle,
 }
 
@@ -135,11 +135,11 @@ fn channel(destination: &Destination) -> Result<Channel, HttpError> {
 }
 
 fn client(destination: &Destination) -> Result<reqwest::Client, HttpError> {
-    // A redirect would take the headers' secrets to another host.
+    // Never follow redirects, which would send the secret headers to another host.
     let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
     let mut builder = builder.connect_timeout(CONNECT_TIMEOUT).timeout(destination.timeout);
     if destination.url.scheme() == "http" {
-        // The system may have no CA certificates.
+        // Plain HTTP needs no CA certificates, and the system may have none to load.
         return Ok(builder.tls_certs_only([]).build()?);
     }
     if let Some(ca) = &destination.ca {

@@ -26,7 +26,7 @@ pub(super) struct Recorder;
 impl<S: Subscriber> Layer<S> for Recorder {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let mut text = String::new();
-        // A field that cannot be formatted leaves the text before it.
+        // If a field cannot be formatted, keep the text written so far.
         let _ = DefaultFields::new().format_fields(Writer::new(&mut text), event);
         let (level, message) =
             (event.metadata().level().as_str().to_lowercase(), text.chars().take(CHARS_MAX).collect());

@@ -1,4 +1,4 @@
-//! Plug-ins, webhooks and rules. Each entry is one row of the run-time settings, so a change reaches all nodes within seconds.
+//! Commands that manage plug-ins, webhooks and rules. Each is one row of the run-time settings, which reach all nodes within seconds.
 
 mod plugins;
 mod rules;
@@ -18,7 +18,7 @@ pub(super) fn register(registry: &mut Registry) {
     rules::register(registry);
 }
 
-/// One list of `[plugins]`.
+/// One of the lists in `[plugins]`: gRPC plug-ins, webhooks or rules.
 trait List {
     /// One of [`crate::settings::PLUGIN_LISTS`].
     const KEY: &str;
@@ -66,7 +66,7 @@ async fn save<L: List>(call: &Call, name: &str, entry: Input) -> Result<()> {
     call.put_entry(&scope::<L>(name), L::KEY, Some(&Value::from(entry).to_string())).await
 }
 
-/// A form as an entry, without its empty fields.
+/// Converts a form to its name and an entry to store, omitting null fields.
 fn entry_of(form: &impl Serialize) -> Result<(String, Input)> {
     let Ok(Value::Object(mut entry)) = serde_json::to_value(form) else {
         return Err(invalid("the input is not an object"));
@@ -84,7 +84,7 @@ async fn add<L: List>(call: &Call, form: impl Serialize) -> Result<String> {
     Ok(format!("Added the {} {name}.", L::NOUN))
 }
 
-/// Changes the fields of an entry that `form` has. An empty text removes one, unless that is its value.
+/// Updates the fields that `form` sets. An empty string removes a field, unless the field's value is already the empty string.
 async fn update<L: List>(call: &Call, form: impl Serialize) -> Result<String> {
     let (name, fields) = entry_of(&form)?;
     let mut entry = existing::<L>(call, &name).await?;
@@ -123,7 +123,7 @@ async fn remove<L: List>(call: Call, Named { name }: Named) -> Result<Done> {
     done(format!("Removed the {} {name}.", L::NOUN))
 }
 
-/// Writes a password field's real value, for the stored entry.
+/// Serializes a password field's real value instead of redacting it, so that the entry can be stored.
 fn expose<S: serde::Serializer>(
     secret: &Option<crate::types::Password>,
     serializer: S,

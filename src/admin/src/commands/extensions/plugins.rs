@@ -1,4 +1,4 @@
-//! gRPC plug-ins.
+//! Commands that manage gRPC plug-ins.
 
 use std::collections::BTreeMap;
 

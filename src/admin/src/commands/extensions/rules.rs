@@ -1,4 +1,4 @@
-//! Built-in rules.
+//! Commands that manage the built-in stanza filter rules.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -87,7 +87,7 @@ async fn replace_rule(call: Call, form: Form) -> Result<Done> {
     replace::<Rules>(call, form).await
 }
 
-/// A rule with a mistyped group would silently match nobody.
+/// Checks that the groups named in a rule exist. A rule with a mistyped group would silently match nobody.
 async fn check_groups<A>(call: &Call, form: &Form<A>) -> Result<()> {
     for party in [form.senders.clone().unwrap_or_default(), form.recipients.clone().unwrap_or_default()].concat() {
         let Some((name, domain)) = party.trim().strip_prefix("group:").and_then(|it| it.rsplit_once('@')) else {

@@ -1,4 +1,4 @@
-//! Webhooks and their deliveries.
+//! Commands that manage webhooks and their deliveries.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -59,7 +59,7 @@ pub(super) fn register(registry: &mut Registry) {
     );
 }
 
-/// What a creation answers in place of a secret that it was given. That answer may be sent back in an update.
+/// `webhook.add` returns this in place of a secret that the caller supplied. An update that sends it back keeps the secret.
 const AS_GIVEN: &str = "(as given)";
 
 struct Webhooks;

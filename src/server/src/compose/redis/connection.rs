@@ -23,7 +23,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_millis(700);
 /// After a network outage, TCP's backoff would keep an old connection silent for about as long again.
 const TCP_USER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A connection. Clones share it.
+/// A connection to a Redis primary or a Redis Cluster. Clones share it.
 #[derive(Clone)]
 pub(super) enum Connection {
     Primary(MultiplexedConnection),
@@ -33,7 +33,7 @@ pub(super) enum Connection {
 /// An attempt to connect. It is shared, so that it goes on when a caller stops waiting.
 type Attempt = Shared<BoxFuture<'static, RedisResult<Connection>>>;
 
-/// Hands out the current connection.
+/// Connects to Redis on demand and caches the connection.
 pub(super) struct Connector(Mutex<(Target, Option<Attempt>)>);
 
 impl Connector {
@@ -77,7 +77,7 @@ async fn connect(target: Target) -> RedisResult<Connection> {
     let mut attempts = Vec::new();
     for seed in &target.seeds {
         match &target.sentinel_master {
-            // Sentinels have either no password or that of the data nodes.
+            // A sentinel has either no password or the data nodes' password, so try both.
             Some(master) => {
                 attempts.push(through_sentinel(seed, RedisConnectionInfo::default(), master).boxed());
                 if seed.redis_settings().password().is_some() {
@@ -99,7 +99,7 @@ async fn directly(seed: &ConnectionInfo, all: &[ConnectionInfo]) -> RedisResult<
     let mut connection = open(Client::open(seed.clone().set_tcp_settings(tcp()))?).await?;
     let info: String = match redis::cmd("INFO").query_async(&mut connection).await {
         Ok(info) => info,
-        // An ACL or a proxy may forbid INFO. Then this counts as a primary.
+        // An ACL or a proxy may forbid INFO. In that case, treat the server as a primary.
         Err(error) if error.code().is_some() => String::new(),
         Err(error) => return Err(error),
     };

@@ -82,7 +82,8 @@ impl fmt::Debug for RedisReputation {
 }
 
 impl RedisReputation {
-    /// For the connection manager `name`. Connects on first use. Failed logins expire `forgotten_after` the first one.
+    /// Creates the store of the connection manager `name`, which connects on first use. A counter of failed logins expires
+    /// `failure_ttl` after the first failure.
     ///
     /// # Errors
     /// The URL is invalid.
@@ -99,7 +100,7 @@ impl RedisReputation {
     }
 }
 
-/// A call of a script. It sends the script itself, because SCRIPT LOAD in a cluster needs every node to be up.
+/// Builds an EVAL command. It carries the whole script, because SCRIPT LOAD in a Redis Cluster needs every node to be up.
 fn eval(script: &str, keys: &[String]) -> redis::Cmd {
     let mut command = redis::cmd("EVAL");
     command.arg(script).arg(keys.len()).arg(keys);

@@ -6,7 +6,7 @@ use crate::config::secrets::Credentials;
 
 const SENTINEL_PORT: u16 = 26379;
 
-/// Where Redis is.
+/// The Redis servers to connect to.
 #[derive(Clone)]
 pub(super) struct Target {
     /// The listed servers. Each carries the user, password and database number of the data nodes.
@@ -15,7 +15,7 @@ pub(super) struct Target {
     pub sentinel_master: Option<String>,
 }
 
-/// The error never contains the URL, which may hold a password.
+/// Parses the Redis URL. The error never contains the URL, which may hold a password.
 pub(super) fn parse(credentials: &Credentials) -> Result<Target, String> {
     let Some((scheme, rest)) = credentials.url.split_once("://") else {
         return single(&credentials.url, credentials).map(|seed| Target { seeds: vec![seed], sentinel_master: None });
