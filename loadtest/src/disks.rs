@@ -21,7 +21,7 @@ fn written_to(disk: &Path) -> Option<u64> {
     Some(sectors_written(&fs::read_to_string(disk.join("stat")).ok()?)? * SECTOR_BYTES)
 }
 
-/// The seventh number of a disk's `stat`.
+/// Parses the number of sectors written, which is the seventh field of a disk's `stat` file.
 fn sectors_written(stat: &str) -> Option<u64> {
     stat.split_whitespace().nth(6)?.parse().ok()
 }

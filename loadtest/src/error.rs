@@ -35,7 +35,7 @@ pub enum Error {
     File {
         /// The file.
         path: PathBuf,
-        /// Why not.
+        /// The underlying I/O error.
         reason: std::io::Error,
     },
     /// A system operation failed.
@@ -43,7 +43,7 @@ pub enum Error {
     System {
         /// The operation.
         what: &'static str,
-        /// Why not.
+        /// The underlying I/O error.
         reason: std::io::Error,
     },
 }

@@ -46,7 +46,7 @@ pub async fn get_token(target: &Target, account: &Account, device: usize) -> Res
     token.ok_or_else(|| Error::Usage(format!("the server issues no token for {}", MECHANISM.name())))
 }
 
-/// Connects and resumes. Returns the stream, and how many stanzas the server has handled or why it has refused.
+/// Connects and resumes. Returns the stream, with the server's count of handled stanzas or its refusal.
 ///
 /// # Errors
 /// The server can't be reached, or refuses the token.

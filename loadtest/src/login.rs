@@ -94,7 +94,7 @@ pub async fn authenticate(
     }
 }
 
-/// The stream's header.
+/// The opening stream header for the target's domain.
 pub fn header(target: &Target) -> String {
     format!(
         "<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' \
@@ -120,7 +120,7 @@ async fn plain(stream: &mut Stream, account: &Account) -> Result<(), Error> {
     sasl(stream, "success").await.map(drop)
 }
 
-/// RFC 5802 §5, without channel binding.
+/// Authenticates with SCRAM (RFC 5802 §5), without channel binding.
 async fn scram(stream: &mut Stream, account: &Account, hash: Hash) -> Result<Salted, Error> {
     let first = format!("n={},r={}", account.name, nonce());
     send_auth(stream, Mechanism::Scram { hash, plus: false }.name(), &format!("n,,{first}")).await?;

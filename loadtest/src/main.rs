@@ -3,12 +3,12 @@
 //! | file | subject |
 //! |---|---|
 //! | [`command`] | the command line, with one file per scenario |
-//! | [`crew`] | runs a scenario in one or more processes, and takes readings at barriers |
+//! | [`workers`] | runs a scenario in one or more processes, and takes readings at barriers |
 //! | [`target`] | the server's address, and connections to it from many source addresses |
 //! | [`login`] | cheap stream negotiation |
 //! | [`account`] | the file of accounts, with precomputed keys |
 //! | [`contacts`] | users with rosters |
-//! | [`management`] | stream management (XEP-0198) |
+//! | [`stream_management`] | stream management (XEP-0198) |
 //! | [`probe`] | messages that carry a number and a timestamp, detected in raw bytes |
 //! | [`pair`] | two connections, one of which writes probes to the other |
 //! | [`schedule`], [`ticker`] | open-loop load: the send schedule, and a high-resolution timer |

@@ -73,11 +73,11 @@ pub struct Counter {
 
 /// The result of matching at a `<`.
 enum Found {
-    /// A message's end.
+    /// The end tag of a message.
     Message,
-    /// `<r/>`.
+    /// An ack request, `<r/>`.
     Request,
-    /// `<a/>`, with its count.
+    /// An ack, `<a/>`, with its count.
     Answer(Option<u32>),
     /// A possible match that needs more bytes.
     Incomplete,
@@ -137,7 +137,7 @@ fn look(bytes: &[u8]) -> Found {
     if is_beginning { Found::Incomplete } else { Found::Other }
 }
 
-/// The attribute `h` of a tag.
+/// Parses the `h` attribute of an ack's tag.
 fn handled(tag: &[u8]) -> Option<u32> {
     let digits = tag.get(memmem::find(tag, b" h=")? + 4..)?;
     let end = digits.iter().position(|digit| !digit.is_ascii_digit()).unwrap_or(digits.len());
@@ -150,7 +150,7 @@ mod tests {
 
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-    /// Runs `ask` on an established stream whose server sends `says`.
+    /// Runs `operation` on an established stream whose server sends `server_reply`. Returns its result and the text that it sent.
     async fn told<T>(says: &str, ask: impl AsyncFnOnce(&mut Stream) -> Result<T, Error>) -> (Result<T, Error>, String) {
         let config = vesta_client::Config::new("juliet@localhost", "").expect("a JID");
         let (client, mut server) = tokio::io::duplex(4096);

@@ -31,12 +31,12 @@ const BATCH_MAX: u64 = 8;
 /// The name of the latency from sending a message to its ack.
 pub const ACKNOWLEDGED: &str = "acknowledged";
 
-/// When the next message may be sent.
+/// Decides when a pair may send its next message.
 #[derive(Clone, Copy, Debug)]
 pub enum Pace {
-    /// When fewer than this many messages are in flight.
+    /// Closed loop: send when fewer than this many messages are in flight.
     Window(u64),
-    /// At its scheduled time.
+    /// Open loop: send each message at its scheduled time.
     Schedule(Turn),
 }
 

@@ -38,7 +38,7 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Messages to one recipient, of `bytes` bytes on the wire, or as short as they can be.
+    /// A writer of chat messages to one recipient, each padded to at least `bytes` bytes on the wire.
     pub fn messages(to: &str, bytes: usize) -> Self {
         Self::of_type("chat", to, bytes)
     }
@@ -48,7 +48,7 @@ impl Writer {
         Self::of_type("groupchat", room, bytes)
     }
 
-    /// Requests that publish an item to a pubsub node, likewise.
+    /// Like `messages`, but requests that publish an item to a pubsub node.
     pub fn to_node(service: &str, node: &str, bytes: usize) -> Self {
         let open = format!(
             "<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='{node}'><item><probe xmlns='urn:vesta:loadtest'>"
@@ -72,7 +72,7 @@ impl Writer {
         Self { before_id: before_id.into_bytes(), mark, after }
     }
 
-    /// Presence broadcasts to all contacts.
+    /// A writer of presence stanzas that are broadcast to all contacts.
     pub fn presences() -> Self {
         Self { before_id: b"<presence id='".to_vec(), mark: STATUS.clone(), after: b"</status></presence>".to_vec() }
     }
@@ -112,7 +112,7 @@ impl Reader {
         Self { mark, finder: Finder::new(mark), rest: Vec::new() }
     }
 
-    /// Scans a chunk and calls `found` for each probe in it.
+    /// Scans a chunk and calls `on_probe` for each probe in it.
     pub fn take(&mut self, piece: &[u8], mut found: impl FnMut(Probe)) {
         let joined;
         let bytes = match self.rest.is_empty() {

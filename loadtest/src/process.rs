@@ -12,7 +12,7 @@ use crate::error::Error;
 /// The unit of `utime` and `stime` (USER_HZ), which is independent of the kernel's own tick rate.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// Whose use is measured.
+/// The processes whose resource usage is measured.
 #[derive(Clone, Debug, Default, Args)]
 pub struct Processes {
     /// A process of the server (or of its database), by its id; its child processes count too. May be given several times: the

@@ -66,7 +66,7 @@ impl Progress {
         }
     }
 
-    /// Calls `tell` with a snapshot every second, forever.
+    /// Calls the callback with a snapshot every second, forever.
     pub async fn tell(&self, mut tell: impl FnMut(Snapshot)) -> Infallible {
         let mut interval = tokio::time::interval(INTERVAL);
         loop {
@@ -86,7 +86,7 @@ impl Snapshot {
         }
     }
 
-    /// `logging in: 1200 of 19500 (512/s), 7 s`
+    /// Formats the status line, such as `logging in: 1200 of 19500 (512/s), 7 s`.
     fn text(&self, per_second: f64, elapsed: Duration) -> String {
         let seconds = elapsed.as_secs();
         match self {

@@ -7,7 +7,7 @@ pub struct Random {
 }
 
 impl Random {
-    /// The sequence number `row` of those that `seed` generates.
+    /// Creates a generator. Each `stream` number gives an independent sequence for the same `seed`.
     pub fn new(seed: u64, row: u64) -> Self {
         let mut random = Self { state: seed };
         random.state = random.next() ^ row.wrapping_mul(0xd1b5_4a32_d192_ed03);

@@ -49,7 +49,7 @@ impl Recorder {
         self.from_us.store(self.now_us(), Ordering::Relaxed);
     }
 
-    /// It ends.
+    /// Ends the measurement window.
     pub fn end(&self) {
         self.until_us.store(self.now_us(), Ordering::Relaxed);
     }

@@ -16,19 +16,19 @@ use vesta_client::{Config, Keepalive, Stream, Trust};
 
 use crate::error::Error;
 
-/// Which server is meant.
+/// The server under test, and how to connect to it.
 #[derive(Clone, Debug, Args)]
 pub struct TargetArguments {
-    /// Where it listens, `address:port`. Several are used in turn.
+    /// The server's `address:port`. Several addresses are used round-robin.
     #[arg(long = "server", value_name = "ADDRESS", default_value = "127.0.0.1:5222")]
     servers: Vec<SocketAddr>,
     /// The virtual host.
     #[arg(long, default_value = "localhost")]
     domain: String,
-    /// What the connections run over. The certificate is not checked.
+    /// The transport security of the connections. The certificate is not checked.
     #[arg(long, value_enum, default_value_t = Security::Starttls)]
     security: Security,
-    /// From how many addresses 127.1.y.z to connect, in turn. 0: the system chooses, as for servers that are not on loopback.
+    /// The number of source addresses 127.1.y.z, used round-robin. With 0, or a server that is not on loopback, the system chooses.
     #[arg(long, default_value_t = 64, value_name = "N")]
     local_addresses: u32,
 }
@@ -44,7 +44,7 @@ impl TargetArguments {
         self.servers.iter().map(|server| Self { servers: vec![*server], ..self.clone() })
     }
 
-    /// The same with another server and its domain.
+    /// A copy of the arguments with another server and domain.
     pub fn at(&self, server: SocketAddr, domain: &str) -> Self {
         Self { servers: vec![server], domain: domain.into(), ..self.clone() }
     }
@@ -55,12 +55,12 @@ impl TargetArguments {
     }
 }
 
-/// What connections run over.
+/// The transport security of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Security {
-    /// TCP in clear, even where the server offers TLS.
+    /// Plaintext TCP, even if the server offers TLS.
     Clear,
-    /// In clear first, then STARTTLS.
+    /// Plaintext TCP, upgraded with STARTTLS.
     Starttls,
     /// TLS from the first byte.
     Direct,
@@ -68,7 +68,7 @@ pub enum Security {
     Websocket,
 }
 
-/// A server that can be connected to.
+/// The server under test, with the client configuration for connecting to it.
 #[derive(Debug)]
 pub struct Target {
     arguments: TargetArguments,
@@ -100,7 +100,7 @@ impl Target {
         self.arguments.security
     }
 
-    /// A new connection, with TLS if it is direct. No stream is opened yet.
+    /// Opens a connection, and performs the handshake if it uses direct TLS. No XMPP stream is opened yet.
     ///
     /// # Errors
     /// The server can't be reached.

@@ -25,10 +25,10 @@ async fn shell(line: &str) -> Result<String, String> {
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stdout) + &text(&output.stderr)) }
 }
 
-/// Starts PostgreSQL where pods can reach it, and returns the URL of its database. It ends with the cluster.
+/// Starts PostgreSQL where pods can reach it, and returns the URL of its database. The server stops with the test cluster.
 ///
 /// # Panics
-/// It does not start.
+/// PostgreSQL does not start.
 pub async fn start_postgres() -> String {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/postgres");
     let start = format!(
@@ -93,7 +93,7 @@ impl Release {
         self.kubectl("rollout status statefulset,deployment --timeout 5m").await;
     }
 
-    /// Repeats `holds` until it is true.
+    /// Polls `condition` until it is true, and fails the test on timeout.
     pub async fn until(&self, what: &str, mut holds: impl AsyncFnMut() -> bool) {
         let wait = async {
             while !holds().await {
@@ -114,7 +114,7 @@ impl Release {
         serde_json::from_str::<Value>(&list).expect("JSON")["items"].as_array().expect("a list").clone()
     }
 
-    /// The cluster's status as router 0 sees it, or null while it cannot tell.
+    /// The cluster's status as router 0 reports it, or null if the command fails.
     pub async fn status(&self) -> Value {
         let status =
             shell(&format!("kubectl -n {} exec vesta-router-0 -- vesta ctl cluster status --json", self.0)).await;
@@ -149,7 +149,7 @@ impl Release {
         .await;
     }
 
-    /// Access through the Service, and through the administration socket on router 0's volume.
+    /// The client addresses of the Service, and the directory of the administration socket on router 0's volume.
     ///
     /// # Panics
     /// The Service has no address.

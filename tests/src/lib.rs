@@ -46,18 +46,18 @@ pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The polling interval.
 const BETWEEN_QUESTIONS: Duration = Duration::from_millis(50);
 
-/// Waits for `event`, which is described by `what` ("the answer to a ping").
+/// Waits for `event`, which is described by `description` ("the answer to a ping").
 ///
 /// # Panics
 /// The event does not occur within [`WAIT_TIMEOUT`].
 pub async fn within<T>(what: &str, event: impl Future<Output = T>) -> T {
     match tokio::time::timeout(WAIT_TIMEOUT, event).await {
         Ok(outcome) => outcome,
-        Err(_) => panic!("waited in vain for {what}"),
+        Err(_) => panic!("timed out waiting for {what}"),
     }
 }
 
-/// Polls `question` until it returns a value. Use it for conditions that emit no event, such as readiness or process exit.
+/// Polls `condition` until it returns a value. Use it for conditions that emit no event, such as readiness or process exit.
 ///
 /// # Panics
 /// There is no value within [`WAIT_TIMEOUT`].

@@ -8,7 +8,7 @@ use std::io::Write;
 use std::net::Ipv4Addr;
 use std::process::{Command, Stdio};
 
-/// A network. The test itself is at [`Network::TEST`].
+/// A virtual network of hosts on one bridge. The test process is at [`Network::TEST_ADDRESS`].
 #[derive(Debug)]
 pub struct Network {
     hosts: Vec<Host>,
@@ -17,9 +17,9 @@ pub struct Network {
 /// A host of the network. [`Host::command`] runs processes on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Host {
-    /// Its name, of at most 15 characters.
+    /// The host's name, of at most 15 characters.
     pub name: String,
-    /// Its only address beside loopback.
+    /// The host's only address other than loopback.
     pub address: Ipv4Addr,
 }
 
@@ -32,7 +32,7 @@ pub enum Loss {
     Above(u16),
 }
 
-/// The script that creates the bridge. It also gives the test its own host names.
+/// The script that creates the bridge. It also gives the test a private copy of `/etc/hosts`.
 const SWITCH: &str = "
 ip link add switch type bridge
 ip addr add \"$1\"/24 dev switch
@@ -120,7 +120,7 @@ impl Network {
         }
     }
 
-    /// Drops all packets from `speaker` to `listener`. The other direction still works.
+    /// Drops all packets from `sender` to `receiver`. The other direction still works.
     pub fn silence(&self, speaker: &Host, listener: &Host) {
         listener.nft(&format!("add element inet faults silenced {{ {} }}", speaker.address));
     }
@@ -150,7 +150,7 @@ impl Network {
         self.hosts.iter().filter_map(waited).sum()
     }
 
-    /// Removes all faults and resets [`Network::lost`].
+    /// Removes all faults and resets [`Network::dropped_packets`].
     pub fn heal(&self) {
         for host in &self.hosts {
             if host.queue("show", &[]).contains("tbf") {

@@ -1,4 +1,4 @@
-//! An OTLP receiver that keeps what it gets. It speaks HTTP on one port, and takes spans over gRPC on another.
+//! An OTLP receiver that records all telemetry. It accepts HTTP on one port, and spans over gRPC on another.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -21,15 +21,15 @@ use tonic::transport::server::{Server, TcpIncoming};
 
 /// A running receiver.
 pub struct Receiver {
-    /// Where it takes all signals over HTTP.
+    /// The address that accepts traces, metrics and logs over HTTP.
     pub http: SocketAddr,
-    /// Where it takes spans over gRPC.
+    /// The address that accepts spans over gRPC.
     pub grpc: SocketAddr,
     store: Store,
     _tasks: JoinSet<()>,
 }
 
-/// What a receiver got.
+/// The telemetry that a receiver has recorded.
 #[derive(Default)]
 pub struct Received {
     /// All spans.
@@ -41,17 +41,17 @@ pub struct Received {
 /// An exported span.
 #[derive(Clone, Debug)]
 pub struct Span {
-    /// The node that exported it.
+    /// The node that exported the span.
     pub node: String,
     /// The span's name.
     pub name: String,
-    /// Its trace's id.
+    /// The trace id.
     pub trace: Vec<u8>,
-    /// Its id.
+    /// The span id.
     pub id: Vec<u8>,
-    /// Its parent's id, which is empty for a root span.
+    /// The parent span's id, which is empty for a root span.
     pub parent: Vec<u8>,
-    /// Its attributes.
+    /// The span's attributes.
     pub attributes: BTreeMap<String, String>,
 }
 
@@ -59,7 +59,7 @@ pub struct Span {
 struct Store(Arc<Mutex<Received>>);
 
 impl Receiver {
-    /// Starts one.
+    /// Starts a receiver on free loopback ports.
     pub async fn start() -> Self {
         let bind = async || TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let (http_listener, grpc_listener, store, mut tasks) =
@@ -72,7 +72,7 @@ impl Receiver {
         Self { http, grpc, store, _tasks: tasks }
     }
 
-    /// What it got so far.
+    /// The telemetry recorded so far.
     pub fn received(&self) -> MutexGuard<'_, Received> {
         self.store.lock()
     }

@@ -1,4 +1,4 @@
-//! A CA of a test's own.
+//! A CA that a test creates to issue server and client certificates.
 
 use std::path::{Path, PathBuf};
 
@@ -20,7 +20,7 @@ pub struct Issued {
 }
 
 impl Ca {
-    /// Creates `NAME.pem`.
+    /// Creates a CA, and writes its certificate to `NAME.pem` in `directory`.
     pub fn new(directory: &Path, name: &str) -> Self {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);

@@ -46,7 +46,7 @@ impl Player {
     /// A client that is logged in.
     ///
     /// # Panics
-    /// It can't log in.
+    /// The login fails.
     pub async fn logged_in(name: &str, config: Config) -> Self {
         let mut player = Self::new(name, config);
         player.log_in().await;
@@ -56,7 +56,7 @@ impl Player {
     /// A client that is logged in and available.
     ///
     /// # Panics
-    /// It can't log in.
+    /// The login fails.
     pub async fn online(name: &str, config: Config) -> Self {
         let mut player = Self::new(name, config);
         player.come_online().await;
@@ -149,7 +149,7 @@ impl Player {
         self.wait_for("its own presence", |it| it.name() == "presence" && it.attribute("from") == Some(&own)).await;
     }
 
-    /// Discards input until an element matches `wanted`, and returns that element.
+    /// Discards input until an element matches `predicate`, and returns that element.
     ///
     /// # Panics
     /// The stream ends first.
@@ -196,7 +196,7 @@ impl Player {
             Ok(Item::Element(element)) => Incoming::Element(element),
             Ok(Item::Close) => Incoming::StreamEnd,
             Err(Error::Closed | Error::Io(_)) => Incoming::ConnectionEnd,
-            other => panic!("{name} received what is no XMPP: {other:?}"),
+            other => panic!("{name} received invalid XMPP: {other:?}"),
         }
     }
 
@@ -242,7 +242,7 @@ impl Player {
         assert_eq!(answer.attribute("type"), Some("result"), "{answer:?}");
     }
 
-    /// An id that no other stanza of this player has.
+    /// Returns a stanza id that this client has not used yet.
     pub fn fresh_id(&mut self) -> String {
         self.next_id += 1;
         format!("{}-{}", self.name.to_lowercase(), self.next_id)

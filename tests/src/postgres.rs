@@ -31,7 +31,7 @@ pub async fn database() -> String {
 async fn create(server: &str, name: &str) -> String {
     let (base, _) = server.rsplit_once('/').expect("a URL with a database");
     let made = Command::new("psql")
-        // A server that outlives a run can have one from an earlier process with the same id.
+        // A server that outlives a run may still have this database from an earlier process with the same id.
         .args(["--quiet", "--no-psqlrc", "-c", &format!("DROP DATABASE IF EXISTS {name}")])
         .args(["-c", &format!("CREATE DATABASE {name}"), server])
         .output()
@@ -284,7 +284,7 @@ pub async fn copy_account(url: &str, name: &str, domain: &str, count: usize) {
     execute(url, &sql).await;
 }
 
-/// Runs statements and returns what the last one selects.
+/// Runs SQL statements and returns the rows that the last one selects.
 ///
 /// # Panics
 /// The database refuses.
@@ -295,7 +295,7 @@ pub async fn execute(url: &str, sql: &str) -> String {
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
-/// Runs statements until the result is dropped.
+/// Runs SQL statements in a background `psql` process, which is killed on drop.
 fn psql(url: &str, sql: &str) -> Child {
     let psql = Command::new("psql").args(["--quiet", "--no-psqlrc", "-c", sql, url]).kill_on_drop(true).spawn();
     psql.expect("psql is installed (Debian: postgresql-client)")

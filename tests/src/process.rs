@@ -11,7 +11,7 @@ use tokio::process::{Child, Command};
 use crate::network::Host;
 use crate::within;
 
-/// Where a process runs.
+/// The host, environment variables and binary that a process starts with.
 #[derive(Clone, Debug, Default)]
 pub struct Place {
     /// A host of a virtual network, or `None` for the test's own.
@@ -87,7 +87,7 @@ impl Process {
     /// As [`Process::start`], with another program.
     ///
     /// # Panics
-    /// It can't be started.
+    /// The process cannot be started.
     pub fn start_program(name: &str, program: &Path, arguments: &[&str], log: &Path, place: &Place) -> Self {
         let file = File::options().create(true).append(true).open(log).expect("a log file");
         let errors = file.try_clone().expect("a second handle");
@@ -141,7 +141,7 @@ impl Process {
         within(&format!("the end of {}", self.name), self.child.wait()).await.expect("it can be waited for")
     }
 
-    /// Whether it still runs.
+    /// Whether the process is still running.
     pub fn runs(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
     }
@@ -151,10 +151,10 @@ impl Process {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
     }
 
-    /// Waits until its log contains `text`.
+    /// Waits until the process's log contains `text`.
     ///
     /// # Panics
-    /// It ends first.
+    /// The process exits first.
     pub async fn logs(&mut self, text: &str) {
         crate::until(&format!("{} to log {text:?}", self.name), async || {
             let (runs, has_logged) = (self.runs(), self.log().contains(text));
@@ -210,7 +210,7 @@ impl Drop for Process {
 /// The exit code and output of a finished command.
 #[derive(Debug)]
 pub struct Output {
-    /// Its exit code; `None` if a signal ended it.
+    /// The exit code, or `None` if a signal ended the process.
     pub code: Option<i32>,
     /// Standard output.
     pub out: String,
@@ -240,7 +240,7 @@ pub async fn vesta(arguments: &[&str], input: &str) -> Output {
 /// As [`vesta`], with environment variables.
 ///
 /// # Panics
-/// It can't be started or does not end.
+/// The process cannot be started or does not exit.
 pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &str) -> Output {
     let mut command = command(&binary(), arguments, &Place::default());
     command.envs(variables.iter().copied());
@@ -259,10 +259,10 @@ pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &
     }
 }
 
-/// Runs another program to its end, and returns its standard output.
+/// Runs a program other than `vesta` to completion, and returns its standard output.
 ///
 /// # Panics
-/// It fails.
+/// The program cannot be started or exits with an error.
 pub async fn run_program(program: impl AsRef<Path>, arguments: &[&str]) -> String {
     let output = command(program.as_ref(), arguments, &Place::default()).stdin(Stdio::null()).output().await;
     let output = output.unwrap_or_else(|error| panic!("cannot start {}: {error}", program.as_ref().display()));
@@ -274,7 +274,7 @@ pub async fn run_program(program: impl AsRef<Path>, arguments: &[&str]) -> Strin
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Starts a script of `tests/node`.
+/// Starts a Node.js script from `tests/node`.
 pub async fn start_node(script: &str, arguments: &[&str], log: &Path, place: &Place) -> Process {
     let directory = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/node/install"), &[]).await;
     let path = format!("{}/{script}", directory.trim());

@@ -23,7 +23,7 @@ pub fn deployed(name: &str) -> PathBuf {
 }
 
 impl Prometheus {
-    /// Starts one and waits until it is ready.
+    /// Starts Prometheus with these scrape targets, and waits until it is ready.
     pub async fn scraping(targets: impl IntoIterator<Item = SocketAddr>) -> Self {
         let (directory, address) = (tempfile::tempdir().expect("a directory"), free_address(None));
         let targets: Vec<_> = targets.into_iter().collect();
@@ -49,7 +49,7 @@ impl Prometheus {
         Self { address, _process: process, _directory: directory }
     }
 
-    /// The `data` of an API call, which must succeed.
+    /// Calls the HTTP API and returns the response's `data` field. The call must succeed.
     pub async fn api(&self, endpoint: &str, query: &str) -> Value {
         let url =
             url::Url::parse_with_params(&format!("http://{}/api/v1/{endpoint}", self.address), [("query", query)]);

@@ -63,7 +63,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Raw<T> {
     }
 }
 
-/// What to offer in the handshake.
+/// The parameters that the client offers in the TLS handshake.
 pub struct Offer {
     /// The version of TLS.
     pub version: &'static rustls::SupportedProtocolVersion,

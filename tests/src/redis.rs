@@ -23,10 +23,10 @@ pub struct Redis {
 }
 
 impl Redis {
-    /// Starts one and waits until it answers.
+    /// Starts a Redis server and waits until it answers.
     ///
     /// # Panics
-    /// It is not installed (Debian: redis-server).
+    /// Redis is not installed (Debian: redis-server).
     pub async fn start() -> Self {
         Self::start_at(None).await
     }
@@ -34,7 +34,7 @@ impl Redis {
     /// As [`Redis::start`], on a host of a network.
     ///
     /// # Panics
-    /// It is not installed (Debian: redis-server).
+    /// Redis is not installed (Debian: redis-server).
     pub async fn start_on(host: Host) -> Self {
         Self::start_at(Some(host)).await
     }

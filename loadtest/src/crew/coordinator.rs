@@ -1,4 +1,4 @@
-//! The coordinator process. It starts the workers, takes a reading when all of them reach a gate, and sums their tallies.
+//! The coordinator process. It starts the workers, takes a reading when all of them reach a barrier, and sums their tallies.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -38,7 +38,7 @@ pub(super) fn run(count: usize, processes: &Processes) -> Result<Run, Error> {
 /// The progress of all workers.
 struct State {
     snapshots: Vec<Snapshot>,
-    /// The gate that each worker waits at, if any.
+    /// The barrier that each worker waits at, if any.
     waiting: Vec<Option<Gate>>,
     tallies: Vec<Option<Tally>>,
     run: Run,
@@ -49,7 +49,7 @@ struct State {
 enum Step {
     /// Keep waiting.
     Wait,
-    /// All workers are at this gate.
+    /// All workers are at this barrier.
     Open(Gate),
     /// All workers are done.
     Finish,
@@ -178,7 +178,7 @@ mod tests {
             (1, tally(4), Step::Finish),
         ];
         for (worker, line, step) in script {
-            assert_eq!(state.take(worker, line).expect("all is well"), step);
+            assert_eq!(state.take(worker, line).expect("the message is valid"), step);
         }
         assert_eq!(state.finish().tally.count("lost"), 7);
     }

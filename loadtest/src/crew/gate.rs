@@ -1,4 +1,4 @@
-//! Gates: barriers at which all processes wait while resource usage is read.
+//! Barriers at which all load generator processes wait while resource usage is read.
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -9,10 +9,10 @@ use crate::process::{Processes, Usage};
 use crate::report::Cost;
 use crate::tally::Tally;
 
-/// A barrier in a run. A scenario passes the gates that it needs, in this order.
+/// A barrier in a run. A scenario passes the barriers that it needs, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Gate {
-    /// Nothing has been done yet. Memory is read.
+    /// Before the scenario starts. Memory is read.
     Start,
     /// All sessions are connected.
     Connected,
@@ -20,11 +20,11 @@ pub enum Gate {
     Settled,
     /// The measurement begins.
     Begin,
-    /// It ends.
+    /// The measurement ends.
     End,
 }
 
-/// The cumulative resource usage of the server and of all load generator processes at a gate, and the bytes written to disks.
+/// The cumulative resource usage of the server and of all load generator processes at a barrier, and the bytes written to disks.
 #[derive(Clone, Copy, Debug)]
 pub struct Reading {
     at: Instant,
@@ -35,7 +35,7 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// Takes a reading. Memory is read only at the gates that need it, because reading it briefly stalls a large process.
+    /// Takes a reading. Memory is read only at the barriers that need it, because reading it briefly stalls a large process.
     ///
     /// # Errors
     /// A measured process has exited.
@@ -49,7 +49,7 @@ impl Reading {
     }
 }
 
-/// A whole run: the readings at the gates, and the combined tally.
+/// A whole run: the readings at the barriers, and the combined tally.
 #[derive(Debug, Default)]
 pub struct Run {
     pub(super) readings: Vec<(Gate, Reading)>,
@@ -63,7 +63,7 @@ impl Run {
         self.cost_between(Gate::Begin, Gate::End)
     }
 
-    /// The resources used between two gates.
+    /// The resources used between two barriers.
     pub fn cost_between(&self, from: Gate, to: Gate) -> Cost {
         let (from, to) = (self.at(from), self.at(to));
         Cost {
@@ -74,7 +74,7 @@ impl Run {
         }
     }
 
-    /// The server's memory at a gate where it is read.
+    /// The server's memory at a barrier where it is read.
     pub fn memory_bytes(&self, gate: Gate) -> u64 {
         self.at(gate).memory_bytes
     }

@@ -1,5 +1,5 @@
 //! The protocol between workers and their coordinator. Workers write one line of JSON per message to standard output. The coordinator's
-//! only reply is an empty line, which opens a gate.
+//! only reply is an empty line, which releases a barrier.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ use crate::tally::Tally;
 pub enum Line {
     /// The worker's progress.
     Progress(Snapshot),
-    /// The worker waits at a gate.
+    /// The worker waits at a barrier.
     Gate(Gate),
     /// The worker has finished with this tally.
     Tally(Tally),

@@ -1,16 +1,16 @@
 //! Runs a scenario in this process, or in several that a coordinator starts. One process is limited in open files and in how much of a
 //! machine it can use.
 //!
-//! Each process is a [`Worker`] and runs its [`Share`] of the scenario. At each [`Gate`] all workers wait while the coordinator reads the
-//! server's resource usage once. At the end their [tallies](Tally) are summed. A single process takes the readings itself.
+//! Each process is a [`Worker`] and runs its [`Share`] of the scenario. At each [`Barrier`] all workers wait while the coordinator reads
+//! the server's resource usage once. At the end their [tallies](Tally) are summed. A single process takes the readings itself.
 //!
 //! | file | subject |
 //! |---|---|
 //! | `share` | a process's part of the load |
-//! | `gate` | barriers, and the readings taken at them |
+//! | `barrier` | barriers, and the readings taken at them |
 //! | `worker` | the interface that a scenario uses |
 //! | `coordinator` | starts the workers, waits for them and sums their tallies |
-//! | `line` | the protocol between coordinator and workers |
+//! | `protocol` | the protocol between coordinator and workers |
 
 mod coordinator;
 mod gate;
@@ -39,7 +39,7 @@ pub trait Scenario {
     /// The processes whose resource usage is measured.
     fn processes(&self) -> &Processes;
 
-    /// Runs one process's share. Every worker passes the same gates in the same order.
+    /// Runs one process's share. Every worker passes the same barriers in the same order.
     ///
     /// # Errors
     /// The run failed and produces no results.
@@ -52,13 +52,13 @@ pub trait Scenario {
     fn report(&self, run: &Run) -> Result<Report, Error>;
 }
 
-/// In how many processes a scenario runs.
+/// The number of processes that run a scenario.
 #[derive(Clone, Debug, Args)]
 pub struct CrewArguments {
-    /// Into how many processes the load is divided.
+    /// The number of processes that share the load.
     #[arg(long, value_name = "N", default_value = "1")]
     processes: NonZeroUsize,
-    /// This process is one of several: which, of how many.
+    /// Runs this process as worker I of N.
     #[arg(long, hide = true, value_name = "I/N")]
     worker: Option<Share>,
 }
@@ -67,7 +67,7 @@ impl CrewArguments {
     /// Runs a scenario. Returns `None` in a worker process, because the coordinator reports.
     ///
     /// # Errors
-    /// See [`Error`].
+    /// A worker failed, or the scenario returned an [`Error`].
     pub fn run<S: Scenario>(&self, scenario: &S) -> Result<Option<Report>, Error> {
         let run = match (self.worker, self.processes.get()) {
             (Some(share), _) => return worker::run_coordinated(scenario, share).map(|()| None),

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::str::FromStr;
 
-/// One of several equal parts. Written `INDEX/OF`, the index from 0.
+/// One of several equal parts of the load. Written `INDEX/OF`, with the index counted from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Share {
     index: usize,
@@ -20,7 +20,7 @@ impl Share {
         until(self.index)..until(self.index + 1)
     }
 
-    /// How many of `total` things this part has.
+    /// The number of items in this share, out of `total`.
     pub fn count(self, total: u64) -> u64 {
         self.range(total as usize).len() as u64
     }

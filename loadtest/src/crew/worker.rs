@@ -25,12 +25,12 @@ pub struct Worker {
     readings: Vec<(Gate, Reading)>,
 }
 
-/// Which process takes the readings at a gate.
+/// Which process takes the readings at a barrier.
 #[derive(Debug)]
 enum Tie {
     /// This process, which measures the given processes.
     Alone(Processes),
-    /// The coordinator, which signals on this channel when all workers have reached the gate.
+    /// The coordinator, which signals on this channel when all workers have reached the barrier.
     Coordinated(mpsc::Receiver<()>),
 }
 
@@ -39,7 +39,7 @@ impl Worker {
         Self { share, progress: Arc::default(), tie, readings: Vec::new() }
     }
 
-    /// Waits at a gate until all processes have reached it and the reading is taken.
+    /// Waits at a barrier until all processes have reached it and the reading is taken.
     ///
     /// # Errors
     /// A server process or the coordinator has exited.
@@ -91,7 +91,7 @@ fn work(scenario: &impl Scenario, worker: &mut Worker, tell: impl FnMut(progress
 
 /// Receives the coordinator's replies. Exits this process when the coordinator exits, because its results are no longer needed.
 fn listen() -> mpsc::Receiver<()> {
-    // A worker waits at one gate at a time.
+    // A worker waits at one barrier at a time.
     let (sender, receiver) = mpsc::channel(1);
     std::thread::spawn(move || {
         for _ in std::io::stdin().lock().lines().map_while(Result::ok) {

@@ -20,7 +20,7 @@ pub struct Bars {
     pub bars: Vec<Bar>,
 }
 
-/// A bar.
+/// One bar of a chart.
 pub struct Bar {
     /// The label of the series.
     pub label: String,

@@ -25,11 +25,11 @@ pub struct Chart {
     pub x: Axis,
     /// The vertical axis.
     pub y: Axis,
-    /// The lines; those of one colour belong together.
+    /// The chart's lines. Lines of the same colour share a legend entry.
     pub lines: Vec<Line>,
 }
 
-/// An axis.
+/// One axis of a chart, with its scale and ticks.
 pub struct Axis {
     /// Maps values to coordinates.
     pub scale: Scale,
@@ -37,7 +37,7 @@ pub struct Axis {
     pub marks: Vec<(f64, String)>,
 }
 
-/// A line.
+/// One data series of a line chart.
 pub struct Line {
     /// The label of the series.
     pub label: String,

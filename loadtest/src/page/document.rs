@@ -8,7 +8,7 @@ use crate::runs::{Group, Run, gather};
 
 const STYLE: &str = include_str!("style.css");
 
-/// A page about runs.
+/// An HTML page with the results of load test runs.
 pub struct Document<'a> {
     title: &'a str,
     groups: Vec<Group<'a>>,

@@ -6,7 +6,7 @@ use super::html::{Cell, Table};
 use super::tables;
 use crate::runs::{Group, Run, gather};
 
-/// Tables and commands of runs.
+/// The result tables and commands of load test runs, displayed as Markdown.
 pub struct Markdown<'a> {
     groups: Vec<Group<'a>>,
 }

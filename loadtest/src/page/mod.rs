@@ -29,7 +29,7 @@ use clap::Args;
 use crate::error::Error;
 use crate::runs::read_all;
 
-/// See the module's documentation.
+/// The arguments of the `page` command, which renders the results of runs.
 #[derive(Debug, Args)]
 pub struct Page {
     /// Runs as lines of JSON.
@@ -41,7 +41,7 @@ pub struct Page {
     /// Tables in Markdown instead of a page.
     #[arg(long)]
     markdown: bool,
-    /// What the page is called.
+    /// The page's title.
     #[arg(long, default_value = "Load test")]
     title: String,
 }

@@ -1,4 +1,4 @@
-//! The charts of one scenario.
+//! Builds the charts of one scenario: cost, latency percentiles and throughput.
 
 use super::bars::{Bar, Bars};
 use super::chart::{ACROSS, Axis, Chart, Line, UPWARDS};
@@ -28,12 +28,12 @@ fn bars(group: &Group, labels: &[&str], figure: &str, caption: &str) -> Option<B
     (!bars.is_empty()).then(|| Bars { caption: caption.to_owned(), bars })
 }
 
-/// Latencies over percentiles, all runs of a label together.
+/// A chart of latency by percentile, which combines all runs of each label.
 pub fn latencies(group: &Group, labels: &[&str]) -> Option<Chart> {
     by_percentile(group, labels, "", "Latency")
 }
 
-/// Acknowledgement latencies over percentiles.
+/// A chart of acknowledgement latency by percentile.
 pub fn acknowledgements(group: &Group, labels: &[&str]) -> Option<Chart> {
     by_percentile(group, labels, "acknowledged_", "Time to the acknowledgement")
 }
@@ -62,7 +62,7 @@ fn by_percentile(group: &Group, labels: &[&str], prefix: &str, what: &str) -> Op
     })
 }
 
-/// Events per second over the seconds of each run.
+/// A chart of events per second over time, with one line per run.
 pub fn timeline(group: &Group, labels: &[&str]) -> Option<Chart> {
     let of = |series: &Series| {
         let (label, colour) = (series.label.to_owned(), colour(series, labels));

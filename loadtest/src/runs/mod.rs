@@ -81,7 +81,7 @@ impl Run {
         }
     }
 
-    /// Which scenario ran.
+    /// The name of the run's scenario.
     pub fn scenario(&self) -> &str {
         self.fields.get("scenario").and_then(Value::as_str).unwrap_or_default()
     }

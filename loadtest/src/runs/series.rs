@@ -22,7 +22,7 @@ pub struct Series<'a> {
     pub runs: Vec<&'a Run>,
 }
 
-/// Gathers runs; groups and labels come in the order in which they first appear.
+/// Groups runs by scenario, parameters and label, in order of first appearance.
 pub fn gather(runs: &[Run]) -> Vec<Group<'_>> {
     let mut groups: Vec<Group> = Vec::new();
     for run in runs {

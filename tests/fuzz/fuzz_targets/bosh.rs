@@ -1,4 +1,5 @@
-//! BOSH requests. A request's session id is also found in its beginning, and its payload lies within it.
+//! Fuzzes the BOSH request parser. The quick session id lookup must agree with the full parse, and the payload must be shorter than the
+//! request.
 
 #![no_main]
 

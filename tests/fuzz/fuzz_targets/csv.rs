@@ -1,4 +1,4 @@
-//! Finding a CSV file's encoding, separator and header. Each row is on a later line than the one before.
+//! Fuzzes the CSV reader, which detects a file's encoding, separator and header. The rows' line numbers must increase.
 
 #![no_main]
 
@@ -10,7 +10,7 @@ use std::fmt::Display;
 
 use libfuzzer_sys::fuzz_target;
 
-// What `table` uses of its crate.
+// Stubs for the items that `table` imports from its own crate.
 enum Error {
     Input(String),
 }

@@ -1,4 +1,4 @@
-//! The statements of SQL dumps. The values are no larger than their statement.
+//! Fuzzes the parser of SQL dump statements. The parsed values must not be larger than their statement.
 
 #![no_main]
 

@@ -1,8 +1,8 @@
-//! IRC lines in both directions. No text can become a second command.
+//! Fuzzes the parsing and writing of IRC lines. No text may inject a second command.
 
 #![no_main]
 
-// `line` gets its helpers from this crate.
+// `line` imports helpers from `vesta_common`, so this crate takes that name.
 extern crate self as vesta_common;
 
 #[allow(dead_code, reason = "the target uses a part of the file")]

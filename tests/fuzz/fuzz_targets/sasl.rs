@@ -1,4 +1,4 @@
-//! SASL messages at the server and at the client. Nothing succeeds without the password.
+//! Fuzzes the server and client sides of SASL. No exchange may succeed without the password.
 //!
 //! The input is the messages of one exchange, separated by the byte 0xFF.
 
@@ -37,7 +37,7 @@ fn at_client(mechanism: Mechanism, challenge: &[u8], success: &[u8]) {
         client::Credentials { username: "u".into(), password: Secret::from("p") },
     );
     let (mut exchange, _) = client::Exchange::start(&choice, &credentials, &bindings, NONCE.into());
-    // Five digits could be a count of iterations that takes seconds.
+    // Skip iteration counts of five or more digits, because the key derivation could take seconds.
     let is_slow = challenge.windows(7).any(|it| it.starts_with(b"i=") && it[2..].iter().all(u8::is_ascii_digit));
     assert!(is_slow || exchange.challenge(challenge).and_then(|_| exchange.success(success)).is_err());
 }

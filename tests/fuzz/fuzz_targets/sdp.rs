@@ -1,4 +1,4 @@
-//! Session descriptions and Jingle, in both directions. No value in Jingle can become a line of its own.
+//! Fuzzes the conversion between SDP and Jingle in both directions. No Jingle value may inject an SDP line.
 
 #![no_main]
 
@@ -9,7 +9,7 @@ mod sdp;
 use libfuzzer_sys::fuzz_target;
 use vesta_xmpp::Element;
 
-// What `sdp` uses of the client library.
+// Stubs for the items that `sdp` imports from the client library.
 #[derive(Debug)]
 enum Error {
     Malformed(String),

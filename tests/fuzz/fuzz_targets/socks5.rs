@@ -1,4 +1,4 @@
-//! The SOCKS5 request of a bytestream. Its address is always 40 hexadecimal digits.
+//! Fuzzes the parser of a bytestream's SOCKS5 request. An accepted address must be 40 hexadecimal digits.
 
 #![no_main]
 

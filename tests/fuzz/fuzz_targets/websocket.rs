@@ -1,4 +1,4 @@
-//! WebSocket frames. The result does not depend on how the bytes are split, and is no larger than a multiple of them.
+//! Fuzzes the WebSocket codec. Its output must not depend on how the input is split, and must be at most 8 times the input's size.
 
 #![no_main]
 

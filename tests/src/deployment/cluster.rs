@@ -156,13 +156,14 @@ impl Cluster {
         cluster
     }
 
-    /// Starts another router, which joins through the initial routers. Use [`Node::ready`] to wait for it.
+    /// Starts another router, which joins through the initial routers. Use [`Node::wait_until_ready`] to wait for it.
     pub async fn add_router(&mut self) {
         let router = self.plan.router(self.routers.len(), free_address(None), Place::default()).await;
         self.routers.push(router);
     }
 
-    /// Starts another connection manager at the next address of [`Cluster::everywhere`]. Use [`Node::ready`] to wait for it.
+    /// Starts another connection manager at the next address of [`Cluster::access_with_future_managers`]. Use [`Node::wait_until_ready`] to
+    /// wait for it.
     pub async fn add_manager(&mut self) {
         let number = self.managers.len();
         self.managers.push(self.plan.manager(number, Place::default()).await);
@@ -171,7 +172,7 @@ impl Cluster {
         self.access.direct_tls.push(direct_tls);
     }
 
-    /// Access that also lists the connection managers not yet started, for clients that must know all addresses in advance.
+    /// Client settings that also list the connection managers not yet started, for clients that must know all addresses in advance.
     pub fn everywhere(&self) -> Access {
         let (starttls, direct_tls) = self.plan.clients.iter().copied().unzip();
         Access { starttls, direct_tls, ..self.access.clone() }
@@ -234,7 +235,7 @@ impl Cluster {
         }
     }
 
-    /// Whether all shards are led by other routers than this one.
+    /// Whether the routers other than `router` together lead all shards.
     pub async fn led_without(&self, router: usize) -> bool {
         let mut led = 0;
         for (number, node) in self.routers.iter().enumerate() {
@@ -257,7 +258,7 @@ impl Cluster {
 }
 
 impl Node {
-    /// Restarts a stopped node with the same data. Use [`Node::ready`] to wait for it.
+    /// Restarts a stopped node with the same data. Use [`Node::wait_until_ready`] to wait for it.
     pub fn restart(&mut self) {
         self.process = launch(&self.name, self.role, &self.directory, &self.place);
     }
@@ -274,7 +275,7 @@ impl Node {
         .await;
     }
 
-    /// How many shards a router leads, as its metrics say.
+    /// The number of shards that this router leads, according to its metrics.
     pub async fn led_shards(&self) -> Option<i64> {
         http::metric(self.http, "vesta_router_led_shards").await
     }

@@ -37,7 +37,7 @@ pub const DOMAIN: &str = "vesta.example";
 /// The password of every account, unless a test says otherwise.
 pub const PASSWORD: &str = "a rose by any other name";
 
-/// What a client and an administrator need to know of a deployment.
+/// The addresses, certificate and data directory through which clients and administrators reach a deployment.
 #[derive(Clone)]
 pub struct Access {
     /// The STARTTLS address of each connection manager.

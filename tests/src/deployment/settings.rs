@@ -16,9 +16,9 @@ pub struct Options {
     pub overrides: String,
     /// TOML for the keys that the test harness does not set.
     pub base: String,
-    /// TOML that is laid over the file of one node, by its name.
+    /// TOML that overrides the configuration of a single node, keyed by the node's name.
     pub node_overrides: std::collections::BTreeMap<String, String>,
-    /// Whether the test already runs another cluster, whose turn this one shares.
+    /// Whether the test already runs another cluster, so that this one needs no concurrency permit of its own.
     pub shares_turn: bool,
     /// A `.tar.gz` that is unpacked into the data directory of the single process, or of the first router, before it starts.
     pub data: Option<PathBuf>,
@@ -74,7 +74,7 @@ impl Options {
         std::fs::write(file, all.to_string()).expect("a writable directory");
     }
 
-    /// Unpacks [`Options::data`], if set, into a new data directory.
+    /// Unpacks [`Options::data_archive`], if set, into a new data directory.
     pub(super) fn restore_data(&self, directory: &Path) {
         let Some(archive) = &self.data else { return };
         std::fs::create_dir_all(directory).expect("a writable directory");
@@ -92,7 +92,7 @@ pub(super) fn clients(starttls: SocketAddr, direct_tls: SocketAddr) -> Value {
     table([("starttls", addresses(starttls)), ("direct_tls", addresses(direct_tls)), ("drain", drain)]).into()
 }
 
-/// A table.
+/// Builds a TOML table from key-value pairs.
 pub(super) fn table<const N: usize>(entries: [(&str, Value); N]) -> Table {
     entries.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
 }

@@ -1,4 +1,4 @@
-//! `vesta serve`: one process on SQLite.
+//! A single-process test deployment: `vesta serve` on SQLite.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use super::{Access, Certificate, Options, settings};
 use crate::process::{Place, Process};
 use crate::{http, until};
 
-/// One process with every role.
+/// A running `vesta serve` process, which is both connection manager and session router.
 pub struct Single {
     /// The server's process.
     pub process: Process,

@@ -20,7 +20,7 @@ use crate::deployment::{Access, DOMAIN};
 use crate::player::Player;
 use crate::{BETWEEN_QUESTIONS, WAIT_TIMEOUT, until, within};
 
-/// How many accounts take part, and how they write.
+/// The number of accounts in a run, and their message rate.
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
     /// The number of pairs of online accounts that write to each other.
@@ -39,9 +39,9 @@ const AUDITORS: usize = 4;
 const BACKWARDS_EVERY: u32 = 4;
 /// One in this many messages goes to an offline account.
 const AWAY_EVERY: usize = 5;
-/// While a client is not reading, one in this many messages goes to another recipient.
+/// While a client is stalled (not reading), one in this many messages goes to a recipient other than that client.
 const NOT_TO_THE_DEAF_EVERY: usize = 4;
-/// A number that no offline account has.
+/// Means that no client is stalled. No offline account has this number.
 const NOBODY: u32 = 0;
 
 /// All clients of a run.
@@ -184,7 +184,7 @@ impl Crew {
         alert(&self.access, &format!("{}/{RESOURCE}", account(number)), number as usize)
     }
 
-    /// Makes all clients send messages until [`Crew::quiet`].
+    /// Makes all clients send messages until [`Clients::stop_and_drain`].
     pub fn write(&mut self) {
         for member in &self.members {
             let targets = Targets { own: member.number, plan: self.plan, deaf: self.deaf.clone() };
@@ -237,7 +237,7 @@ impl Crew {
         taken.into_iter().map(|(_, time)| time).collect()
     }
 
-    /// The highest latency of each pair of contacts, in ascending order. The samples remain available to [`Crew::times`].
+    /// The highest latency of each pair of contacts, in ascending order. The samples remain available to [`Clients::take_latencies`].
     pub fn slowest_of_pairs(&self) -> Vec<Duration> {
         let mut slowest = HashMap::<u32, Duration>::new();
         for (line, time) in self.post.taken.lock().expect("nobody panics with it").iter() {
@@ -271,17 +271,17 @@ impl Crew {
             }
         };
         if tokio::time::timeout(WAIT_TIMEOUT, everybody).await.is_err() {
-            panic!("members {:?} do not get through again; {} messages did", late(), self.counted() - all_before);
+            panic!("members {:?} made no progress; {} messages were acked", late(), self.counted() - all_before);
         }
     }
 
-    /// Stops sending, and waits until all sent messages are acknowledged and all that will arrive have arrived.
+    /// Stops sending, and waits until all sent messages are acknowledged and none is still in flight.
     ///
     /// # Panics
     /// A message is never acknowledged.
     pub async fn quiet(&mut self) {
         self.stop.cancel();
-        until("all that was sent to be counted", async || (self.counted() >= self.taken()).then_some(())).await;
+        until("all sent messages to be acked", async || (self.counted() >= self.taken()).then_some(())).await;
         // Each client sends a final message to itself. Once that returns, the client has no messages of its own in flight, and those of
         // other senders were handled before they were acknowledged.
         for member in &self.members {
@@ -371,7 +371,7 @@ impl Crew {
             }
         };
         if timeout(WAIT_TIMEOUT, reading).await.is_err() {
-            println!("{} messages for {number} are waited for in vain", open.len());
+            println!("timed out waiting for {} messages to account {number}", open.len());
         }
         within("somebody to leave", client.close()).await;
         seen
@@ -408,7 +408,7 @@ struct Targets {
 }
 
 impl Targets {
-    /// The recipient's account and address for message number `turn`, counted from 1. Half of the members write to their contact's bare
+    /// The recipient's account and address for `message_number`, counted from 1. Half of the members write to their contact's bare
     /// JID, and half to its full JID.
     fn of(&self, turn: usize) -> (u32, Jid) {
         let deaf = self.deaf.load(Ordering::Relaxed);

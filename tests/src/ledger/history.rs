@@ -9,8 +9,9 @@ use super::line::Line;
 pub struct History(pub BTreeMap<u32, Account>);
 
 impl History {
-    /// The history of a room from one occupant's view. The ledger treats the room as an account that all occupants write to. `said` has
-    /// the occupants' events, of which only those about their own lines are used. `seen` has this occupant's events in the room.
+    /// The history of a room from one occupant's view. The ledger treats the room as an account that all occupants write to.
+    /// `sender_events` has all occupants' events, of which only those about their own messages are used. `occupant_events` has this
+    /// occupant's events in the room.
     pub fn of_room(room: u32, said: impl IntoIterator<Item = Event>, seen: Vec<Event>, archive: &[Row]) -> Self {
         let mut accounts = BTreeMap::<u32, Account>::new();
         for event in said {
@@ -34,35 +35,35 @@ impl History {
 pub struct Account {
     /// The client's events, in order.
     pub events: Vec<Event>,
-    /// Its archive, walked from the beginning to the end.
+    /// The account's archive, oldest message first.
     pub archive: Vec<Row>,
-    /// The ids of its archive, walked from the end to the beginning in pages of another size, if that was done.
+    /// The archive's ids, newest first, read with another page size. `None` if the archive was not read in reverse.
     pub backwards: Option<Vec<String>>,
 }
 
 /// A message in an archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// Its archive id.
+    /// The message's archive id.
     pub id: String,
-    /// The line, or the message's text if that is not a valid line.
+    /// The parsed test message, or the raw text if parsing failed.
     pub line: Result<Line, String>,
 }
 
 /// An event that a client has recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// The client was about to send this line. Whether it was sent is unknown.
+    /// The client was about to send this message. Whether it was sent is unknown.
     Sent(Line),
-    /// The server acknowledged this line and is responsible for it.
+    /// The server acknowledged this message and is responsible for it.
     Counted(Line),
-    /// This line bounced with an error and will not be delivered.
+    /// This message bounced with an error and will not be delivered.
     Refused(Line),
-    /// This line may have been lost with its session, and is sent again in the next one.
+    /// This message may have been lost with its session, and is sent again in the next one.
     Resent(Line),
-    /// The client received this line.
+    /// The client received this message.
     Received(Line),
-    /// The client received a message that is not a valid line.
+    /// The client received a message whose text is not an unaltered test message.
     Altered(String),
     /// The client received another account's unavailable presence.
     Unavailable(u32),

@@ -1,13 +1,13 @@
 //! A line of the ledger: one message, identified by its sender, recipient and sequence number.
 
-/// A message. Accounts are numbered.
+/// A test message, identified by its sender, recipient and sequence number. Accounts are identified by number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Line {
     /// The sender.
     pub from: u32,
     /// The recipient.
     pub to: u32,
-    /// From 1, for each pair of sender and recipient.
+    /// The sequence number, counted from 1 for each pair of sender and recipient.
     pub sequence: u32,
 }
 
@@ -21,14 +21,14 @@ impl Line {
         format!("{from}-{to}-{sequence}")
     }
 
-    /// The line whose stanza has this id.
+    /// Parses a stanza id. Returns `None` if it is not the id of a test message.
     pub fn from_id(id: &str) -> Option<Self> {
         let mut numbers = id.split('-').map(|number| number.parse().ok());
         let line = Self { from: numbers.next()??, to: numbers.next()??, sequence: numbers.next()?? };
         (line.id() == id).then_some(line)
     }
 
-    /// The message's body. It is derived from the line, so any other text was altered.
+    /// The message's body. It is derived from the fields, so any alteration can be detected.
     pub fn text(self, run: &str) -> String {
         let filler = FILLER.repeat(1 + self.sequence as usize % 8);
         format!("ledger {run} {} {filler}", self.id())
@@ -37,7 +37,7 @@ impl Line {
     /// Parses a message's body into its line.
     ///
     /// # Errors
-    /// The text, if it is not an unaltered line of this run.
+    /// Returns the text if it is not an unaltered test message of this run.
     pub fn from_text(run: &str, text: &str) -> Result<Self, String> {
         let line = text.split(' ').nth(2).and_then(Self::from_id);
         line.filter(|line| line.text(run) == text).ok_or_else(|| text.to_owned())

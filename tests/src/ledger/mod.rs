@@ -5,8 +5,8 @@
 //! | [`line`](mod@line) | an identifiable message in which any alteration is detected |
 //! | [`history`] | the events that all clients recorded |
 //! | [`check`](mod@check) | the rules, as functions over a history; no I/O |
-//! | [`crew`] | the clients: they write, read, and record |
-//! | [`rooms`] | the occupants of rooms, likewise |
+//! | [`clients`] | the clients: they write, read, and record |
+//! | [`rooms`] | room occupants that write, read, and record |
 //! | [`visitors`] | clients that log in and leave again, one after the other |
 //! | [`relay`] | connections that can be cut |
 //! | [`nemesis`] | the faults, each with a check that it took effect |
@@ -25,7 +25,7 @@ pub mod relay;
 pub mod rooms;
 pub mod visitors;
 
-/// A number from the environment: `VESTA_LEDGER_SEED`, `VESTA_LEDGER_ROUNDS`.
+/// Reads a number from an environment variable, such as `VESTA_LEDGER_SEED` or `VESTA_LEDGER_ROUNDS`.
 ///
 /// # Panics
 /// The variable is set and is not a number.
@@ -36,7 +36,7 @@ pub fn setting(name: &str, default: u64) -> u64 {
     }
 }
 
-/// Polls `sign` for evidence of an event that the run needs in order to be valid.
+/// Polls `probe` for evidence of an event that the run needs in order to be valid.
 ///
 /// # Panics
 /// The evidence does not appear, so the run is invalid.

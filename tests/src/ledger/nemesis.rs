@@ -122,7 +122,7 @@ impl Elections {
         let most = now.iter().zip(&before).map(|(now, before)| now.saturating_sub(*before)).max().unwrap_or(0);
         println!("at most {most} new terms of one group in {time:?}");
         let minutes = time.as_secs() / 60 + 1;
-        assert!(most < STORM * minutes, "routers elect each other all the time: {before:?}, then {now:?}");
+        assert!(most < STORM * minutes, "election storm: {before:?}, then {now:?}");
     }
 }
 
@@ -130,9 +130,9 @@ impl Elections {
 pub struct Scene {
     /// The servers.
     pub cluster: Cluster,
-    /// Their database.
+    /// The cluster's database server.
     pub database: postgres::Server,
-    /// Its URL.
+    /// The database's URL.
     pub url: String,
     /// The Redis server that the connection managers share, if any. It runs on a host of its own.
     pub redis: Option<Redis>,
@@ -234,7 +234,7 @@ impl Scene {
         for router in self.other_routers(left) {
             router.process.kill().await;
         }
-        prove("every client was sent away", async || {
+        prove("every client was disconnected", async || {
             (self.crew.disconnections() >= before + self.crew.members()).then_some(())
         })
         .await;
@@ -300,7 +300,7 @@ impl Scene {
 
     /// Waits until a node reports that it is not ready because a dependency is unavailable.
     pub async fn is_not_ready(&self, node: &Node) {
-        prove(&format!("{} misses something", node.name), async || {
+        prove(&format!("{} reports that it is not ready", node.name), async || {
             http::get(node.http, "/readyz").await.filter(|(status, _)| *status != 200)
         })
         .await;
@@ -342,7 +342,7 @@ impl Scene {
         self.cluster.routers.iter_mut().enumerate().filter(move |(number, _)| *number != than).map(|(_, router)| router)
     }
 
-    /// Waits until the others lead all shards.
+    /// Waits until the routers other than `failed_router` lead all shards.
     pub async fn others_lead(&self, lost: usize) {
         prove("other routers lead all shards", async || self.cluster.led_without(lost).await.then_some(())).await;
     }

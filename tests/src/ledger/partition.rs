@@ -119,7 +119,7 @@ impl Scene {
             }
         }
         let (lost, waited) = (network.lost(), network.waited());
-        assert!(lost + waited > 0, "the run is invalid: {partition:?} has lost no packet, and kept none waiting");
+        assert!(lost + waited > 0, "the run is invalid: {partition:?} dropped and delayed no packet");
         println!("{partition:?}: {lost} packets were lost and {waited} waited in {:?}", begun.elapsed());
         network.heal();
         self.cluster.ready().await;
@@ -162,7 +162,7 @@ impl Scene {
         let (taken, counted) = (self.crew.taken(), self.crew.counted());
         let waiting = async || (self.crew.taken() > taken + MEANWHILE).then_some(());
         prove("messages wait for the database", waiting).await;
-        assert_eq!(self.crew.counted(), counted, "what no database has is acknowledged");
+        assert_eq!(self.crew.counted(), counted, "messages were acked while the database was unreachable");
     }
 
     async fn cut_redis_off(&self, network: &Network) {

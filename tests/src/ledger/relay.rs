@@ -44,7 +44,7 @@ impl Relay {
         self.target.send_replace(target);
     }
 
-    /// How many connections there are.
+    /// The number of open connections.
     pub fn connections(&self) -> usize {
         self.connections.load(Ordering::Relaxed)
     }
@@ -68,7 +68,7 @@ async fn pass(mut client: TcpStream, mut target: watch::Receiver<SocketAddr>, co
     let Ok(mut server) = TcpStream::connect(address).await else { return };
     connections.fetch_add(1, Ordering::Relaxed);
     tokio::select! {
-        // However it ends, both sides are closed.
+        // Both connections are closed when copying ends, with or without an error.
         _ = copy_bidirectional(&mut client, &mut server) => {}
         _ = target.changed() => {}
     }

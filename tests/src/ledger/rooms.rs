@@ -106,8 +106,8 @@ impl Rooms {
         self.rooms.iter().flatten().for_each(|it| it.record.is_settled.store(is_settled, Ordering::Relaxed));
     }
 
-    /// Makes every occupant send one message per `pace`, until [`Rooms::judge`]. Only occupants scheduled for the same second send
-    /// together. If thousands did, one burst would exceed the traffic of the following minute.
+    /// Makes every occupant send one message per `message_interval`, until [`Rooms::stop_and_check`]. Start times are spread over the
+    /// interval in whole seconds, so that thousands of occupants do not send in one burst.
     pub fn talk(&mut self, pace: Duration) {
         let (began, rooms) = (Instant::now(), self.rooms.len());
         let all: usize = self.rooms.iter().map(Vec::len).sum();
@@ -143,7 +143,7 @@ impl Rooms {
                 }
             };
             if timeout(WAIT_TIMEOUT, all_hear).await.is_err() {
-                panic!("room {room}: in vain everybody was waited for to hear {line:?}: {}", deaf(inside, line));
+                panic!("room {room}: timed out waiting for all occupants to receive {line:?}: {}", deaf(inside, line));
             }
         };
         join_all(self.rooms.iter().enumerate().map(cry)).await;
@@ -161,7 +161,7 @@ impl Rooms {
     /// A message is never acknowledged, or an archive can't be read.
     pub async fn judge(mut self) -> Vec<Violation> {
         self.stop.cancel();
-        until("all that was said to be counted", async || {
+        until("all sent messages to be acked", async || {
             (self.sum(|it| &it.counted) >= self.sum(|it| &it.taken)).then_some(())
         })
         .await;
@@ -243,7 +243,7 @@ async fn enter(address: &BareJid, number: u32, run: Arc<str>, access: &Access, k
     Occupant { number, room, client, record, _reading: reading }
 }
 
-/// The lines that an occupant has received, in order.
+/// The messages that an occupant has received, in order.
 fn heard(record: &Record) -> Vec<Line> {
     let events = record.events.lock().expect("nobody panics with it");
     let line = |event: &history::Event| match event {

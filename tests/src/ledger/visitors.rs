@@ -69,7 +69,7 @@ impl Visitors {
     }
 }
 
-/// A client configuration that tries the address at index `place` first, then the others.
+/// A client configuration that tries the address at index `manager` first, then the others.
 fn config(access: &Access, account: &str, place: usize) -> Config {
     let config = access.client(account, place);
     let others = (1..access.starttls.len()).map(|other| access.starttls[(place + other) % access.starttls.len()]);

@@ -25,7 +25,7 @@ pub(super) struct Actor {
     pub address: String,
 }
 
-/// Something that an actor does or sees.
+/// One step of a transcript: an actor's action or expectation.
 #[derive(Debug)]
 pub(super) struct Step {
     /// The step's line number in the file.
@@ -35,7 +35,7 @@ pub(super) struct Step {
     pub action: Action,
 }
 
-/// What an actor does or sees.
+/// The action or expectation of a step.
 #[derive(Debug)]
 pub(super) enum Action {
     Connect,

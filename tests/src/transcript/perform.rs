@@ -22,10 +22,10 @@ pub async fn perform(transcript: &Transcript, access: &Access) -> Bindings {
     continue_with(transcript, access, Bindings::default()).await
 }
 
-/// Performs a transcript whose accounts already exist, with the placeholder values of an earlier one.
+/// Runs a transcript whose accounts already exist, with the placeholder values of an earlier one.
 ///
 /// # Panics
-/// As [`perform`].
+/// As [`run_transcript`].
 pub async fn continue_with(transcript: &Transcript, access: &Access, bindings: Bindings) -> Bindings {
     let players = transcript.actors.iter().enumerate();
     let players = players.map(|(index, actor)| Player::new(&actor.name, access.client(&actor.address, index)));

@@ -1,4 +1,4 @@
-//! A client that sends many requests in one write is slowed, and gets every answer.
+//! Tests backpressure: a client that sends many requests in one write is slowed down, and gets every answer.
 
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ async fn every_answer_arrives(access: &Access) {
         pipeline(access, enable, 600, &vcard("romeo")).await;
         pipeline(access, enable, 100, &vcard("juliet")).await;
     }
-    // More answers than the outbox holds stanzas.
+    // Request more answers than fit in the outbox.
     pipeline(access, Some("resume='true'"), 2_500, "<iq type='get' id='{id}'><query xmlns='jabber:iq:roster'/></iq>")
         .await;
 }

@@ -28,7 +28,7 @@ pub(super) fn never_delivered(books: &Books<'_>) -> Vec<String> {
     missing.map(|line| format!("{line:?} was counted and never came")).collect()
 }
 
-/// C10.
+/// C10: acks for messages that were never sent.
 pub(super) fn miscounted(books: &Books<'_>) -> Vec<String> {
     let invented = books.counted.difference(&books.sent).map(|line| format!("{line:?} was counted and never sent"));
     let miscounted = books.accounts().filter(|(_, account)| account.events.contains(&Event::Miscounted));

@@ -3,7 +3,7 @@
 use super::Books;
 use crate::ledger::history::Event;
 
-/// C4.
+/// C4: unavailable presence from accounts whose session never ended.
 pub(super) fn gone(books: &Books<'_>) -> Vec<String> {
     let seen = books.accounts().flat_map(|(owner, account)| account.events.iter().map(move |event| (owner, event)));
     seen.filter_map(|(owner, event)| match event {

@@ -6,8 +6,8 @@
 //! | `durable` | an acked message is stored and delivered |
 //! | `once` | a message is stored once and delivered once |
 //! | `ordered` | messages from one account to another stay in order |
-//! | `kept` | a session survives a lost connection without its contacts noticing |
-//! | `true_to_text` | nothing is altered or invented; archives are consistent |
+//! | `presence` | a session survives a lost connection without its contacts noticing |
+//! | `integrity` | nothing is altered or invented; archives are consistent |
 //!
 //! The rules cover only what is *guaranteed*. An unacked message may be present or absent, but at most once and unaltered. A message that
 //! was bounced with an error is the sender's responsibility again. In a new session the server may redeliver a message whose delivery it
@@ -59,7 +59,7 @@ impl Rule {
         Rule::CountedRight,
     ];
 
-    /// Describes each violation of this rule in `books`.
+    /// Describes each violation of this rule in the history.
     fn broken(self, books: &Books<'_>) -> Vec<String> {
         match self {
             Rule::NothingLost => durable::lost(books),
@@ -74,16 +74,16 @@ impl Rule {
     }
 }
 
-/// A rule that was broken.
+/// One violation of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// The rule that was violated.
     pub rule: Rule,
-    /// How.
+    /// A description of the violation.
     pub what: String,
 }
 
-/// Every rule that the history breaks.
+/// Checks a history against every rule, and returns the violations.
 pub fn check(history: &History) -> Vec<Violation> {
     let books = Books::of(history);
     let broken = |rule: Rule| rule.broken(&books).into_iter().map(move |what| Violation { rule, what });
@@ -134,12 +134,12 @@ impl<'a> Books<'a> {
         self.history.0.iter().map(|(number, account)| (*number, account))
     }
 
-    /// Whether a line was sent, with `owner` as its sender or recipient.
+    /// Whether a message was sent, with `owner` as its sender or recipient.
     fn belongs(&self, line: &Line, owner: u32) -> bool {
         self.sent.contains(line) && (line.from == owner || line.to == owner)
     }
 
-    /// The lines in an account's archive that belong there, in archive order.
+    /// The messages in an account's archive that belong there, in archive order.
     fn archived(&self, owner: u32, account: &'a Account) -> impl Iterator<Item = Line> {
         account
             .archive
@@ -223,7 +223,7 @@ mod tests {
         Account { events, archive, backwards }
     }
 
-    /// A valid history in which account 1 sends three lines to account 2.
+    /// A valid history in which account 1 sends three messages to account 2.
     fn good() -> History {
         use Event::{Counted, Received, Sent};
         let one = (1..=3).flat_map(|n| [Sent(line(n)), Counted(line(n))]).collect();
@@ -232,7 +232,7 @@ mod tests {
         History([(1, account(one, archive())), (2, account(two, archive()))].into())
     }
 
-    /// The rules that a valid history violates after `plant` has modified it.
+    /// The rules that a valid history violates after `mutate` has modified it.
     pub fn broken(plant: impl FnOnce(&mut Account, &mut Account)) -> Vec<Rule> {
         let mut history = good();
         let mut two = history.0.remove(&2).expect("it is there");

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use super::Books;
 use crate::ledger::history::Event;
 
-/// C2.
+/// C2: messages that are archived twice, or delivered twice in one session.
 pub(super) fn doubled(books: &Books<'_>) -> Vec<String> {
     let mut doubled = Vec::new();
     for (owner, account) in books.accounts() {

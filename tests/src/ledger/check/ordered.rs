@@ -6,7 +6,7 @@ use super::Books;
 use crate::ledger::history::Event;
 use crate::ledger::line::Line;
 
-/// C3, in archives and at recipients. Only the first copy of a duplicate is checked.
+/// C3: messages that were archived or delivered out of order. Only the first copy of a duplicate is checked.
 pub(super) fn overtaken(books: &Books<'_>) -> Vec<String> {
     let mut overtaken = Vec::new();
     for (owner, account) in books.accounts() {
@@ -20,7 +20,7 @@ pub(super) fn overtaken(books: &Books<'_>) -> Vec<String> {
     overtaken
 }
 
-/// The lines that follow a newer line of the same conversation, each with that line's sequence number.
+/// The messages that follow a newer message of the same conversation, each with that message's sequence number.
 fn behind(lines: impl Iterator<Item = Line>) -> Vec<(Line, u32)> {
     let (mut seen, mut newest) = (HashSet::new(), HashMap::<(u32, u32), u32>::new());
     let mut behind = Vec::new();

@@ -3,7 +3,7 @@
 use super::Books;
 use crate::ledger::history::Event;
 
-/// C8.
+/// C8: archived or delivered messages that were altered, or never sent to or by that account.
 pub(super) fn altered(books: &Books<'_>) -> Vec<String> {
     let mut altered = Vec::new();
     for (owner, account) in books.accounts() {
@@ -54,7 +54,7 @@ mod tests {
         assert!(found(broken(|_, two| two.archive.push(row(0x101, 4)))));
         assert!(found(broken(|_, two| two.events.push(Event::Altered("ledger".into())))));
         assert!(found(broken(|_, two| two.events.push(Event::Received(line(4))))));
-        // To the wrong account.
+        // A message is delivered to the wrong account.
         assert!(found(broken(|one, _| one.events.push(Event::Received(line(3))))));
     }
 

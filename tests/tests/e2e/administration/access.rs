@@ -1,4 +1,4 @@
-//! Who may call which route (T44, T49).
+//! Tests that each REST API route enforces the caller's role and domain (threats T44, T49).
 
 use serde_json::{Value, json};
 use vesta_tests::deployment::{DOMAIN, Single};
@@ -8,7 +8,7 @@ use super::{Api, OTHER, console_url, http, options};
 
 const ROLES: [&str; 4] = ["viewer", "user-manager", "operator", "administrator"];
 
-/// A request for an operation, with all of its addresses in the first domain.
+/// Builds an example request for an OpenAPI operation. All of its addresses are in `DOMAIN`.
 fn example(path: &str, method: &str, operation: &Value) -> (String, Value) {
     let value = |name: &str| match name {
         "domain" | "name" | "invited" => DOMAIN.to_owned(),

@@ -1,4 +1,4 @@
-//! The commands, on both databases.
+//! Tests the administration commands on SQLite and PostgreSQL.
 
 use serde_json::{Value, json};
 use vesta_tests::deployment::{Access, Cluster, DOMAIN, PASSWORD, Single};

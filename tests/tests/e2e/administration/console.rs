@@ -1,4 +1,4 @@
-//! The console's defences (T44 to T46).
+//! Tests the web console's login, CSRF protection and login throttling (threats T44 to T46).
 
 use reqwest::{RequestBuilder, Response};
 use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD, Single};

@@ -1,4 +1,4 @@
-//! The console's listeners: their limits on an address, and TLS (T10, T46).
+//! Tests the per-address limits and the TLS of the console's listeners (threats T10, T46).
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -26,7 +26,7 @@ fn form(fields: &[(&str, &str)]) -> String {
     url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish()
 }
 
-/// A wrong password, forwarded for `client`.
+/// Tries to log in with a wrong password, as a proxy that forwards for the address `client`.
 async fn guess(http: &reqwest::Client, url: &str, client: &str, account: &str) -> StatusCode {
     let request = http.post(format!("{url}/login")).body(form(&[("account", account), ("password", "wrong")]));
     request.header("x-forwarded-for", client).send().await.expect("a response").status()
@@ -39,7 +39,7 @@ async fn connect(source: u8, to: SocketAddr) -> TcpStream {
     socket.connect(to).await.expect("the listener is open")
 }
 
-/// The status of the next response. `None`: the server has closed the connection.
+/// Sends a request and returns the response's status, or `None` if the server has closed the connection.
 async fn status(stream: &mut TcpStream, request: &str) -> Option<u16> {
     stream.write_all(request.as_bytes()).await.ok()?;
     let mut head = Vec::new();
@@ -88,7 +88,7 @@ fn one_network_is_throttled_at_passwords_the_secret_and_single_sign_on() {
             let (account, expected) = (format!("user{number}"), if number <= 12 { 401 } else { 429 });
             assert_eq!(guess(&http, &url, &format!("2001:db8:1::{number}"), &account).await, expected);
             assert_eq!(get("/plugins/restapi/v1/users", format!("2001:db8:2::{number}")).await, expected);
-            // An exempt address may fail at many accounts, but not often at one, nor at the secret.
+            // An exempt address may fail logins for many different accounts. It is still throttled per account, and for the API secret.
             assert_eq!(guess(&http, &url, "2001:db8:e::1", &account).await, 401);
             assert_eq!(guess(&http, &url, "2001:db8:e::1", ANN).await, if number <= 10 { 401 } else { 429 });
             assert_eq!(get("/plugins/restapi/v1/users", "2001:db8:e::1".into()).await, expected);
@@ -184,14 +184,14 @@ fn https_options(more: &str) -> Options {
     options(&format!("console.https = '127.0.0.1:0'\nclients.certificate_reload_interval = '1 s'\n{more}"))
 }
 
-/// A client that trusts only one certificate file, and finds `name` on this machine.
+/// An HTTPS client that trusts only one certificate file, and resolves `name` to loopback.
 fn trusting(certificate: &Path, name: &str) -> Option<reqwest::Client> {
     let root = reqwest::Certificate::from_pem(&std::fs::read(certificate).ok()?).ok()?;
     let builder = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
     builder.resolve(name, (Ipv4Addr::LOCALHOST, 0).into()).tls_certs_only([root]).build().ok()
 }
 
-/// Waits until the console shows the certificate to those who ask for `name`.
+/// Waits until the console presents this certificate for the server name `name`.
 async fn serves(process: &Process, certificate: &Path, name: &str) {
     let url = format!("https://{name}:{}/assets/console.css", console_address(process).port());
     let response = until("the certificate", async || trusting(certificate, name)?.get(&url).send().await.ok()).await;

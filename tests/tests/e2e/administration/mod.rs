@@ -1,4 +1,5 @@
-//! The command registry through its front ends. The console's pages and Openfire's API are tested in `tests/browser`.
+//! Tests the administration commands through the REST API, `vesta ctl` and XMPP. The console's pages and Openfire's API are tested in
+//! `tests/browser`.
 
 mod access;
 mod commands;
@@ -41,14 +42,14 @@ struct Api {
 }
 
 impl Api {
-    /// `grant` is the role, and further options of `vesta ctl token create`.
+    /// Creates a token and an API client that uses it. `grant` is the role, followed by any options of `vesta ctl token create`.
     async fn new(process: &Process, access: &Access, grant: &str) -> Self {
         let arguments: Vec<_> = ["--json", "token", "create", "test"].into_iter().chain(grant.split(' ')).collect();
         let issued: Value = serde_json::from_str(&access.administer(&arguments, "").await).expect("JSON");
         Self { url: console_url(process), token: issued["token"].as_str().expect("a token").into(), http: http() }
     }
 
-    /// `route` is a method and a path.
+    /// Sends a request and returns its status and JSON body. `route` is a method and a path, such as `GET /users`.
     async fn request(&self, route: &str, body: Value) -> (StatusCode, Value) {
         let (method, path) = route.split_once(' ').expect("a method and a path");
         let request = self
@@ -69,7 +70,7 @@ impl Api {
         self.ok(&format!("GET {path}"), Value::Null).await
     }
 
-    /// One column of a list.
+    /// Fetches a list and returns the field `name` of each item.
     async fn column(&self, path: &str, name: &str) -> Vec<String> {
         let page = self.get(path).await;
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);

@@ -1,4 +1,4 @@
-//! Objects are read as they are written, lists can be searched and sorted, and every front end runs the same command.
+//! Tests that API objects round-trip, that lists can be searched and sorted, and that every front end runs the same command.
 
 use reqwest::StatusCode;
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use vesta_tests::run;
 
 use super::{Api, options};
 
-/// The fields of `object` that `fields` has.
+/// Returns `object` with only the keys that `fields` also has.
 fn part(object: &Value, fields: &Value) -> Value {
     fields.as_object().expect("an object").keys().map(|name| (name.clone(), object[name].clone())).collect()
 }

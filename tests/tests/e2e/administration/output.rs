@@ -1,4 +1,4 @@
-//! Users' text in the output of commands (T60).
+//! Tests that command output escapes user-supplied text (threat T60).
 
 use serde_json::Value;
 use vesta_tests::deployment::{DOMAIN, Single};

@@ -1,4 +1,5 @@
-//! Rights that come by indirect routes: derived credentials (T20), settings that name accounts (T49), and addresses (T63).
+//! Tests indirect privilege escalation: through derived credentials (threat T20), settings that name accounts (T49), and service domains
+//! (T63).
 
 use reqwest::StatusCode;
 use serde_json::{Value, json};
@@ -170,7 +171,7 @@ fn stored_data_gets_no_other_host() {
         ctl(access, &format!("setting reset modules.muc.enabled --domain {eu}")).await;
         ctl(access, &format!("room close den@rooms.{eu}")).await;
 
-        // A claim that waits, disabled, for the other host to go.
+        // A disabled module claims the service domain, and would take it over once the other host is removed.
         ctl(access, &format!("setting set modules.muc.enabled false --domain {DOMAIN}")).await;
         assert_eq!(claim("pubsub.eu").await, 200);
         assert!(refusal(format!("domain remove {eu}")).await.contains("has stored data of"));

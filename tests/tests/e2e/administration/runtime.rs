@@ -1,4 +1,4 @@
-//! Changes that must reach every node.
+//! Tests that changes to domains, settings and bans take effect on every node at run time.
 
 use serde_json::{Value, json};
 use vesta_client::{Client, Trust};

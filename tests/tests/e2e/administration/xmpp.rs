@@ -1,4 +1,4 @@
-//! XEP-0133.
+//! Tests service administration through ad-hoc commands (XEP-0133).
 
 use vesta_tests::deployment::{DOMAIN, Single};
 use vesta_tests::player::Player;
@@ -8,7 +8,7 @@ use super::{new_user, options, sees, text};
 
 const COMMANDS: &str = "http://jabber.org/protocol/commands";
 
-/// Without `fields`, the command is only started.
+/// Executes an ad-hoc command and returns the response's XML. Without `fields`, no form is submitted, so the command is only started.
 async fn execute(player: &mut Player, name: &str, fields: Option<&[(&str, &str)]>) -> String {
     let field = |(name, value): &(&str, &str)| format!("<field var='{name}'><value>{value}</value></field>");
     let form = fields.map(|fields| {

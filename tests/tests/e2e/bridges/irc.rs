@@ -1,4 +1,4 @@
-//! IRC.
+//! Tests the IRC bridge against real IRC servers.
 
 use std::net::SocketAddr;
 

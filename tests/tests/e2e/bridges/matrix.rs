@@ -1,4 +1,4 @@
-//! Matrix.
+//! Tests the Matrix bridge against a Synapse homeserver.
 
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -49,7 +49,7 @@ impl Member {
         serde_json::from_value(self.call(Method::GET, &format!("rooms/{}/messages?dir=b&limit=200", self.room), Value::Null).await["chunk"].take()).expect("a list")
     }
 
-    /// The newest event whose JSON contains all these parts.
+    /// Waits for an event whose JSON contains all these parts, and returns the newest such event.
     async fn expect(&self, parts: &[&str]) -> Value {
         until(&format!("{parts:?}"), async || {
             self.events().await.into_iter().find(|it| parts.iter().all(|part| it.to_string().contains(part)))
@@ -122,7 +122,7 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
         let [mut romeo] = online(&single.access, ["romeo"]).await;
         romeo.enter(ROOM, "Romeo").await;
 
-        // From XMPP.
+        // Messages and corrections from XMPP reach Matrix.
         romeo.send(groupchat("m1", "<body>But soft</body>"));
         let (own, event) = (romeo.expect(&["id='m1'"]).await, juliet.expect(&["But soft", "@_xmpp_romeo_"]).await);
         let event = event["event_id"].as_str().unwrap();
@@ -130,7 +130,7 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
         romeo.send(groupchat("m2", "<body>But, soft!</body><replace xmlns='urn:xmpp:message-correct:0' id='m1'/>"));
         juliet.expect(&["m.replace", "\"m.new_content\"", "But, soft!", event]).await;
 
-        // From Matrix.
+        // Replies, edits and reactions from Matrix reach XMPP.
         let reply = json!({ "msgtype": "m.text", "body": "Ay <me>\u{1}", "m.relates_to": { "m.in_reply_to": { "event_id": event } } });
         let said = juliet.send("send/m.room.message", reply).await;
         let theirs = romeo
@@ -181,7 +181,7 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
             .expect(&["Juliet C.", &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'", stanza_id(&theirs))])
             .await;
 
-        // Files.
+        // Files are shared in both directions.
         let uploaded: Value =
             serde_json::from_slice(&juliet.request(Method::POST, "media/v3/upload", b"a picture".into()).await)
                 .unwrap();
@@ -227,7 +227,7 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
             .bearer_auth("guess");
         assert_eq!(forged.body("{}").send().await.unwrap().status(), 403);
 
-        // Restarts.
+        // Messages survive a restart of Synapse or Vesta, without duplicates.
         synapse.kill().await;
         romeo.send(groupchat("m7", "<body>while Synapse is away</body>"));
         state(&single.access, "the outage", |it| it["status"] == "failing").await;
