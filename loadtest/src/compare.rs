@@ -11,13 +11,13 @@ use clap::Args;
 use crate::error::Error;
 use crate::runs::{Group, Run, Series, Spread, figure, gather, read_all};
 
-/// See the module's documentation.
+/// Arguments of the `compare` command.
 #[derive(Debug, Args)]
 pub struct Compare {
-    /// Runs as lines of JSON.
+    /// Baseline results, with one run per line of JSON.
     #[arg(value_name = "BEFORE.jsonl")]
     before: PathBuf,
-    /// Others.
+    /// Results to compare with the baseline, in the same format.
     #[arg(value_name = "AFTER.jsonl")]
     after: PathBuf,
 }

@@ -1,6 +1,6 @@
-//! Builds rosters for load tests. Users form circles, in which every user has a mutual subscription with every other.
+//! Builds rosters for load tests. Users form contact groups, in which every user has a mutual subscription with every other.
 //!
-//! Missing subscriptions are created with the stanzas of RFC 6121 §3, so an interrupted run can be restarted. A circle never spans two
+//! Missing subscriptions are created with the stanzas of RFC 6121 §3, so an interrupted run can be restarted. A group never spans two
 //! processes.
 
 use std::collections::HashSet;
@@ -28,27 +28,27 @@ const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// Asks for the roster (RFC 6121 §2.2).
 pub const ROSTER_GET: &str = "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>";
 
-/// How many users there are, and how they know each other.
+/// Arguments for the number of users and their roster size.
 #[derive(Clone, Debug, Args)]
 pub struct ContactArguments {
-    /// How many users, rounded down to whole circles. Default: as many as there are accounts.
+    /// Number of users, rounded down to whole contact groups. Default: one per account.
     #[arg(long)]
     users: Option<usize>,
-    /// How many contacts each of them has. Accounts that were used with another number can't be used.
+    /// Contacts per user. Accounts whose rosters were built with a different number cannot be reused.
     #[arg(long, default_value_t = 10)]
     pub contacts: usize,
-    /// Logins under way at once.
+    /// Concurrent logins.
     #[arg(long, default_value_t = 32)]
     pub at_once: usize,
 }
 
-/// Users in circles.
+/// Users divided into groups of mutual contacts.
 #[derive(Debug)]
 pub struct Circles {
     target: Target,
     accounts: Vec<Account>,
     mechanism: Mechanism,
-    /// The number of users in a circle: one user and their contacts.
+    /// The number of users in a group: one user and their contacts.
     size: usize,
     at_once: usize,
 }
@@ -64,10 +64,10 @@ pub struct User {
 }
 
 impl Circles {
-    /// Divides the requested number of accounts into circles.
+    /// Divides the requested number of accounts into contact groups.
     ///
     /// # Errors
-    /// There are too few accounts for a circle.
+    /// There are too few accounts for one group.
     pub fn new(
         target: Target,
         mut accounts: Vec<Account>,
@@ -87,19 +87,19 @@ impl Circles {
         self.size - 1
     }
 
-    /// The users in the circles of one process's share.
+    /// The users in the groups assigned to one process.
     pub fn users(&self, share: Share) -> Range<usize> {
         let circles = share.range(self.accounts.len() / self.size);
         circles.start * self.size..circles.end * self.size
     }
 
-    /// All users in this user's circle.
+    /// All users in this user's contact group.
     pub fn circle(&self, user: usize) -> Range<usize> {
         let first = user - self.position(user);
         first..first + self.size
     }
 
-    /// The user's position in the circle, from 0.
+    /// The user's position in the group, from 0.
     pub fn position(&self, user: usize) -> usize {
         user % self.size
     }
@@ -217,7 +217,7 @@ async fn next_stanza(stream: &mut Stream) -> Result<Envelope, Error> {
     }
 }
 
-/// The roster that an IQ carries; empty where it carries none.
+/// Parses the roster in an IQ. Returns an empty roster if there is none.
 fn roster(stanza: &Envelope) -> Roster {
     let payload = stanza.payload_element().ok().flatten();
     payload.and_then(|payload| Roster::parse(&payload).ok()).unwrap_or_default()

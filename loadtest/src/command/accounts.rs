@@ -20,30 +20,30 @@ use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::{Target, TargetArguments};
 
-/// See the module's documentation.
+/// Arguments of the `accounts` command.
 #[derive(Debug, Args)]
 pub struct Accounts {
     #[command(flatten)]
     target: TargetArguments,
-    /// How many.
+    /// Number of accounts.
     #[arg(long, default_value_t = 1000)]
     count: usize,
-    /// What their names begin with; a number follows.
+    /// Prefix of the account names. A number is appended.
     #[arg(long, default_value = "load")]
     prefix: String,
-    /// The password of all of them.
+    /// Password of all accounts.
     #[arg(long, default_value = "loadtest")]
     password: String,
-    /// The mechanism whose keys are kept.
+    /// SCRAM mechanism whose keys are saved.
     #[arg(long, default_value = "SCRAM-SHA-1", value_parser = mechanism)]
     mechanism: Mechanism,
-    /// How many streams work at once, in each process.
+    /// Concurrent registrations per process.
     #[arg(long, default_value_t = 8)]
     at_once: usize,
     /// The file to write.
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
-    /// Nobody's: this is no measurement.
+    /// Always empty, because this command measures no server processes.
     #[arg(skip)]
     processes: Processes,
 }

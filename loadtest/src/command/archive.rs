@@ -47,27 +47,27 @@ const PIECE_MESSAGES: u32 = 250;
 /// The names of the measured positions in reports.
 const PLACES: [&str; 3] = ["start", "middle", "end"];
 
-/// See the module's documentation.
+/// Arguments of the `archive` command.
 #[derive(Debug, Args)]
 pub struct Archive {
     #[command(flatten)]
     common: Common,
-    /// How many archives, each of which is read on one connection; each takes two accounts.
+    /// Number of archives. Each is read on one connection and needs two accounts.
     #[arg(long, default_value_t = 1)]
     pairs: usize,
-    /// Messages of each archive, at least.
+    /// Minimum number of messages per archive.
     #[arg(long, default_value_t = 10_000, value_name = "N")]
     archived_messages: u64,
-    /// Messages of a page.
+    /// Messages per page.
     #[arg(long, default_value_t = 50, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     page_messages: u32,
-    /// Pages that follow each other at each place.
+    /// Consecutive pages to read at each position.
     #[arg(long, default_value_t = 10)]
     pages: usize,
-    /// How often each place is come to.
+    /// Number of times that each position is read.
     #[arg(long, default_value_t = 10)]
     rounds: usize,
-    /// Bytes of a message as it is sent.
+    /// Size of a sent message, in bytes.
     #[arg(long, default_value_t = 300)]
     size: usize,
 }
@@ -79,7 +79,7 @@ struct Contents {
     pieces: Vec<(u64, Position)>,
 }
 
-/// An archive under test: its connection and the starting position for each of the [`PLACES`].
+/// An archive under test: its connection and the starting position for each of the [`POSITION_NAMES`].
 struct Archived {
     stream: Stream,
     places: [Position; 3],
@@ -127,7 +127,7 @@ impl Scenario for Archive {
 }
 
 impl Archive {
-    /// Opens the archive of the second account in `couple`, and fills it to the required size.
+    /// Opens the archive of the second account in `pair_accounts`, and fills it to the required size.
     async fn open(&self, target: &Target, couple: &[Account], progress: &Arc<Progress>) -> Result<Archived, Error> {
         // This session sends no presence, so it receives only responses to its own requests.
         let (mut stream, _) = log_in(target, &couple[1], self.common.mechanism, "reading").await?;
@@ -202,7 +202,7 @@ impl Archive {
 }
 
 impl Contents {
-    /// The starting position for each of the [`PLACES`], with at least `read` messages after it.
+    /// The starting position for each of the [`POSITION_NAMES`], with at least `read_count` messages after it.
     fn places(&self, read: u64) -> [Position; 3] {
         let end = self.messages.saturating_sub(read);
         let last_within = |most| self.pieces.iter().rfind(|(before, _)| *before <= most);

@@ -1,6 +1,6 @@
 //! Clients who all receive the same numbered messages: a room's occupants, or a node's subscribers.
 //!
-//! The speakers take turns. On receiving a message, a speaker sends the one that is a window later, if it is its turn.
+//! The speakers send in rotation. On receiving message n, a speaker sends message n + window if that one is its own.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -31,7 +31,7 @@ pub(super) fn count(audience: &[Participant], tally: &mut Tally) {
     }
 }
 
-/// Waits for a stanza. An error stanza fails.
+/// Waits for the expected stanza. Fails on an error stanza.
 pub(super) async fn answer(
     stream: &mut Stream,
     expected: &'static str,
@@ -69,14 +69,14 @@ pub(super) async fn talk(
     Ok(participants.into_iter().map(|(_, participant)| participant).collect())
 }
 
-/// Receives everything, and sends in turn if it is a speaker.
+/// A client that receives every message, and sends its share of them if it is a speaker.
 pub(super) struct Participant {
     /// Its index in the audience.
     place: u64,
-    /// The number of speakers, who have the first places.
+    /// The number of speakers. They have the lowest indexes.
     of: u64,
     window: u64,
-    /// The messages due so far.
+    /// The number of messages scheduled so far, across all speakers.
     said: u64,
     /// The number of messages received or no longer expected.
     came: u64,
@@ -131,7 +131,7 @@ impl Participant {
         Ok(self)
     }
 
-    /// Says those of these messages that are this participant's.
+    /// Sends the messages in `due` that belong to this participant.
     async fn say(&mut self, due: &[u64]) -> Result<(), Error> {
         let mut out = Vec::new();
         for number in due.iter().filter(|number| **number < self.said && *number % self.of == self.place) {

@@ -45,7 +45,7 @@ const OPEN_LOOP_SECONDS: u64 = 20;
 /// The warm-up of a timed run, as a fraction of its duration.
 const WARM_UP_PART: f64 = 0.2;
 
-/// See the module's documentation.
+/// Arguments of the `chat` command.
 #[derive(Debug, Args)]
 pub struct Chat {
     #[command(flatten)]
@@ -56,42 +56,41 @@ pub struct Chat {
     /// How many pairs; each takes two accounts.
     #[arg(long, default_value_t = 100)]
     pairs: usize,
-    /// Messages of one pair under way at once (closed loop).
+    /// Messages in flight per pair (closed loop).
     #[arg(long, default_value_t = 10)]
     window: u64,
-    /// Messages that are measured, of all pairs together (closed loop).
+    /// Total number of messages to measure, across all pairs (closed loop).
     #[arg(long, default_value_t = 200_000)]
     messages: u64,
-    /// Messages that come before, unmeasured (closed loop).
+    /// Warm-up messages sent before the measurement (closed loop).
     #[arg(long, default_value_t = 50_000)]
     warm_up: u64,
-    /// Messages in a second, of all pairs together: the open loop.
+    /// Messages per second, across all pairs. Selects the open loop.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     rate: Option<u64>,
-    /// Seconds that are measured, in place of a number of messages; a fifth of them comes before, unmeasured. Default of the open
-    /// loop: 20.
+    /// Seconds to measure, instead of a number of messages. A warm-up of one fifth of this time comes first. Default in the open loop: 20.
     #[arg(long, value_name = "N")]
     seconds: Option<u64>,
-    /// Microseconds from tick to tick of the open loop: messages of one tick are sent in one burst, each by another pair.
+    /// Tick interval of the open loop, in microseconds. One tick's messages are sent in a burst, each by a different pair.
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(50..=1_000_000))]
     tick_us: u64,
-    /// Bytes of a message as it is sent.
+    /// Size of a sent message, in bytes.
     #[arg(long, default_value_t = 300)]
     size: usize,
-    /// What the messages are addressed to.
+    /// Whether messages are addressed to the bare or the full JID.
     #[arg(long, value_enum, default_value_t = To::Full)]
     to: To,
-    /// Streams are managed (XEP-0198), and the time from a message to its acknowledgement is taken.
+    /// Enables stream management (XEP-0198), and measures the time from sending a message to its acknowledgement.
     #[arg(long, conflicts_with = "relay")]
     acknowledge: bool,
 }
 
-/// What messages are addressed to.
+/// The kind of JID that messages are addressed to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum To {
-    /// The account.
+    /// The account's bare JID.
     Bare,
-    /// The session.
+    /// The session's full JID.
     Full,
 }
 

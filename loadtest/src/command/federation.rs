@@ -14,18 +14,18 @@ use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::Target;
 
-/// See the module's documentation.
+/// Arguments of the `federation` command.
 #[derive(Debug, Args)]
 pub struct Federation {
     #[command(flatten)]
     chat: Chat,
-    /// Where the receivers' server listens for clients.
+    /// Client address of the receivers' server.
     #[arg(long, value_name = "ADDRESS")]
     remote_server: SocketAddr,
-    /// Its domain.
+    /// Domain of the receivers' server.
     #[arg(long, value_name = "DOMAIN")]
     remote_domain: String,
-    /// Its file of accounts.
+    /// Accounts file of the receivers' server.
     #[arg(long, value_name = "FILE")]
     remote_accounts: PathBuf,
 }

@@ -16,24 +16,24 @@ use crate::process::Processes;
 use crate::report::Report;
 use crate::tally::Tally;
 
-/// See the module's documentation.
+/// Arguments of the `idle` command.
 #[derive(Debug, Args)]
 pub struct Idle {
     #[command(flatten)]
     common: Common,
-    /// How many; the accounts are used in turn. Default: one for each account.
+    /// Number of sessions. Accounts are used round-robin. Default: one per account.
     #[arg(long)]
     sessions: Option<usize>,
-    /// Whether the sessions stay without presence.
+    /// Sends no initial presence.
     #[arg(long)]
     unavailable: bool,
-    /// Logins under way at once, in each process.
+    /// Concurrent logins per process.
     #[arg(long, default_value_t = 32)]
     at_once: usize,
-    /// Seconds of quiet before memory is read.
+    /// Seconds to wait before measuring memory.
     #[arg(long, default_value_t = 5)]
     settle_s: u64,
-    /// Seconds over which the CPU of idleness is taken.
+    /// Seconds over which idle CPU use is measured.
     #[arg(long, default_value_t = 10)]
     hold_s: u64,
 }

@@ -18,18 +18,18 @@ use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::Target;
 
-/// See the module's documentation.
+/// Arguments of the `login` command.
 #[derive(Debug, Args)]
 pub struct Login {
     #[command(flatten)]
     common: Common,
-    /// How many logins are measured; the accounts are used in turn.
+    /// Number of logins to measure. Accounts are used round-robin.
     #[arg(long, default_value_t = 10_000)]
     logins: usize,
-    /// How many come before, unmeasured.
+    /// Warm-up logins before the measurement.
     #[arg(long, default_value_t = 1_000)]
     warm_up: usize,
-    /// Logins under way at once, in each process.
+    /// Concurrent logins per process.
     #[arg(long, default_value_t = 32)]
     at_once: usize,
 }

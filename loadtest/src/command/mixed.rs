@@ -24,7 +24,7 @@ use crate::tally::Tally;
 /// The size of a sent message, in bytes.
 const MESSAGE_BYTES: usize = 300;
 
-/// See the module's documentation.
+/// Arguments of the `mixed` command.
 #[derive(Debug, Args)]
 pub struct Mixed {
     #[command(flatten)]
@@ -33,27 +33,27 @@ pub struct Mixed {
     contacts: ContactArguments,
     #[command(flatten)]
     habits: Habits,
-    /// Seconds that are measured.
+    /// Duration of the measurement, in seconds.
     #[arg(long, default_value_t = 60)]
     seconds: u64,
-    /// Decides who does what when: runs of the same seed do the same.
+    /// Random seed. Runs with the same seed perform the same actions at the same times.
     #[arg(long, default_value_t = 1)]
     seed: u64,
 }
 
-/// What users do.
+/// The rates at which simulated users act.
 #[derive(Clone, Copy, Debug, Args)]
 struct Habits {
-    /// Of a hundred users, so many do nothing.
+    /// Percentage of users that stay idle.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u8).range(..=100))]
     idle_percent: u8,
-    /// Messages that each of the others writes in a minute.
+    /// Messages per minute from each active user.
     #[arg(long, default_value_t = 2.0, value_name = "N")]
     messages_per_minute: f64,
-    /// Changes of presence.
+    /// Presence changes per minute by each active user.
     #[arg(long, default_value_t = 0.5, value_name = "N")]
     presences_per_minute: f64,
-    /// Logouts.
+    /// Logouts per minute by each active user.
     #[arg(long, default_value_t = 0.1, value_name = "N")]
     logouts_per_minute: f64,
     /// Seconds from a logout to the next login.

@@ -31,7 +31,7 @@ use crate::process::Processes;
 use crate::report::Report;
 use crate::target::{Target, TargetArguments};
 
-/// Puts load on an XMPP server and says what it cost. A line of JSON goes to the standard output, the same for people to the
+/// Generates load on an XMPP server and reports its resource use. Writes one line of JSON to standard output, and a readable summary to
 /// standard error.
 #[derive(Debug, Parser)]
 #[command(version, about, max_term_width = 100)]
@@ -42,48 +42,48 @@ pub struct Command {
 
 #[derive(Debug, Subcommand)]
 enum Task {
-    /// Makes accounts by in-band registration (XEP-0077), and writes the file that the other scenarios read.
+    /// Creates accounts by in-band registration (XEP-0077), and writes the file that the other scenarios read.
     Accounts(Measured<accounts::Accounts>),
-    /// Holds sessions that do nothing, and says what each takes.
+    /// Holds idle sessions, and measures their memory and CPU use.
     Idle(Measured<idle::Idle>),
     /// Sends messages between pairs: as fast as they arrive (closed loop), or at a fixed rate (open loop).
     Chat(Measured<chat::Chat>),
     /// Sends messages between pairs whose receivers are on another server.
     Federation(Measured<federation::Federation>),
-    /// Logs in and out again.
+    /// Repeatedly logs in and out.
     Login(Measured<login::Login>),
-    /// Changes presence, and counts what arrives at contacts.
+    /// Changes presence, and counts the updates that reach contacts.
     Presence(Measured<presence::Presence>),
-    /// Has the occupants of rooms talk, and counts what arrives at them (XEP-0045).
+    /// Sends messages to rooms, and counts those that reach the occupants (XEP-0045).
     Rooms(Measured<rooms::Rooms>),
     /// Publishes to nodes with many subscribers, and counts the notifications (XEP-0060).
     Pubsub(Measured<pubsub::Pubsub>),
-    /// Logs all users in at once, until each has seen all contacts.
+    /// Logs all users in at once, and waits until each has presence from all contacts.
     Storm(Measured<storm::Storm>),
-    /// Cuts the connections of all sessions and lets them resume their streams (XEP-0198).
+    /// Drops the connections of all sessions, and then resumes their streams (XEP-0198).
     Resume(Measured<resume::Resume>),
-    /// Sends messages to accounts that are offline, and has them fetched (XEP-0160).
+    /// Sends messages to offline accounts, which then log in and receive them (XEP-0160).
     Offline(Measured<offline::Offline>),
-    /// Reads pages of archives at several places (XEP-0313).
+    /// Reads pages at the start, middle and end of archives (XEP-0313).
     Archive(Measured<archive::Archive>),
-    /// A bit of everything, as on a common day.
+    /// Simulates a typical day: idle users, messages, presence changes and logins.
     Mixed(Measured<mixed::Mixed>),
-    /// Serves as the physical reference for `chat --relay`.
+    /// Runs a bare relay, the baseline for `chat --relay`.
     Relay(relay::Relay),
-    /// Makes a page, or tables in Markdown, of what runs have shown.
+    /// Renders the results of runs as a page or as Markdown tables.
     Page(page::Page),
-    /// Puts what two files of runs have shown side by side.
+    /// Compares two files of results side by side.
     Compare(compare::Compare),
 }
 
-/// A scenario, and what any is told.
+/// A scenario's own arguments, plus the worker and label arguments that every scenario takes.
 #[derive(Debug, Args)]
 struct Measured<S: Args> {
     #[command(flatten)]
     scenario: S,
     #[command(flatten)]
     crew: CrewArguments,
-    /// What is measured, as the results are to call it.
+    /// Name of the system under test, as shown in the results.
     #[arg(long)]
     label: Option<String>,
 }
@@ -96,17 +96,17 @@ impl<S: Args + Scenario> Measured<S> {
     }
 }
 
-/// What all scenarios but the first are told.
+/// Arguments shared by all scenarios except `accounts`.
 #[derive(Debug, Args)]
 struct Common {
     #[command(flatten)]
     target: TargetArguments,
     #[command(flatten)]
     processes: Processes,
-    /// The file of accounts.
+    /// The accounts file, written by the `accounts` command.
     #[arg(long, value_name = "FILE")]
     accounts: Option<PathBuf>,
-    /// The mechanism of SASL: that of the accounts' keys, or PLAIN.
+    /// SASL mechanism: the one whose keys are in the accounts file, or PLAIN.
     #[arg(long, default_value = "SCRAM-SHA-1", value_parser = mechanism)]
     mechanism: Mechanism,
 }

@@ -31,24 +31,24 @@ use crate::target::Target;
 /// The timeout for each read from the server.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 
-/// See the module's documentation.
+/// Arguments of the `offline` command.
 #[derive(Debug, Args)]
 pub struct Offline {
     #[command(flatten)]
     common: Common,
-    /// How many pairs: each takes two accounts, of which one writes to the other.
+    /// Number of pairs. Each needs two accounts: a sender and an offline recipient.
     #[arg(long, default_value_t = 100)]
     pairs: usize,
-    /// Messages to each. A server keeps only so many.
+    /// Messages per recipient. Servers limit how many offline messages they store.
     #[arg(long, default_value_t = 100, value_name = "N")]
     messages_each: u64,
-    /// Messages of one pair that are not acknowledged.
+    /// Maximum number of unacknowledged messages per pair.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     window: u64,
-    /// Bytes of a message as it is sent.
+    /// Size of a sent message, in bytes.
     #[arg(long, default_value_t = 300)]
     size: usize,
-    /// Logins under way at once, in each process.
+    /// Concurrent logins per process.
     #[arg(long, default_value_t = 32)]
     at_once: usize,
 }
@@ -89,7 +89,7 @@ impl Scenario for Offline {
         let senders = for_each(couples.chunks_exact(2), self.at_once, &progress, connect).await?;
         worker.meet(Gate::Connected).await?;
         surroundings.recorder.begin();
-        // Messages are counted, not pairs.
+        // The progress display counts messages, so `for_each` counts pairs in a hidden one.
         let (all, messages, unseen) = (senders.len(), senders.len() as u64 * self.messages_each, Progress::default());
         progress.begin("writing", messages);
         let recipients = for_each(senders, all, &unseen, |sender| self.write(&surroundings, sender)).await?;

@@ -26,17 +26,17 @@ const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// The number of low bits of a probe's number that hold the round. The higher bits identify the sender.
 const ROUND_BITS: u32 = 24;
 
-/// See the module's documentation.
+/// Arguments of the `presence` command.
 #[derive(Debug, Args)]
 pub struct Presence {
     #[command(flatten)]
     common: Common,
     #[command(flatten)]
     contacts: ContactArguments,
-    /// How often each user changes presence while it is measured.
+    /// Presence changes per user during the measurement.
     #[arg(long, default_value_t = 20)]
     rounds: u32,
-    /// How often before, unmeasured.
+    /// Warm-up presence changes per user before the measurement.
     #[arg(long, default_value_t = 3)]
     warm_up: u32,
 }
@@ -97,17 +97,17 @@ async fn rounds(members: Vec<Member>, count: u32, stage: &str, progress: &Arc<Pr
     Ok(members)
 }
 
-/// A user that changes presence and counts those of contacts.
+/// A user that changes presence and counts the presence updates from its contacts.
 struct Member {
     user: User,
-    /// The user's position in the circle.
+    /// The user's position in the contact group.
     position: u64,
     contacts: u64,
     /// The number of this user's own presence changes.
     rounds: u64,
     /// The number of presences received or no longer expected.
     came: u64,
-    /// Tracks the presence order of each sender, by position in the circle.
+    /// Tracks the presence order of each sender, by position in the contact group.
     orders: Vec<Order>,
     writer: Writer,
     reader: Reader,

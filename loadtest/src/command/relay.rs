@@ -10,19 +10,19 @@ use tokio::net::TcpListener;
 use crate::error::Error;
 use crate::relay::serve;
 
-/// See the module's documentation.
+/// Arguments of the `relay` command.
 #[derive(Debug, Args)]
 pub struct Relay {
-    /// Where to listen.
+    /// Address to listen on.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:5299")]
     listen: SocketAddr,
-    /// How many threads work. Default: one for each core, as a server has.
+    /// Number of worker threads. Default: one per core, like a server.
     #[arg(long, value_name = "N")]
     threads: Option<NonZeroUsize>,
 }
 
 impl Relay {
-    /// Serves until the process is told to end.
+    /// Runs the relay until the process is interrupted.
     pub fn run(&self) -> Result<(), Error> {
         let mut runtime = tokio::runtime::Builder::new_multi_thread();
         if let Some(threads) = self.threads {

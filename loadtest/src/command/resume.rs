@@ -31,24 +31,24 @@ use crate::target::Target;
 /// The timeout for each wait on the server while sessions are established.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
-/// See the module's documentation.
+/// Arguments of the `resume` command.
 #[derive(Debug, Args)]
 pub struct Resume {
     #[command(flatten)]
     common: Common,
-    /// How many sessions; the accounts are used in turn. Default: one for each account.
+    /// Number of sessions. Accounts are used round-robin. Default: one per account.
     #[arg(long)]
     sessions: Option<usize>,
-    /// Logins under way at once, in each process, before the cut.
+    /// Concurrent logins per process, before the connections are dropped.
     #[arg(long, default_value_t = 32)]
     at_once: usize,
-    /// Resumptions under way at once behind it, in each process.
+    /// Concurrent resumptions per process, after the connections are dropped.
     #[arg(long, default_value_t = 1000, value_name = "N")]
     resume_at_once: usize,
-    /// How often each session tries to come back; it waits longer each time, as clients do.
+    /// Resumption attempts per session, with a growing backoff between them.
     #[arg(long, default_value_t = 1, value_name = "N")]
     attempts: u32,
-    /// Comes back with a FAST token and an inline resumption, instead of a SASL login. Needs TLS 1.3.
+    /// Reconnects with a FAST token and inline resumption, instead of a SASL login. Needs TLS 1.3.
     #[arg(long)]
     fast: bool,
 }

@@ -36,7 +36,7 @@ use crate::target::Target;
 /// The number of rooms that each process fills concurrently, and of occupants that join one room concurrently.
 const AT_ONCE: usize = 8;
 
-/// See the module's documentation.
+/// Arguments of the `rooms` command.
 #[derive(Debug, Args)]
 pub struct Rooms {
     #[command(flatten)]
@@ -44,25 +44,25 @@ pub struct Rooms {
     /// How many rooms.
     #[arg(long, default_value_t = 10)]
     rooms: usize,
-    /// How many occupants each has; every one takes an account.
+    /// Occupants per room. Each needs an account.
     #[arg(long, default_value_t = 100)]
     occupants: usize,
-    /// How many of them speak; the others only hear. Default: all.
+    /// Occupants per room that send messages. The others only receive. Default: all.
     #[arg(long, value_name = "N")]
     speakers: Option<NonZeroUsize>,
-    /// Messages of one room under way at once.
+    /// Messages in flight per room.
     #[arg(long, default_value_t = 5)]
     window: u64,
-    /// How many messages are said in each room while it is measured.
+    /// Messages sent to each room during the measurement.
     #[arg(long, default_value_t = 500)]
     messages: u64,
-    /// How many before, unmeasured.
+    /// Warm-up messages sent to each room before the measurement.
     #[arg(long, default_value_t = 50)]
     warm_up: u64,
-    /// Bytes of a message.
+    /// Size of a message, in bytes.
     #[arg(long, default_value_t = 300)]
     bytes: usize,
-    /// The domain of the rooms. Default: `rooms.` and the server's.
+    /// The room service's domain. Default: `rooms.` and the server's domain.
     #[arg(long, value_name = "DOMAIN")]
     service: Option<String>,
 }

@@ -28,14 +28,14 @@ const SILENCE_MAX: Duration = Duration::from_secs(20);
 /// The resource of all users in the storm: presence of other sessions does not count.
 const RESOURCE: &str = "storm";
 
-/// See the module's documentation.
+/// Arguments of the `storm` command.
 #[derive(Debug, Args)]
 pub struct Storm {
     #[command(flatten)]
     common: Common,
     #[command(flatten)]
     contacts: ContactArguments,
-    /// Logins under way at once in the storm, in each process.
+    /// Concurrent logins per process during the storm.
     #[arg(long, default_value_t = 1000, value_name = "N")]
     storm_at_once: usize,
 }

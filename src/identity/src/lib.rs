@@ -43,7 +43,7 @@ impl Roles {
     }
 }
 
-/// The steps of a test so far. The last one may have failed.
+/// The results of a provider's connection test, one per step. The last step may have failed.
 #[derive(Debug, Default)]
 pub struct Steps(pub Vec<Result<String, String>>);
 
@@ -59,7 +59,7 @@ impl Steps {
     }
 }
 
-/// The text of a vCard field: one line that XML can hold, of at most 256 characters.
+/// Sanitizes the text of a vCard field to one line of at most 256 valid XML characters.
 fn field_text(value: &str) -> String {
     value.trim().chars().filter(|it| !it.is_control() && !matches!(it, '\u{fffe}' | '\u{ffff}')).take(256).collect()
 }
@@ -69,8 +69,8 @@ fn describe_profile(profile: &[(String, String)]) -> String {
     format!("the profile is {fields:?}")
 }
 
-/// The account of a provider's user name. Only the letter case may differ: preparation would also map `ａdmin`, which is another user
-/// at the provider, to `admin` (T29).
+/// Maps a provider's user name to an account. Only the letter case may differ: JID preparation would also map `ａdmin`, which is another
+/// user at the provider, to `admin` (threat T29).
 fn account_named(name: &str, host: &str) -> Option<BareJid> {
     let account = Jid::from_parts(Some(name), host, None).ok()?.as_bare()?;
     // The Ohm, Kelvin and Angstrom signs have ordinary letters as their lower case.

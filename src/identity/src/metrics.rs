@@ -10,7 +10,7 @@ type Labels = [(&'static str, &'static str); 3];
 
 static REQUESTS: LazyLock<Family<Labels, Counter>> = LazyLock::new(Family::default);
 
-/// Registers them.
+/// Registers the identity providers' metrics.
 pub fn register(registry: &mut Registry) {
     for result in ["success", "failure"] {
         REQUESTS.get_or_create_owned(&[("provider", "ldap"), ("operation", "bind"), ("result", result)]);

@@ -1,4 +1,4 @@
-//! What a module's command, job or erasure can use.
+//! The server interface that is available to a module's commands, jobs and erasure handlers.
 
 use std::sync::Arc;
 
@@ -26,13 +26,14 @@ pub trait Server: Send + Sync {
     /// Whether the caller is `vesta ctl`, whose user has access to the server's own files or certificates.
     fn is_ctl(&self) -> bool;
 
-    /// The caller's account and credential generation, which a credential that it issues must record.
+    /// The caller's account and credential generation. Any credential that the caller issues must record them.
     fn issuer(&self) -> Option<(&BareJid, Generation)>;
 
-    /// Fails if the account has more rights than the caller, or would have once it is created.
+    /// Fails if the account has more privileges than the caller, or would have them once it is created.
     async fn check_outranks(&self, account: &BareJid) -> Result<()>;
 
-    /// Sends an IQ with all rights to the leader of an account, a service or an entity. An empty result is an empty element.
+    /// Sends an IQ with full privileges to the shard leader of an account, service or entity. An empty result is returned as an empty
+    /// element.
     async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element>;
 
     /// Removes an account.
@@ -42,7 +43,7 @@ pub trait Server: Send + Sync {
     async fn delete_files(&self, folder: &[String]) -> usize;
 }
 
-/// What a handler is given beside its input.
+/// The context that a handler receives along with its input.
 #[derive(Clone)]
 pub struct Call(pub Arc<dyn Server>);
 
@@ -66,7 +67,7 @@ impl Call {
         exists.then_some(()).ok_or_else(|| missing(format!("account {account}")))
     }
 
-    /// A module's services at a virtual host, which may also be named by any of its services. None if the module is disabled.
+    /// A module's services at a virtual host. `domain` is the host or any of its services. Empty if the module is disabled.
     pub fn services(&self, module: &str, domain: &str) -> Result<Vec<BareJid>> {
         let engine = self.engine();
         let host = engine.host_of(domain).ok_or_else(|| missing(format!("domain {domain}")))?;
@@ -81,7 +82,7 @@ impl Call {
         })
     }
 
-    /// Sends an IQ to an account as if its owner had.
+    /// Sends an IQ to an account on behalf of the account's own user.
     pub async fn ask_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         self.ask(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
     }
@@ -92,7 +93,7 @@ impl Call {
         serde_json::from_str(&text).map_err(|error| invalid(format!("the stored properties are corrupt: {error}")))
     }
 
-    /// Replaces them.
+    /// Replaces the administrators' notes on an account or entity.
     pub async fn set_properties(&self, of: &BareJid, properties: &Properties) -> Result<()> {
         if let Some(wrong) = properties.properties.iter().find(|property| !property.contains('=')) {
             return Err(invalid(format!("{wrong:?} is not written KEY=VALUE")));

@@ -19,10 +19,10 @@ pub type Input = Map<String, Value>;
 /// A command's function, with JSON in place of its types.
 pub type Handler<C> = Box<dyn Fn(C, Input) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
 
-/// What a command does to the server.
+/// A command's effect on the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Reads.
+    /// Only reads data.
     Read,
     /// Reads users' content, and is recorded in the audit log.
     AuditedRead,
@@ -32,16 +32,16 @@ pub enum Effect {
     Destructive,
 }
 
-/// A command whose function takes a `C` beside its input.
+/// A declared command, whose handler takes a context `C` along with its input.
 #[non_exhaustive]
 pub struct Declared<C> {
     /// `subject.verb`, which are also its words in `vesta ctl`.
     pub name: &'static str,
     /// The HTTP method, and the path below `/api/v1`.
     pub route: &'static str,
-    /// The least role that may run it.
+    /// The lowest role that may run the command.
     pub role: Role,
-    /// The title, and then the details after a full stop.
+    /// The help text: a title, then a full stop and the details.
     pub text: &'static str,
     /// By default a GET reads, a DELETE is destructive, and the other methods change something.
     pub effect: Effect,
@@ -49,7 +49,7 @@ pub struct Declared<C> {
     pub input_schema: Value,
     /// The JSON schema of its output.
     pub output_schema: Value,
-    /// Its function.
+    /// The function that executes the command.
     pub handler: Handler<C>,
 }
 
@@ -59,7 +59,7 @@ fn schema<T: JsonSchema>(settings: SchemaSettings) -> Value {
 }
 
 impl<C: Send + 'static> Declared<C> {
-    /// See the fields. The doc comments of `I`'s fields are the help texts.
+    /// Declares a command with a typed handler. The doc comments of `I`'s fields become the help texts.
     pub fn new<I, O, F>(
         name: &'static str,
         route: &'static str,
@@ -89,7 +89,7 @@ impl<C: Send + 'static> Declared<C> {
         Self { name, route, role, text, effect, input_schema, output_schema, handler }
     }
 
-    /// The same command for a caller whose context becomes a `C`.
+    /// Adapts the command to the context type `D`, which `convert` turns into a `C`.
     pub fn adapted<D: 'static>(self, convert: fn(D) -> C) -> Declared<D> {
         let Self { name, route, role, text, effect, input_schema, output_schema, handler } = self;
         let handler = Box::new(move |call, input| handler(convert(call), input));
@@ -98,7 +98,7 @@ impl<C: Send + 'static> Declared<C> {
 }
 
 impl Declarations {
-    /// Adds a command ([`Declared`]). The server checks the caller's role and domain, and writes the audit entry, before `function` runs.
+    /// Adds a [`DeclaredCommand`]. The server checks the caller's role and domain, and writes the audit entry, before `function` runs.
     pub fn command<I, O, F>(
         &mut self,
         name: &'static str,

@@ -1,4 +1,4 @@
-//! The database as a module's commands see it: the [`Store`], and queries across the owners of its data.
+//! The database interface for a module's commands: the [`Store`], plus queries that span accounts and entities.
 
 use std::ops::Range;
 
@@ -31,10 +31,10 @@ pub struct Item {
     pub head: Vec<u8>,
 }
 
-/// Use the [`Store`] only to read. A shard's leader is the only writer of its accounts.
+/// Queries for administration. Use the inherited [`Store`] only to read: a shard's leader is the only writer of its accounts.
 #[async_trait]
 pub trait Database: Store {
-    /// A domain's first owners of a value, in a range of addresses.
+    /// Up to `limit` accounts or entities of a domain that have a value under `key` and an address in `range`.
     async fn values_at(
         &self,
         domain: &str,
@@ -43,19 +43,19 @@ pub trait Database: Store {
         limit: u64,
     ) -> Result<Vec<AccountValue>, StoreError>;
 
-    /// The first owner of a value behind an address, in any domain.
+    /// The first account or entity after the address `after`, in any domain, that has a value under `key`, with that value.
     async fn next_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError>;
 
-    /// All owners of a value under `key`. Each comes with its value under `preferred`, or else with that one.
+    /// All accounts and entities that have a value under `key`. Each comes with its value under `preferred`, or else the one under `key`.
     async fn holders_of(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError>;
 
-    /// A domain's owners of a value that were created before a time.
+    /// A domain's accounts that have a value under `key` and were created before the time `before`.
     async fn older_accounts_with(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError>;
 
-    /// The next items of all collections, each with the first `head_bytes` of its value. None: `after` was the last.
+    /// The next page of items across all collections, each with the first `head_bytes` of its value. Empty if `after` was the last item.
     async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError>;
 
-    /// One step through an archive: the messages behind `after` that contain `text`, and where the next step begins.
+    /// Searches one batch of an archive. Returns the messages after `after` that contain `text`, and the cursor of the next batch.
     async fn messages_containing(
         &self,
         owner: &BareJid,
@@ -72,6 +72,6 @@ pub trait Database: Store {
     /// The administrators' notes on an account or entity, as JSON.
     async fn properties(&self, owner: &BareJid) -> Result<Option<String>, StoreError>;
 
-    /// Replaces them.
+    /// Replaces the administrators' notes on an account or entity.
     async fn put_properties(&self, owner: &BareJid, properties: &str) -> Result<(), StoreError>;
 }

@@ -1,4 +1,4 @@
-//! Why a command has failed.
+//! The error type of administration commands.
 
 use serde::{Deserialize, Serialize};
 use vesta_engine::StoreError;
@@ -22,7 +22,7 @@ pub enum ErrorKind {
     Conflict,
     /// Too many attempts.
     Throttled,
-    /// The cluster or the database cannot do it now.
+    /// The cluster or the database is temporarily unavailable.
     Unavailable,
 }
 
@@ -45,12 +45,12 @@ impl ErrorKind {
     }
 }
 
-/// The input is wrong.
+/// An [`ErrorKind::Invalid`] error, for wrong input.
 pub fn invalid(detail: impl Into<String>) -> Error {
     ErrorKind::Invalid.because(detail)
 }
 
-/// "There is no" `subject`.
+/// An [`ErrorKind::NotFound`] error with the text "there is no `subject`".
 pub fn missing(subject: impl std::fmt::Display) -> Error {
     ErrorKind::NotFound.because(format!("there is no {subject}"))
 }

@@ -1,4 +1,4 @@
-//! An [`Error`] as an HTTP response (RFC 9457), and from a router's refusal.
+//! Converts an [`Error`] to an HTTP response (RFC 9457), and a router's administration error to an [`Error`].
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -8,7 +8,7 @@ use vesta_wire::administration::AdministrationError;
 use crate::{Error, ErrorKind};
 
 impl ErrorKind {
-    /// Its HTTP status.
+    /// The HTTP status for this kind of error.
     pub fn status(self) -> StatusCode {
         match self {
             ErrorKind::Invalid => StatusCode::BAD_REQUEST,
@@ -22,7 +22,7 @@ impl ErrorKind {
     }
 }
 
-/// An error response.
+/// Builds an `application/problem+json` error response (RFC 9457).
 pub fn problem(status: StatusCode, detail: &str) -> Response {
     let body = json!({ "type": "about:blank", "title": status.canonical_reason(), "status": status.as_u16(), "detail": detail });
     let mut response = (status, [(header::CONTENT_TYPE, "application/problem+json")], body.to_string()).into_response();

@@ -14,7 +14,7 @@ pub struct Job {
     pub module: &'static str,
     /// The pause before each run.
     pub interval: Duration,
-    /// Runs it for a host.
+    /// Runs the job for one virtual host.
     pub run: Box<dyn Fn(Call, BareJid) -> BoxFuture<'static, Result<()>> + Send + Sync>,
 }
 

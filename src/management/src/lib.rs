@@ -1,4 +1,4 @@
-//! What a module declares for administration: commands, periodic jobs, and the export and erasure of its data.
+//! Lets modules declare administration commands, periodic jobs, and the export and erasure of their data.
 //!
 //! A module has a function `declare(&mut Declarations)`. It does not depend on the configuration, because `vesta ctl` needs the commands
 //! without one, and a disabled module's data must still be exported and erased. Its handlers run on the router that got the command. They
@@ -7,7 +7,7 @@
 //! | module | subject |
 //! |---|---|
 //! | [`command`], [`job`], [`personal_data`] | the three kinds of declaration |
-//! | [`call`], [`database`] | what their handlers can use |
+//! | [`call`], [`database`] | the server and database interfaces for handlers |
 //! | [`request`] | typed requests from a handler to the module's instance on a shard |
 //! | [`types`], [`list`], [`error`], [`role`] | the parts of inputs, outputs and permissions |
 
@@ -29,13 +29,13 @@ pub use database::Database;
 pub use error::{Error, ErrorKind, Result};
 pub use role::Role;
 
-/// What modules have declared.
+/// The commands, jobs and personal data handlers that modules have declared.
 #[derive(Default)]
 pub struct Declarations {
-    /// See [`Declarations::command`].
+    /// The commands added with [`Declarations::command`].
     pub commands: Vec<command::Declared<Call>>,
-    /// See [`Declarations::job`].
+    /// The jobs added with [`Declarations::job`].
     pub jobs: Vec<job::Job>,
-    /// Exported and erased in this order.
+    /// The modules' personal data handlers. Export and erasure run them in this order.
     pub personal_data: Vec<Box<dyn personal_data::PersonalData>>,
 }

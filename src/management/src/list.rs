@@ -1,4 +1,4 @@
-//! Lists: their pages, totals, order and search.
+//! Pagination, sorting and search for commands that return lists.
 
 use std::cmp::Reverse;
 
@@ -56,7 +56,7 @@ impl Paging {
         u64::from(self.limit.unwrap_or(50).clamp(1, 1000)) + 1
     }
 
-    /// The least key of the page.
+    /// The smallest key that the page may contain.
     pub fn start(&self) -> &str {
         self.cursor.as_deref().unwrap_or_default()
     }
@@ -66,7 +66,7 @@ impl Paging {
         self.number().map(|number| number.unwrap_or(u64::MAX))
     }
 
-    /// The cursor of a list whose pages are found by counting.
+    /// The cursor as an offset, for a list that is paginated by position.
     pub fn offset(&self) -> Result<u64> {
         self.number().map(|number| number.unwrap_or(0).min(u32::MAX.into()))
     }
@@ -75,7 +75,7 @@ impl Paging {
         self.cursor.as_deref().map(str::parse).transpose().map_err(|_| invalid("invalid cursor"))
     }
 
-    /// Makes a page of the items from the cursor on.
+    /// Builds a page from items that start at the cursor.
     pub fn page<T>(&self, mut items: Vec<T>, cursor_of: impl Fn(&T) -> String) -> Page<T> {
         let length = self.fetch() as usize - 1;
         let next = items.get(length).map(cursor_of);
@@ -83,13 +83,13 @@ impl Paging {
         Page { items, next, total: None }
     }
 
-    /// Makes a page of the items from [`Paging::offset`] on.
+    /// Builds a page from items that start at [`Paging::offset`].
     pub fn page_at_offset<T>(&self, items: Vec<T>, total: u64) -> Result<Page<T>> {
         let next = self.offset()? + self.fetch() - 1;
         Ok(Page { total: Some(total), ..self.page(items, |_| next.to_string()) })
     }
 
-    /// Makes a page of a whole list, in the order of `key`.
+    /// Sorts a whole list by `key`, and returns the requested page.
     pub fn select<T>(&self, items: impl IntoIterator<Item = T>, key: impl Fn(&T) -> String) -> Page<T> {
         let mut items = Vec::from_iter(items);
         let total = Some(items.len() as u64);
@@ -105,18 +105,18 @@ impl Listing {
         self.sort.is_none() && !self.descending
     }
 
-    /// Whether `text` contains what is searched for.
+    /// Whether `text` contains the search term.
     pub fn finds(&self, text: &str) -> bool {
         matches(self.search.as_deref(), text)
     }
 
-    /// Whether an address contains what is searched for. Its domain counts only in a search with an `@`.
+    /// Whether an address contains the search term. The domain is searched only if the term contains `@`.
     pub fn finds_address(&self, address: &str) -> bool {
         let has_domain = self.search.as_ref().is_some_and(|search| search.contains('@'));
         self.finds(address.split_once('@').filter(|_| !has_domain).map_or(address, |(name, _)| name))
     }
 
-    /// Makes a page of a whole list. `name` is searched, and is the default order.
+    /// Filters a whole list by the search term, and returns the requested page. `name` is the searched text and the default sort key.
     pub fn select<T: Serialize + JsonSchema>(
         &self,
         items: impl IntoIterator<Item = T>,
@@ -125,7 +125,7 @@ impl Listing {
         self.arrange(items.into_iter().filter(|item| self.finds(&name(item))), &name)
     }
 
-    /// Makes a page of all items that the search has found. `key` is unique, and the default order.
+    /// Sorts items that are already filtered, and returns the requested page. `key` must be unique, and is the default sort key.
     pub fn arrange<T: Serialize + JsonSchema>(
         &self,
         items: impl IntoIterator<Item = T>,
@@ -139,7 +139,7 @@ impl Listing {
         self.page_of(self.sorted(items)?)
     }
 
-    /// For a short list that has an order of its own. Without a `limit`, it is one page.
+    /// Like [`Listing::select`], for a short list that keeps its own order by default. Without a `limit`, it returns a single page.
     pub fn select_all<T: Serialize + JsonSchema>(&self, items: Vec<T>, name: impl Fn(&T) -> &str) -> Result<Page<T>> {
         let items = self.sorted(items.into_iter().filter(|item| self.finds(name(item))).collect())?;
         match self.paging {
@@ -176,7 +176,7 @@ impl Listing {
     }
 }
 
-/// Numbers compare by size, and texts without their letter case. A missing value comes first.
+/// Numbers sort numerically, and strings case-insensitively. A missing value sorts first.
 fn sort_key(item: &impl Serialize, field: &str) -> (u64, String) {
     match serde_json::to_value(item).map(|mut item| item[field].take()).unwrap_or_default() {
         Value::Null => (0, String::new()),
@@ -186,7 +186,7 @@ fn sort_key(item: &impl Serialize, field: &str) -> (u64, String) {
     }
 }
 
-/// Whether `text` contains what a user searches for, in any case.
+/// Whether `text` contains the search term, ignoring case. True if there is no term.
 pub fn matches(search: Option<&str>, text: &str) -> bool {
     search.is_none_or(|search| text.to_lowercase().contains(&search.trim().to_lowercase()))
 }

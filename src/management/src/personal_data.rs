@@ -1,7 +1,7 @@
-//! The export and erasure of what a module keeps about an account.
+//! The export and erasure of a module's data about an account.
 //!
-//! An account's own values are deleted with it. A module declares [`PersonalData`] for what it keeps in other accounts and entities, for
-//! files, and for values that the export must contain.
+//! An account's own values are deleted with it. A module declares [`PersonalData`] for data that it keeps in other accounts and entities,
+//! for files, and for values that the export must contain.
 
 use async_trait::async_trait;
 use futures_channel::mpsc;
@@ -12,10 +12,10 @@ use vesta_xmpp::{BareJid, Element};
 use crate::error::{ErrorKind, Result, optional};
 use crate::{Call, Database, Declarations};
 
-/// A module's data about accounts. All of it also runs while the module is disabled.
+/// Exports and erases a module's data about an account. The methods also run while the module is disabled.
 #[async_trait]
 pub trait PersonalData: Send + Sync {
-    /// Adds the data to an export. No server may be running.
+    /// Adds the data to an export. This must work without a running server.
     async fn export(&self, _database: &dyn Database, _account: &BareJid, _export: &mut Export) -> Result<()> {
         Ok(())
     }
@@ -30,7 +30,7 @@ pub trait PersonalData: Send + Sync {
         Ok(())
     }
 
-    /// Whether the module has passed this message, which is in another account's archive, on for the erased account.
+    /// Whether the module relayed this message, which is in another account's archive, on behalf of the erased account.
     async fn has_relayed(&self, _call: &Call, _message: &Element, _account: &BareJid) -> Result<bool> {
         Ok(false)
     }
@@ -45,7 +45,7 @@ pub enum Part {
         kind: &'static str,
         /// The entity.
         of: String,
-        /// What is stored about it.
+        /// The stored details of the membership.
         details: Option<Element>,
     },
     /// The account's message in another archive.
@@ -66,7 +66,7 @@ pub enum Part {
     Element(Element),
 }
 
-/// Takes the parts of an export.
+/// The sink to which modules add the parts of an export.
 pub struct Export(mpsc::Sender<Part>);
 
 impl Export {
@@ -75,7 +75,8 @@ impl Export {
         self.0.send(part).await.map_err(|_| ErrorKind::Unavailable.because("the export was cancelled"))
     }
 
-    /// Adds a membership for each owner of a value under `key`. Its details are the owner's value under `details`, or else that value.
+    /// Adds a membership for each entity that has a value under `key`. Its details are the entity's value under `details`, or else the
+    /// value under `key`.
     pub async fn add_memberships(
         &mut self,
         database: &dyn Database,
@@ -91,7 +92,7 @@ impl Export {
 }
 
 impl Declarations {
-    /// The parts of all modules.
+    /// Streams the export parts of all modules for one account.
     pub fn export<'a>(
         &'a self,
         database: &'a dyn Database,
@@ -117,24 +118,24 @@ pub struct Erasure {
     pub account: BareJid,
     /// Other accounts, rooms and nodes keep the account's messages and items.
     pub keep_conversations: bool,
-    /// Deleted files.
+    /// The number of deleted files.
     pub files: usize,
-    /// Files that are left to the connection managers' sweep.
+    /// The number of files left for the connection managers' periodic cleanup.
     pub files_left: usize,
-    /// Deleted messages.
+    /// The number of deleted messages.
     pub messages: u64,
-    /// Requests that a disabled module or an older router has refused.
+    /// The number of requests that a disabled module or an older router has refused.
     pub refused: u64,
 }
 
 impl Erasure {
-    /// Before anything is deleted.
+    /// Starts an erasure with all counts at zero.
     pub fn new(account: BareJid, keep_conversations: bool) -> Self {
         Self { account, keep_conversations, files: 0, files_left: 0, messages: 0, refused: 0 }
     }
 
-    /// Takes the outcome of a request that deletes data. A refusal does not stop the erasure, because it may last: a disabled module
-    /// refuses every request.
+    /// Records the outcome of a request that deletes data. A refusal does not stop the erasure, because it may be permanent: a disabled
+    /// module refuses every request.
     pub fn note<T>(&mut self, to: &BareJid, outcome: Result<T>) -> Result<()> {
         match optional(outcome) {
             Err(error) if error.kind == ErrorKind::Unavailable => return Err(error),

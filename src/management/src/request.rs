@@ -15,24 +15,24 @@ use vesta_xmpp::{BareJid, Element};
 use crate::Call;
 use crate::error::{ErrorKind, Result};
 
-/// Routers of two versions exchange it during an upgrade, so new fields need defaults.
+/// A typed request to a module on a shard. Routers of two versions exchange requests during an upgrade, so new fields need defaults.
 pub trait Request: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// A URI that no other request has.
     const NAME: &'static str;
 
-    /// What it returns.
+    /// The type of the response.
     type Response: Serialize + DeserializeOwned;
 }
 
 /// Answers a [`Request`].
 #[async_trait]
 pub trait Respond<R: Request>: Send + Sync + 'static {
-    /// The context's account is the one to which the request was sent.
+    /// Handles a request. The context's account is the request's recipient.
     async fn respond(&self, context: &mut Context<'_>, request: R) -> Result<R::Response>;
 }
 
 fn encode(namespace: &str, value: &impl Serialize) -> Element {
-    // Valid in JSON, but not in XML.
+    // U+FFFE and U+FFFF are valid in JSON but not in XML, so escape them.
     let json = serde_json::json!(value).to_string().replace('\u{fffe}', "\\ufffe").replace('\u{ffff}', "\\uffff");
     Element::new(namespace, "json").with_text(json)
 }
@@ -46,7 +46,7 @@ impl Call {
     }
 }
 
-/// Has `responder` answer the requests of type `R` to the host and its accounts.
+/// Registers `responder` for requests of type `R` to the host and its accounts.
 pub fn register<R: Request>(hooks: &mut Hooks, responder: Arc<dyn Respond<R>>) {
     hooks.admin(R::NAME, Arc::new(Adapter(responder)));
 }

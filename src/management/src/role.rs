@@ -18,7 +18,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// Its name in the API.
+    /// The role's name in the API.
     pub fn name(self) -> &'static str {
         match self {
             Role::Viewer => "viewer",

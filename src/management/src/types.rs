@@ -149,7 +149,7 @@ pub struct Done {
     message: String,
 }
 
-/// A change has succeeded.
+/// Returns a successful result with a message.
 pub fn done(message: impl Into<String>) -> Result<Done> {
     Ok(Done { message: message.into() })
 }
@@ -164,7 +164,7 @@ pub struct Saved<T> {
     object: T,
 }
 
-/// An object was created or updated, and now is as given.
+/// Returns a successful result with a message and the created or updated object.
 pub fn saved<T>(message: impl Into<String>, object: T) -> Result<Saved<T>> {
     Ok(Saved { message: message.into(), object })
 }
@@ -177,7 +177,7 @@ pub fn print_only_first_field(schema: &mut Schema) {
     }
 }
 
-/// A schema transform for an input's optional fields: leaving one out differs from an empty text, an empty list and `false`.
+/// A schema transform that marks an input's fields as unchanged if omitted. Omitting one then differs from `""`, `[]` and `false`.
 pub fn keep_missing_fields(schema: &mut Schema) {
     let fields = schema.get_mut("properties").and_then(serde_json::Value::as_object_mut);
     for field in fields.into_iter().flat_map(|fields| fields.values_mut()).filter(|field| field.is_object()) {

@@ -1,4 +1,4 @@
-//! What all imports share: which accounts may be written, batches, passwords, and the settings that imported data needs.
+//! The logic that all imports share: account conflicts, batching, password hashing, and the settings that imported data needs.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::{Report, Result};
 
 const BATCH_ROWS: usize = 10_000;
 const BATCH_BYTES: usize = 8 << 20;
-/// Passwords that are hashed together, on all cores.
+/// The number of passwords that are hashed in one batch, on all cores.
 const BATCH_PASSWORDS: usize = 256;
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
@@ -37,7 +37,7 @@ pub struct Host {
     pub pubsub: String,
 }
 
-/// Shows how far an import or export is.
+/// Reports the progress of an import or export.
 pub trait Progress {
     /// Sets the total, in any unit.
     fn begin(&self, total: u64);
@@ -45,9 +45,9 @@ pub trait Progress {
     fn advance(&self, amount: u64);
 }
 
-/// How to import.
+/// The options of an import.
 pub struct Options {
-    /// Names the input. An interrupted import continues if this is the same.
+    /// Identifies the input. An interrupted import resumes if this is unchanged.
     pub source: String,
     /// Reads and reports, but writes nothing.
     pub dry_run: bool,
@@ -71,13 +71,13 @@ enum State {
     Unfinished(Timestamp),
     /// Left by an interrupted import of another source.
     UnfinishedByOther,
-    /// This import writes it.
+    /// This import is writing the account.
     Open,
-    /// This import has reported that it leaves the account alone.
+    /// This import has reported the account as skipped.
     Refused,
 }
 
-/// The lists of an account's messages. Each numbers its messages by itself.
+/// The list that an imported message belongs to. Each list numbers its messages separately.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum List {
     Archive,
@@ -85,7 +85,7 @@ pub(crate) enum List {
     RoomLog,
 }
 
-/// The thread that writes, and the way to it.
+/// The channel to the writer thread, and the thread's handle.
 type Output = (SyncSender<Batch>, JoinHandle<std::result::Result<Writing, StoreError>>);
 
 /// An import in progress.
@@ -113,7 +113,7 @@ pub(crate) fn random<const N: usize>() -> [u8; N] {
 }
 
 impl Importer {
-    /// Reads which accounts exist, and connects for writing.
+    /// Loads the existing accounts, and starts the writer thread unless this is a dry run.
     pub fn new(
         runtime: Handle,
         store: Option<Arc<SqlStore>>,
@@ -149,7 +149,7 @@ impl Importer {
         })
     }
 
-    /// Creates an account or entity, and returns whether this import may fill it. `kind` is what the report calls it.
+    /// Creates an account or entity, and returns whether this import may write its data. `kind` is its category in the report.
     pub(crate) fn create(&mut self, kind: &'static str, jid: &BareJid, name: &str, created: Timestamp) -> Result<bool> {
         let state = self.accounts.get(jid).copied();
         let refusal = match state {
@@ -184,7 +184,7 @@ impl Importer {
         if let Some(State::Unfinished(created)) = self.accounts.get(jid) { Some(*created) } else { None }
     }
 
-    /// Whether this import fills the account.
+    /// Whether this import is writing the account's data.
     pub(crate) fn is_open(&self, jid: &BareJid) -> bool {
         self.accounts.get(jid) == Some(&State::Open)
     }
@@ -296,14 +296,14 @@ impl Importer {
 
     /// The id of a message. It depends only on the input, so a message that is imported again is not duplicated.
     pub(crate) fn message_id(&self, list: List, at: Timestamp, number: u64) -> std::result::Result<LogId, Reason> {
-        // Later messages would get later ids, and so the same wrong time.
+        // Reject future timestamps: later messages would need higher ids, and so would get the same wrong time.
         if at.0 > self.options.now.0 + DAY_MS {
             return Err("its time is in the future".into());
         }
         Ok(LogId(LogId::first_of(at).0 | (list as u64) << 17 | (number & 0x1_ffff)).opaque())
     }
 
-    /// Writes the rest, and marks the accounts as complete.
+    /// Writes the remaining rows, and marks the accounts as complete.
     pub fn finish(mut self) -> Result<Report> {
         self.flush()?;
         if let Some(Writing { writer, report, .. }) = self.stop()? {
@@ -313,7 +313,7 @@ impl Importer {
         Ok(self.report)
     }
 
-    /// Writes what has been read before an error. The accounts stay unfinished.
+    /// Writes the rows that were read before an error. The accounts stay marked as unfinished.
     pub fn abort(mut self) -> Result<Report> {
         self.flush()?;
         if let Some(writing) = self.stop()? {
@@ -349,7 +349,7 @@ impl Importer {
     }
 }
 
-/// A message as an entry of `owner`'s log, without the old server's archive id and delay.
+/// Converts a message to an entry of `owner`'s message store, without the old server's archive id and delay.
 pub(crate) fn entry(
     owner: &BareJid,
     id: LogId,

@@ -6,7 +6,7 @@
 //! | [`xep0227`] | the portable format of XEP-0227, in both directions |
 //! | [`users`] | users from a CSV file |
 //! | [`personal`] | one account's data and files as a ZIP archive |
-//! | `importer`, `writer` | what all imports share: existing accounts, batches, resumption |
+//! | `importer`, `writer` | shared by all imports: existing accounts, batches, resumption |
 //! | `report`, `xml` | the final report; checks of imported XML |
 //!
 //! The functions block. They run on a thread outside the runtime whose [`tokio::runtime::Handle`] they are given.

@@ -54,7 +54,7 @@ pub fn export(
     Ok(missing.len())
 }
 
-/// Returns why the file cannot be read.
+/// Copies an uploaded file into the ZIP archive. Returns the reason if the file cannot be read.
 fn add_file(
     exporter: &Exporter<'_>,
     files: &Files,
@@ -81,7 +81,7 @@ fn add_file(
     Ok(None)
 }
 
-/// Writes what the modules export, and returns their files.
+/// Writes the modules' export as XML, and returns the uploaded files that it lists.
 fn elsewhere(
     exporter: &Exporter<'_>,
     modules: &Declarations,

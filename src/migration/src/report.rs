@@ -1,4 +1,4 @@
-//! What an import has imported, changed and skipped.
+//! The report of the data that an import has imported, changed and skipped.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -6,9 +6,9 @@ use std::fmt::{self, Display};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// Subjects that are named for each reason. Further ones are only counted.
+/// The maximum number of subjects listed for each reason. Further ones are only counted.
 const NAMED_MAX: usize = 100;
-/// Reasons that are told apart. Further ones share a line.
+/// The maximum number of distinct reasons. Further ones share one line.
 const REASONS_MAX: usize = 1_000;
 
 /// What has happened to a part of the input.
@@ -94,7 +94,7 @@ impl Report {
         self.0.extend(other.0);
     }
 
-    /// Its lines, ordered by outcome and kind.
+    /// The report's lines, ordered by outcome and kind.
     pub fn lines(&self) -> impl Iterator<Item = Line> {
         self.0.iter().map(|((outcome, kind, reason), (count, subjects))| Line {
             outcome: *outcome,

@@ -29,7 +29,7 @@ impl Writing {
         Ok(self)
     }
 
-    /// Halves a refused batch until it has found the bad rows.
+    /// Writes a batch. If the database rejects it, bisects the batch to find and skip the bad rows.
     fn write(&mut self, batch: &mut Batch) -> Result<(), StoreError> {
         if !self.rejected.is_empty() {
             batch.retain(|(account, _)| !self.rejected.contains(account));

@@ -1,4 +1,4 @@
-//! Checks imported XML. What is stored is later sent to clients as it is, so it must pass the scanner that their input passes.
+//! Validates imported XML. Stored XML is later sent to clients unchanged, so it must pass the same scanner as client input.
 
 use vesta_xmpp::element::Node;
 use vesta_xmpp::{Element, Envelope, Jid, ns};
@@ -42,12 +42,12 @@ pub(crate) fn payload(text: &str) -> Result<Element, Reason> {
     check(&element).map(|()| element)
 }
 
-/// Parses a stanza, whose namespace may be missing or that of servers.
+/// Parses a stanza whose namespace may be missing or `jabber:server`.
 pub(crate) fn parse_stanza(text: &str) -> Result<Envelope, Reason> {
     scan(text.as_bytes()).or_else(|reason| stanza(&Element::parse(text.as_bytes()).map_err(|_| reason)?))
 }
 
-/// A stanza in any namespace as a client's.
+/// Converts a stanza from any namespace to `jabber:client`, and validates it.
 pub(crate) fn stanza(element: &Element) -> Result<Envelope, Reason> {
     match element.namespace() {
         ns::CLIENT => scan(&element.to_bytes("")),
@@ -72,7 +72,7 @@ pub(crate) fn serialize(stanza: &Envelope) -> Vec<u8> {
     bytes
 }
 
-/// Sets a vCard's name and email address. Those that it has stay, unless `replaces` is set.
+/// Sets a vCard's name and email address. Existing values are kept unless `replaces` is set.
 pub(crate) fn with_profile(mut card: Element, name: Option<&str>, email: Option<&str>, replaces: bool) -> Element {
     let text = |name, value: &str| Element::new(ns::VCARD, name).with_text(value);
     let email = email.map(|it| {

@@ -14,7 +14,7 @@ use vesta_engine::extension::EventKind;
 use crate::rules::CompiledRule;
 use crate::selector::Selector;
 
-/// The most plug-ins, webhooks or rules.
+/// The maximum number of entries in each list: plug-ins, webhooks and rules.
 const ENTRIES_MAX: usize = 200;
 
 /// Plug-ins, webhooks and rules.

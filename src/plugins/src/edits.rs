@@ -11,7 +11,7 @@ pub(crate) struct Edited {
 }
 
 impl Edited {
-    /// Replaces ascending, disjoint byte ranges. `None`: the result has more than `bytes_max`.
+    /// Replaces ascending, disjoint byte ranges. Returns `None` if the result would exceed `bytes_max`.
     pub(crate) fn replacing(
         original: &str,
         ranges: &[Range<usize>],
@@ -35,7 +35,7 @@ impl Edited {
         (edited.text.len() <= bytes_max).then_some(edited)
     }
 
-    /// A new text whose changes are not known. They are guessed line by line, because quotations end with a line.
+    /// Infers the changes by comparing the old and new text. It compares line by line, because quotations end at a line break.
     pub(crate) fn comparing(original: &str, text: String) -> Self {
         let lines =
             |text: &str| text.split_inclusive('\n').map(|line| line.chars().collect()).collect::<Vec<Vec<char>>>();
@@ -59,7 +59,7 @@ impl Edited {
         Self { text, changes }
     }
 
-    /// Where a position in the original is now. One inside a change moves to its start, or as the end of a range to its end.
+    /// Maps a position in the original to the new text. A position inside a change maps to the change's start, or to its end if `is_end`.
     pub(crate) fn position(&self, position: usize, is_end: bool) -> usize {
         let begun = self.changes.partition_point(|[before, _]| before.start < position);
         match self.changes[..begun].last() {

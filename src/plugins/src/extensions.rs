@@ -1,4 +1,4 @@
-//! The enabled rules, plug-ins and webhooks of one configuration, as the engine's ports.
+//! Implements the engine's extension traits with the enabled rules, plug-ins and webhooks of one configuration.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ pub struct Extensions {
 }
 
 impl Extensions {
-    /// `hosts` are the virtual hosts. No rule or plug-in may grow a stanza past `stanza_bytes`.
+    /// `hosts` are the virtual hosts. No rule or plug-in may grow a stanza past `stanza_bytes_max`.
     ///
     /// # Errors
     /// An entry, or a file that it names, is unusable.
@@ -52,13 +52,13 @@ impl Extensions {
         }))
     }
 
-    /// `None` if nothing selects stanzas.
+    /// The stanza inspector, or `None` if no rule or plug-in selects stanzas.
     pub fn inspector(self: &Arc<Self>) -> Option<Arc<dyn Inspector>> {
         let selects = |it: &Client| !it.config.kinds.is_empty() || !it.config.namespaces.is_empty();
         (!self.rules.is_empty() || self.plugins.iter().any(selects)).then(|| self.clone() as _)
     }
 
-    /// `None` if nothing wants events.
+    /// The event observer, or `None` if no webhook or plug-in subscribes to events.
     pub fn observer(self: &Arc<Self>) -> Option<Arc<dyn Observer>> {
         (!self.events.is_empty()).then(|| self.clone() as _)
     }
@@ -77,14 +77,15 @@ impl Extensions {
         self.hosts.iter().any(|host| host == domain)
     }
 
-    /// Who pays for a stanza's calls: a local account, or another domain as a whole.
+    /// The key whose quota a stanza's plug-in calls count against: the sender's local account, or its whole remote domain.
     fn party(&self, stanza: &Envelope) -> String {
         let party = |from: &Jid| if self.is_host(from.domain()) { from.bare_str() } else { from.domain() }.to_owned();
         stanza.from.as_ref().map(party).unwrap_or_default()
     }
 
-    /// `relayed_to`: a service passes the stanza on to this account. The rules that have selected it before do not apply again.
-    /// `real`: the accounts to which a service will pass it on, for which a rule may make an exception.
+    /// Applies the rules in order. `relayed_to` is set when a service relays the stanza to that account; rules that already selected the
+    /// stanza then do not apply again. `real_recipients` are the accounts that a service will relay it to, which an `allow` rule may
+    /// exempt.
     fn apply_rules(&self, mut stanza: Arc<Envelope>, relayed_to: Option<&Jid>, real: &[Jid], limit: usize) -> Decision {
         for rule in &self.rules {
             let is_direct = rule.selector.matches(&stanza, &self.hub);
@@ -121,7 +122,7 @@ impl Extensions {
         Decision::Pass(stanza)
     }
 
-    /// The users to whom a room may pass a stanza on, if a plug-in or an exception may depend on them.
+    /// The users to whom a room may relay the stanza. Empty unless a plug-in or an `allow` rule may depend on them.
     fn relay_targets(&self, stanza: &Envelope) -> Vec<Jid> {
         let may_be_room = stanza.to.as_ref().is_some_and(|to| to.local().is_some() && !self.is_host(to.domain()));
         let exceptions =
@@ -133,7 +134,7 @@ impl Extensions {
         }
     }
 
-    /// Their real addresses.
+    /// Resolves the stanza's relay targets to their real JIDs.
     async fn real_recipients(&self, stanza: &Envelope) -> Result<Vec<Jid>, String> {
         match (self.relay_targets(stanza), &stanza.to, self.hub.rooms()) {
             (targets, Some(to), Some(rooms)) if !targets.is_empty() => {
@@ -148,7 +149,7 @@ impl Extensions {
         let limit = self.stanza_bytes.max(stanza.size());
         let real = match self.real_recipients(&stanza).await {
             Ok(real) => real,
-            // Otherwise the stanza could get past a plug-in.
+            // Reject the stanza, because it could otherwise bypass a plug-in.
             Err(error) => return reject(&stanza, &StanzaError::new(Condition::ResourceConstraint).with_text(error)),
         };
         let mut decision = self.apply_rules(stanza, None, &real, limit);

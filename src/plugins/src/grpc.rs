@@ -1,4 +1,4 @@
-//! The calls to one plug-in. `proto/plugin.proto` is the contract.
+//! The gRPC client for one plug-in. `proto/plugin.proto` defines the protocol.
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -31,7 +31,7 @@ mod proto {
 
 /// The provider's name in `authentication.providers`.
 pub(crate) const PROVIDER: &str = "plugin";
-/// The most calls in progress per plug-in and router (P7). Further ones fail at once.
+/// The limit on concurrent calls per plug-in and router, in total and per sender. Further calls fail immediately.
 const CALLS: Budget = Budget { capacity: 4_096, share: 1_024 };
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const REATTACH_AFTER: Duration = Duration::from_secs(1);
@@ -46,7 +46,7 @@ pub struct Client {
     endpoint: Endpoint,
     channel: OnceLock<Channel>,
     token: Option<MetadataValue<Ascii>>,
-    /// By sender. Logins are the party with the empty name.
+    /// The calls in progress, by sender. All logins share the empty key.
     calls: Pool<String>,
     hub: Arc<Hub>,
 }
@@ -85,7 +85,7 @@ fn stanza_error(error: proto::Error) -> Result<StanzaError, String> {
     Ok(if error.text.is_empty() { stanza_error } else { stanza_error.with_text(checked_text(error.text)?) })
 }
 
-/// The namespace `jabber:client` may be left out.
+/// Parses a stanza from a plug-in, which may omit the namespace `jabber:client`.
 fn parse_stanza(xml: &str) -> Result<Envelope, String> {
     let (name, rest) = xml.trim().split_at(xml.trim().find([' ', '\t', '\r', '\n', '/', '>']).unwrap_or(0));
     Envelope::read_alone(format!("{name} xmlns='{}'{rest}", vesta_xmpp::ns::CLIENT).as_bytes())
@@ -140,7 +140,7 @@ fn decide(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<Decision,
 }
 
 impl Client {
-    /// `ca` replaces the system's CAs.
+    /// Creates a client without connecting. `ca` replaces the system's CAs.
     ///
     /// # Errors
     /// The URL, the secret or the CA is unusable.
@@ -190,7 +190,7 @@ impl Client {
         request
     }
 
-    /// Runs a call within its timeout. A response that `read` refuses counts as a failure, which is `None`.
+    /// Runs a call with the configured timeout. Returns `None` if the call fails or `read` rejects the response.
     async fn call<R, T>(
         &self,
         method: &str,
@@ -207,7 +207,8 @@ impl Client {
         outcome.ok()
     }
 
-    /// A sender over its share is refused whatever `on_failure` says, or a flood would get past the filter.
+    /// Asks the plug-in to filter a stanza. A sender over its quota is rejected regardless of `on_failure`, or a flood would bypass the
+    /// filter.
     pub(crate) async fn filter(&self, stanza: Arc<Envelope>, real_recipients: &[Jid], party: String) -> Decision {
         let Some(_permit) = self.calls.try_take(Some(party), 1) else { return over_share(&stanza) };
         let real_recipients = real_recipients.iter().map(Jid::to_string).collect();
@@ -254,7 +255,7 @@ impl Client {
         }
     }
 
-    /// Keeps the stream of events and stanzas open, unless the plug-in has no use for one.
+    /// Keeps the stream of events and stanzas open, and reconnects it. Returns if the plug-in neither implements it nor wants events.
     pub async fn stay_attached(self) {
         loop {
             match self.attach().await {
@@ -268,7 +269,7 @@ impl Client {
         }
     }
 
-    /// Events leave their queue only when the connection takes them, so those before and between connections are not lost.
+    /// Runs the stream until it ends. Events are dequeued only when the connection accepts them, so none are lost while disconnected.
     async fn attach(&self) -> Result<(), Status> {
         let channel = self.endpoint.connect().await.map_err(|error| Status::from_error(error.into()))?;
         // Some servers send their response headers only with the first message.
@@ -283,7 +284,7 @@ impl Client {
                 slot.send(proto::Event { r#type: event.kind.name().into(), time: event.time, data });
                 (sent, is_unread) = (sent + 1, true);
             }
-            // The other direction ends with the reason.
+            // Wait for `receive`, which returns the reason why the stream ended.
             std::future::pending().await
         };
         let receive = async {
@@ -304,7 +305,7 @@ impl Client {
             outcome = send => outcome,
             outcome = receive => outcome,
         };
-        // A plug-in that refuses the stream has read none of it.
+        // A plug-in that rejects the stream has read none of the events sent on it.
         let refusals = [Code::Unimplemented, Code::Unauthenticated, Code::PermissionDenied];
         let is_refused = outcome.as_ref().is_err_and(|status| refusals.contains(&status.code()));
         metrics::dropped("event", if is_refused { sent } else { u64::from(is_unread) });

@@ -11,10 +11,10 @@ use vesta_xmpp::{BareJid, Envelope, Jid};
 
 use crate::metrics;
 
-/// The most events that wait for one receiver, and the most stanzas that wait to be routed (P7).
+/// The capacity of each receiver's event queue, and of the queue of stanzas to be routed.
 const QUEUED_MAX: usize = 8_192;
 
-/// An event on its way out.
+/// An event to be delivered to plug-ins and webhooks.
 #[derive(Clone, Debug)]
 pub struct Event {
     /// Its kind.
@@ -25,12 +25,12 @@ pub struct Event {
     pub data: EventData,
 }
 
-/// Keeps the second half of a queue of events for those who have not filled the first.
+/// Limits each account's events once a queue is half full, so that one account cannot fill the queue.
 #[derive(Debug, Default)]
 pub struct Reserve(HashMap<String, u32>);
 
 impl Reserve {
-    /// The events of one account while a queue is more than half full.
+    /// The maximum number of events from one account while a queue is more than half full.
     const SHARE: u32 = 100;
 
     /// Whether an event may join a queue that holds `length` of `capacity`.
@@ -58,7 +58,7 @@ pub trait Rooms: std::fmt::Debug + Send + Sync {
     async fn real_addresses(&self, room: &BareJid, targets: Vec<Jid>) -> Result<Vec<Jid>, String>;
 }
 
-/// What one router has seen of a plug-in.
+/// A plug-in's call statistics on one router.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct PluginStatus {
     /// The number of calls.
@@ -72,7 +72,7 @@ pub struct PluginStatus {
 /// The queues and statuses of a process's plug-ins, webhooks and rules. They outlive changes of the configuration.
 #[derive(Debug)]
 pub struct Hub {
-    /// Each plug-in's events, from the first one that it wants until its stream takes them.
+    /// Each plug-in's pending events. They are queued even while its stream is not connected.
     queues: Mutex<HashMap<String, Arc<Queue>>>,
     events: broadcast::Sender<Event>,
     stanzas: mpsc::Sender<Envelope>,
@@ -97,7 +97,7 @@ impl Default for Hub {
     }
 }
 
-/// The events that wait for one plug-in. When it is full, the oldest is dropped.
+/// The queue of pending events for one plug-in. When it is full, the oldest event is dropped.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
     events: Mutex<VecDeque<Event>>,
@@ -119,7 +119,7 @@ impl Queue {
         self.filled.notify_one();
     }
 
-    /// The next event. Cancelling the call loses none.
+    /// Waits for the next event. This is cancel-safe.
     pub(crate) async fn next(&self) -> Event {
         loop {
             let next = self.events.lock().pop_front();
@@ -131,7 +131,7 @@ impl Queue {
     }
 }
 
-/// One receiver's view of the events.
+/// A subscription to all events.
 pub struct Events(broadcast::Receiver<Event>);
 
 impl Events {
@@ -145,14 +145,14 @@ impl Events {
         }
     }
 
-    /// Whether more events wait.
+    /// Whether more events are queued.
     pub fn has_more(&self) -> bool {
         !self.0.is_empty()
     }
 }
 
 impl Hub {
-    /// The events from now on.
+    /// Subscribes to all future events.
     pub fn events(&self) -> Events {
         Events(self.events.subscribe())
     }
@@ -161,7 +161,7 @@ impl Hub {
         self.queues.lock().entry(plugin.to_owned()).or_default().clone()
     }
 
-    /// Drops the waiting events of the plug-ins that `is_enabled` refuses.
+    /// Removes the event queue of each plug-in for which `is_enabled` returns false.
     pub fn retain_queues(&self, is_enabled: impl Fn(&str) -> bool) {
         for (_, queue) in self.queues.lock().extract_if(|plugin, _| !is_enabled(plugin)) {
             metrics::dropped("event", queue.events.lock().len() as u64);
@@ -180,7 +180,7 @@ impl Hub {
         }
     }
 
-    /// The stanzas that rules and plug-ins send. Only the first call gets them.
+    /// Takes the receiver of the stanzas that rules and plug-ins send. Later calls return `None`.
     pub fn take_outbox(&self) -> Option<mpsc::Receiver<Envelope>> {
         self.outbox.lock().take()
     }
@@ -195,7 +195,7 @@ impl Hub {
         self.stanzas.send(stanza).await.map_err(|_| "the router is stopping".into())
     }
 
-    /// Sets the way to the rooms. Only the first call counts.
+    /// Sets the resolver for room occupants' real JIDs. Later calls have no effect.
     pub fn set_rooms(&self, rooms: Box<dyn Rooms>) {
         self.rooms.get_or_init(|| rooms);
     }
@@ -213,7 +213,7 @@ impl Hub {
         self.groups.read().get(group).is_some_and(|members| members.contains(account))
     }
 
-    /// What this router has seen of each plug-in.
+    /// Each plug-in's call statistics on this router.
     pub fn statuses(&self) -> BTreeMap<String, PluginStatus> {
         self.statuses.lock().clone()
     }

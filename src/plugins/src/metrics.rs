@@ -17,7 +17,7 @@ static MATCHES: LazyLock<Family<Labels<1>, Counter>> = LazyLock::new(Family::def
 static DELIVERIES: LazyLock<Family<Labels<2>, Counter>> = LazyLock::new(Family::default);
 static DROPPED: LazyLock<Family<Labels<1>, Counter>> = LazyLock::new(Family::default);
 
-/// Registers them.
+/// Registers the metrics of plug-ins, webhooks and rules.
 pub fn register(registry: &mut Registry) {
     ["event", "stanza"].into_iter().for_each(|kind| dropped(kind, 0));
     registry.register("vesta_plugin_calls", "Calls to gRPC plug-ins, by plug-in, method and result", CALLS.clone());

@@ -1,4 +1,4 @@
-//! Changes to a stanza's content. Its kind, addresses and id always stay.
+//! Rewrites a stanza's content. Its kind, addresses and id never change.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::edits::Edited;
 use crate::visible::{all_text, is_text, is_xhtml, text_attribute, xhtml_texts};
 
 const FALLBACK: &str = "urn:xmpp:fallback:0";
-/// Their elements have positions in the body: references (XEP-0372), markup (XEP-0394) and fallbacks (XEP-0428).
+/// Namespaces whose elements refer to positions in the body: references (XEP-0372), markup (XEP-0394) and fallbacks (XEP-0428).
 const WITH_POSITIONS: [&str; 3] = ["urn:xmpp:reference:0", "urn:xmpp:markup:0", FALLBACK];
 
 pub(crate) fn reject(stanza: &Envelope, error: &StanzaError) -> Decision {
@@ -39,7 +39,7 @@ pub(crate) fn with_content(stanza: &Envelope, replacement: &Element) -> Result<E
     Ok(Envelope { attributes, content, payload, flags, ..stanza.clone() })
 }
 
-/// What becomes of one visible text.
+/// The change to make to one visible text.
 pub(crate) enum Change {
     Keep,
     Replace(Edited),
@@ -62,7 +62,7 @@ fn changed(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> Change) -
             continue;
         };
         if is_xhtml(child) {
-            // Its texts have their places in the order.
+            // The XHTML is dropped, but `change` must still see its texts to stay in document order.
             xhtml_texts(child).iter().for_each(|text| drop(change(child, text)));
         } else if is_text(parent, child) {
             let edited = match change(child, &all_text(child)) {

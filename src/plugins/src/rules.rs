@@ -16,12 +16,12 @@ use crate::selector::Selector;
 use crate::visible::{normalized, original_ranges, texts};
 use crate::{Hub, metrics};
 
-/// The most memory of one compiled pattern.
+/// The memory limit for one compiled pattern.
 const PATTERN_BYTES_MAX: usize = 4 << 20;
 /// How much of a message a notification quotes.
 const QUOTED_CHARS_MAX: usize = 500;
 
-/// The ascending, disjoint ranges that match in a text as it is written or as it appears.
+/// The ascending, disjoint ranges where the pattern matches the text, either as written or after normalization.
 fn matches_in(pattern: &Regex, text: &str) -> Vec<Range<usize>> {
     let mut ranges: Vec<_> = pattern.find_iter(text).map(|found| found.range()).collect();
     if let Cow::Owned(normalized) = normalized(text) {
@@ -91,7 +91,7 @@ impl CompiledRule {
         self.selector.matches(stanza, hub) && self.matched_text(stanza).is_some()
     }
 
-    /// Counts a match, and tells whom the rule names.
+    /// Counts a match, and notifies the accounts in the rule's `notify` list.
     pub(crate) fn record(&self, stanza: &Envelope, to: &str, matched: &str, hub: &Hub) {
         metrics::rule_matched(&self.rule.name);
         for account in &self.notify {
@@ -154,7 +154,7 @@ mod tests {
         assert_eq!(masked.id.as_deref(), Some("1"));
     }
 
-    /// The content after the manual's rule for card numbers, if it matches.
+    /// Applies the manual's rule for masking card numbers. Returns the new content if the rule matches.
     fn masked(children: &str) -> Option<String> {
         let (pattern, text) = (Some(r"\d([ -]*\d){15}".into()), Some("[card]".into()));
         let rule = CompiledRule::new(&Rule { action: Action::Mask, pattern, text, ..Rule::default() }).unwrap();

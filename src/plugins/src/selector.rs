@@ -1,4 +1,4 @@
-//! Which stanzas a rule or a plug-in is for. The test reads only the envelope.
+//! Selects the stanzas that a rule or plug-in applies to, using only the envelope.
 
 use vesta_engine::is_within;
 use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, StanzaType};
@@ -89,12 +89,12 @@ impl Selector {
         self.matches_to(stanza, stanza.to.as_ref(), hub)
     }
 
-    /// Whether it would match with the right recipient.
+    /// Whether the stanza's kind and sender match, ignoring the recipient.
     pub(crate) fn matches_sender(&self, stanza: &Envelope, hub: &Hub) -> bool {
         self.kinds.iter().any(|test| test(stanza.kind)) && admits(&self.senders, stanza.from.as_ref(), hub)
     }
 
-    /// Whether it matches with another recipient than the stanza's `to`.
+    /// Whether the stanza matches with `recipient` in place of its `to` address.
     pub(crate) fn matches_to(&self, stanza: &Envelope, recipient: Option<&Jid>, hub: &Hub) -> bool {
         self.matches_sender(stanza, hub) && admits(&self.recipients, recipient, hub)
     }

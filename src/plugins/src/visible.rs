@@ -8,7 +8,7 @@ use vesta_xmpp::element::Node;
 use vesta_xmpp::{Element, ns};
 
 const XHTML: &str = "http://jabber.org/protocol/xhtml-im";
-/// At any depth, so also in forwarded messages. In addition, every `<reason/>` is text.
+/// Elements whose content is visible text. They match at any depth, so also in forwarded messages. Every `<reason/>` counts too.
 const TEXT_ELEMENTS: [(&str, &[&str]); 11] = [
     (ns::CLIENT, &["body", "subject", "status"]),
     (ns::DATA_FORMS, &["title", "instructions", "desc"]),
@@ -22,7 +22,7 @@ const TEXT_ELEMENTS: [(&str, &[&str]); 11] = [
     ("urn:xmpp:rtt:0", &["t"]),
     ("https://ogp.me/ns#", &["title", "description", "url"]),
 ];
-/// Namespace, element and attribute.
+/// Attributes whose value is visible text, as (namespace, element, attribute).
 const TEXT_ATTRIBUTES: [(&str, &str, &str); 4] = [
     ("jabber:x:conference", "x", "reason"),
     ("http://jabber.org/protocol/rosterx", "item", "name"),
@@ -36,7 +36,7 @@ pub(crate) fn is_xhtml(element: &Element) -> bool {
     element.is(XHTML, "html")
 }
 
-/// Whether all of an element's character data is one text.
+/// Whether an element's character data, taken together, is one visible text.
 pub(crate) fn is_text(parent: &Element, element: &Element) -> bool {
     let is_listed =
         |(namespace, names): &(&str, &[&str])| element.namespace() == *namespace && names.contains(&element.name());
@@ -62,8 +62,8 @@ pub(crate) fn all_text(element: &Element) -> String {
     element.nodes().iter().map(text).collect()
 }
 
-/// XHTML as a browser lays it out, with `separator` for line breaks and between blocks. Links and descriptions do not interrupt
-/// the running text, and are collected in `aside`.
+/// Renders XHTML as plain text, with `separator` for line breaks and between blocks. Link targets and descriptions go to `attribute_text`,
+/// so that they do not interrupt the running text.
 fn rendered(element: &Element, separator: &str, out: &mut String, aside: &mut String) {
     let edge = if INLINE.contains(&element.name()) { "" } else { separator };
     out.push_str(edge);
@@ -98,7 +98,7 @@ pub(crate) fn texts(stanza: &Element) -> Vec<String> {
     stanza.children().flat_map(of_child).collect()
 }
 
-/// The character that a reader takes this one for. `None`: it is invisible.
+/// Maps a character to the plain character that it looks like. Returns `None` if it is invisible.
 fn appearance(character: char) -> Option<char> {
     match character {
         '\u{ad}'

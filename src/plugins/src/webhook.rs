@@ -15,7 +15,7 @@ use crate::hub::Event;
 
 /// How long a receiver has to respond.
 pub const TIMEOUT: Duration = Duration::from_secs(10);
-/// What marks a secret as the base64 of its key.
+/// The prefix of a secret whose remainder is the key in base64.
 const PREFIX: &str = "whsec_";
 const FIELD_BYTES_MAX: usize = 8_192;
 
@@ -36,7 +36,7 @@ pub fn body(webhook: &Webhook, event: &Event) -> String {
         .to_string()
 }
 
-/// Sends to one receiver.
+/// Sends signed webhook requests to one receiver.
 pub struct Sender {
     client: http::Client,
     url: String,
@@ -47,7 +47,7 @@ impl Sender {
     /// Reads the secret and the CAs.
     ///
     /// # Errors
-    /// One of them is unusable, or the URL names a private address that is not allowed (T47).
+    /// The secret or the CA file is unusable, or the URL names a private address that is not allowed (threat T47).
     pub fn new(webhook: &Webhook, config: &Config) -> Result<Self, String> {
         let secret = vesta_common::secret::resolve(webhook.secret.as_ref(), webhook.secret_file.as_deref())?
             .ok_or("it needs a secret")?;

@@ -27,7 +27,7 @@ pub struct Queue {
 pub struct Level {
     /// The items in all of them.
     pub items: usize,
-    /// How full the fullest is, from 0 to 1.
+    /// The utilization of the fullest queue, from 0 to 1.
     pub utilization: f64,
 }
 
@@ -37,7 +37,7 @@ impl Level {
         Self { items, utilization: items as f64 / limit.max(1) as f64 }
     }
 
-    /// This sample together with another.
+    /// Combines two samples: adds their items, and keeps the higher utilization.
     pub fn and(self, other: Self) -> Self {
         Self { items: self.items + other.items, utilization: self.utilization.max(other.utilization) }
     }
@@ -60,7 +60,7 @@ impl Queue {
         self.name
     }
 
-    /// See [`Queue::new`].
+    /// The queue's description for the manual.
     pub fn description(&self) -> &'static str {
         self.description
     }

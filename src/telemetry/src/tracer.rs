@@ -22,7 +22,7 @@ static TRACER: OnceLock<Tracer> = OnceLock::new();
 pub struct TracerConfig {
     /// The fraction of traces that are sampled.
     pub ratio: f64,
-    /// The age from which a trace is slow.
+    /// The age from which a trace counts as slow.
     pub slow: Duration,
     /// The limit on each of: sampled traces, on-demand traces, spans of slow traces, and failed spans.
     pub per_second: u32,
@@ -39,7 +39,7 @@ pub struct Tracer {
     failed: RateLimit,
     /// The traced accounts, each with its expiry.
     accounts: RwLock<Vec<(String, u64)>>,
-    /// The latest of those expiries, so that the list is not locked while it is empty.
+    /// The latest expiry in `traced_accounts`. It avoids taking the lock while no account is traced.
     accounts_until: AtomicU64,
     export: Box<dyn Fn(FinishedSpan) + Send + Sync>,
 }
@@ -118,7 +118,7 @@ impl Tracer {
             Sampling::OnDemand => "on_demand",
             Sampling::No if is_slow && self.slow.admit(end, per_second) => "slow",
             Sampling::No if error.is_some() && self.failed.admit(end, per_second) => {
-                // The steps in between do not learn of the failure and are not exported. The root does.
+                // Attach the span to the root. The spans in between do not see the failure and are not exported, but the root is.
                 parent = parent.map(|_| 0);
                 "failed"
             }
@@ -137,7 +137,7 @@ impl Tracer {
     }
 }
 
-/// A count per second: the second in the upper half, and the count in the lower half.
+/// A per-second rate limiter. The upper 32 bits hold the current second, and the lower 32 bits the count.
 #[derive(Default)]
 struct RateLimit(AtomicU64);
 

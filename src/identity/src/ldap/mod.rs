@@ -42,7 +42,7 @@ pub struct Ldap {
 }
 
 impl Ldap {
-    /// Connects to nothing yet.
+    /// Creates the provider. Connections are opened on first use.
     ///
     /// # Errors
     /// The configuration is invalid.
@@ -68,7 +68,7 @@ impl Ldap {
         )
     }
 
-    /// The entries with exactly this name. The server's matching rules may find more.
+    /// Finds the users with exactly this account name. The server's matching rules may return more entries, which are filtered out.
     async fn find(&self, account: &BareJid) -> Result<Vec<User>, String> {
         let (filter, attributes) = (&self.filter_for(account), &self.user_attributes());
         let search = |mut ldap: ldap3::Ldap| async move {
@@ -84,7 +84,7 @@ impl Ldap {
 
     /// Whether the directory accepts a password.
     async fn bind(&self, dn: &str, password: &str) -> Result<bool, String> {
-        // An empty one would be an anonymous bind, which succeeds (RFC 4513 §5.1.2).
+        // An empty password or DN would make an anonymous bind, which succeeds (RFC 4513 §5.1.2).
         if password.is_empty() || dn.is_empty() {
             return Ok(false);
         }
@@ -102,7 +102,7 @@ impl Ldap {
         }
         let refusal = if users.is_empty() { Outcome::Unknown } else { Outcome::Rejected };
         let Some(user) = users.pop().filter(|user| users.is_empty() && !user.is_disabled) else {
-            // As many requests as for a known user (T14).
+            // Send as many requests as for a known user, so that timing does not reveal which users exist (threat T14).
             self.bind(&format!("cn=vesta-unknown-user,{}", self.config.base_dn), "unknown").await?;
             return Ok(refusal);
         };
@@ -110,7 +110,7 @@ impl Ldap {
         Ok(if is_right { Outcome::Accepted(Some(user.identity)) } else { refusal })
     }
 
-    /// Tries each server, the listing, and optionally one user's login.
+    /// Tests the connection to each server, the user listing, and optionally one user's login.
     pub async fn test(&self, account: Option<&BareJid>, password: Option<&Secret>) -> Steps {
         let mut steps = Steps::default();
         for (server, url) in self.config.urls.iter().enumerate() {

@@ -12,12 +12,12 @@ use tokio::time::Instant;
 use super::Config;
 use crate::metrics;
 
-/// How long a server that has failed is left alone. While all of them are, logins fail at once.
+/// How long a failed server is skipped. While all servers are skipped, logins fail immediately.
 const BACKOFF: Duration = Duration::from_secs(3);
 /// Older connections are closed. This also returns the traffic to the preferred server.
 const AGE_MAX: Duration = Duration::from_secs(300);
 
-/// One connection.
+/// A pooled connection to one LDAP server.
 #[derive(Debug)]
 pub(super) struct Connection {
     pub(super) ldap: ldap3::Ldap,
@@ -27,7 +27,7 @@ pub(super) struct Connection {
     _driver: JoinSet<Result<(), LdapError>>,
 }
 
-/// What a connection is used for. A user's bind changes the connection's identity, so searches have their own.
+/// The use of a connection. A user's bind changes the connection's identity, so searches use separate connections.
 #[derive(Clone, Copy)]
 pub(super) enum Purpose {
     Search,
@@ -39,7 +39,7 @@ pub(super) struct Pool {
     config: Arc<Config>,
     tls: Arc<rustls::ClientConfig>,
     permits: Semaphore,
-    /// By [`Purpose`].
+    /// The idle connections, indexed by [`Purpose`].
     idle: [Mutex<Vec<Connection>>; 2],
     /// Each server's last failure, until it works again.
     failures: Mutex<Vec<Option<(Instant, String)>>>,
@@ -120,7 +120,7 @@ impl Pool {
         if let Some(connection) = reused {
             match attempt(connection).await {
                 Ok(value) => return Ok(value),
-                // The other idle ones have probably been closed too.
+                // The other idle connections have probably been closed too.
                 Err(_) => idle.lock().clear(),
             }
         }
@@ -137,7 +137,7 @@ impl Pool {
         Err(self.failures.lock().iter().flatten().map(|(_, cause)| cause.as_str()).collect::<Vec<_>>().join("; "))
     }
 
-    /// Logs only when a server's state changes.
+    /// Records a server's failure or recovery. Logs only when its state changes.
     fn note(&self, server: usize, failure: Option<&String>) {
         let before =
             std::mem::replace(&mut self.failures.lock()[server], failure.map(|cause| (Instant::now(), cause.clone())));

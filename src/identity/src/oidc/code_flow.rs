@@ -21,7 +21,7 @@ fn derive(purpose: &str, secret: &str) -> String {
 }
 
 impl Oidc {
-    /// Where to send the browser.
+    /// The provider's login URL, to which the browser is redirected.
     ///
     /// # Errors
     /// The provider is unavailable.
@@ -42,7 +42,7 @@ impl Oidc {
         Ok(url.into())
     }
 
-    /// Redeems the code that the browser has come back with.
+    /// Exchanges the authorization code from the browser's redirect for an authenticated user.
     ///
     /// # Errors
     /// The login belongs to another browser, or the provider refuses it or is unavailable.

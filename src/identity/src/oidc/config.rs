@@ -84,7 +84,7 @@ impl Config {
     /// Checks the values.
     ///
     /// # Errors
-    /// The first wrong key, and what it should be.
+    /// Names the first invalid key and the value that it needs.
     pub fn validate(&self) -> Result<(), String> {
         match (secure_url(&self.issuer), self.client_id.is_empty()) {
             (None, _) => Err("issuer must be an https:// URL, or an http:// URL on loopback".into()),
@@ -98,7 +98,7 @@ impl Config {
         format!("{}/.well-known/openid-configuration", self.issuer.trim_end_matches('/'))
     }
 
-    /// What a client with a missing or invalid token is told (RFC 7628 §3.2.2).
+    /// The SASL error challenge for a client with a missing or invalid token (RFC 7628 §3.2.2).
     pub fn error_challenge(&self) -> String {
         let scope = self.required_scope.as_deref().unwrap_or("openid profile");
         serde_json::json!({ "status": "invalid_token", "scope": scope, "openid-configuration": self.discovery_url() })

@@ -17,11 +17,11 @@ use crate::metrics;
 const FRESH_FOR: Duration = Duration::from_secs(600);
 /// How long the cache stays in use while the provider is unavailable.
 const STALE_FOR: Duration = Duration::from_secs(24 * 3600);
-/// The least time between two loads, however many tokens name unknown keys.
+/// The minimum time between two loads, however many tokens name unknown keys.
 const LOAD_INTERVAL: Duration = Duration::from_secs(1);
 const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
 
-/// OpenID Connect Discovery §3.
+/// The provider's metadata (OpenID Connect Discovery §3).
 #[derive(Debug, Deserialize)]
 pub(super) struct Metadata {
     issuer: String,
@@ -42,7 +42,7 @@ pub(super) struct Discovered {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cache {
     current: Option<Arc<Discovered>>,
-    /// The end of the last load, and its error.
+    /// When the last load finished, and its error if it failed.
     attempt: Option<(Instant, Option<String>)>,
 }
 
@@ -94,7 +94,7 @@ impl Oidc {
         Ok(Discovered { metadata, keys, at: Instant::now() })
     }
 
-    /// The cached documents, loaded again if they are old or `is_enough` says no.
+    /// Returns the cached metadata and keys. Reloads them if they have expired or `is_sufficient` returns false.
     pub(super) async fn discover(&self, is_enough: impl Fn(&Discovered) -> bool) -> Result<Arc<Discovered>, Failure> {
         let (asked, cached) = (Instant::now(), self.cache.lock().current.clone());
         if let Some(cached) = cached.filter(|it| it.at.elapsed() < FRESH_FOR && is_enough(it)) {
@@ -102,7 +102,7 @@ impl Oidc {
         }
         let _loading = self.loading.acquire().await;
         let mut cache = self.cache.lock().clone();
-        // A load that has ended since then serves all who have waited for it.
+        // If another task finished a load while this one waited for the permit, reuse its result.
         if cache.attempt.as_ref().is_none_or(|(at, _)| *at < asked) {
             tokio::time::sleep_until(cache.attempt.as_ref().map_or(asked, |(at, _)| *at + LOAD_INTERVAL)).await;
             let error =

@@ -1,4 +1,4 @@
-//! OpenID Connect.
+//! Authentication through an OpenID Connect provider.
 //!
 //! | file | subject |
 //! |---|---|
@@ -30,12 +30,12 @@ pub const NAME: &str = "oidc";
 const PROFILE: [(&str, &str); 4] =
     [("FN", "name"), ("N/GIVEN", "given_name"), ("N/FAMILY", "family_name"), ("EMAIL/USERID", "email")];
 
-/// Why there is no user.
+/// Why authentication failed.
 #[derive(Clone, Debug)]
 pub enum Failure {
     /// The token or the user is not acceptable.
     Refused(String),
-    /// The provider cannot be asked.
+    /// The provider is unreachable or returned an unusable response.
     Unavailable(String),
 }
 
@@ -50,7 +50,7 @@ fn refused(reason: impl Into<String>) -> Failure {
     Failure::Refused(reason.into())
 }
 
-/// A claim that is one text or a list of them.
+/// The values of a claim that is either a string or a list of strings.
 fn texts(claim: &Value) -> impl Iterator<Item = &str> {
     claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice).iter().filter_map(Value::as_str)
 }
@@ -76,12 +76,12 @@ pub struct Oidc {
     host: String,
     http: Client,
     cache: Mutex<discovery::Cache>,
-    /// One load of the metadata at a time.
+    /// Allows only one load of the metadata at a time.
     loading: Semaphore,
 }
 
 impl Oidc {
-    /// Asks nothing yet. Only the issuer's own host may have a private address.
+    /// Creates the provider without sending a request. Only the issuer's own host may have a private address.
     ///
     /// # Errors
     /// The configuration is invalid.

@@ -43,7 +43,7 @@ impl Oidc {
         Ok(claims)
     }
 
-    /// Only the provider's published keys count, and only public-key algorithms. The library knows no `none`.
+    /// Validates a JWT. Accepts only the provider's published keys and public-key algorithms. The library does not support `alg=none`.
     pub(super) async fn validate_jwt(&self, token: &str, audiences: &[String]) -> Result<Value, Failure> {
         let header = jsonwebtoken::decode_header(token).map_err(|_| refused("the token is malformed or unsigned"))?;
         let is_named = |key: &Jwk| header.kid.is_none() || key.common.key_id == header.kid;
@@ -97,7 +97,7 @@ impl Oidc {
         self.send(operation, request).await
     }
 
-    /// The provider's description of a token.
+    /// Calls the provider's introspection endpoint, and returns its response without validating it.
     pub(super) async fn ask_about(&self, token: &str) -> Result<Value, Failure> {
         let discovered = self.discover(|_| true).await?;
         let endpoint = discovered
@@ -118,7 +118,7 @@ impl Oidc {
 
     async fn introspect(&self, token: &str, audiences: &[String]) -> Result<Value, Failure> {
         let claims = self.ask_about(token).await?;
-        // A token without an audience counts for the client that it was issued to.
+        // For a token without an audience, the client that it was issued to counts as the audience.
         let named = if claims["aud"].is_null() { &claims["client_id"] } else { &claims["aud"] };
         let rules = [
             (claims["active"] == true, "the token has expired, was revoked or is unknown"),

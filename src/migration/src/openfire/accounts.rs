@@ -1,4 +1,4 @@
-//! Accounts, and what each holds: lockouts, properties, vCards, rosters, block lists and offline messages.
+//! Imports accounts with their lockouts, properties, vCards, rosters, block lists and offline messages.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -50,7 +50,7 @@ fn user(context: &mut Context<'_>, account: &BareJid, row: &Row<'_>, cipher: Opt
         xep0227::verifier(Hash::Sha1, row.text("iterations"), [row.text("salt"), stored, row.text("serverkey")])
     });
     let decrypted = row.get("encryptedpassword").and_then(|text| cipher?.decrypt(text));
-    // A wrong key gives valid padding now and then.
+    // A wrong key occasionally yields valid padding, so check the decrypted password against the SCRAM keys.
     let is_confirmed = |password: &Secret| match &keys {
         Some(Ok(keys)) => {
             Keys::derive(Hash::Sha1, password, &keys.salt, keys.iterations).stored_key.matches(keys.stored_key.expose())
@@ -116,7 +116,7 @@ fn profiles(import: &mut Import<'_>, mut emails: HashMap<BareJid, Option<String>
 }
 
 fn rosters(import: &mut Import<'_>) -> Result<()> {
-    // The roster item, the rank and the name's number: 16 bytes for each row.
+    // Each row is kept as (roster item id, rank, index of the group name), which takes only 16 bytes.
     let (mut groups, mut numbers) = (Vec::<(i64, i32, u32)>::new(), HashMap::<String, u32>::new());
     import.rows("ofrostergroups", "roster groups", &["rosterid"], |_, row| {
         let (item, next) = (row.number("rosterid").ok_or("rosterID is not a number")?, numbers.len() as u32);

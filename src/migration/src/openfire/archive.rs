@@ -1,4 +1,4 @@
-//! Rooms' logs, and the archive of the Monitoring plug-in.
+//! Imports room history and the message archive of Openfire's Monitoring plug-in.
 
 use std::collections::HashMap;
 
@@ -46,7 +46,7 @@ pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Ro
         let occupant = || full(&to, row.get("tojidresource"));
         if let Some(recipient) = row.get("ispmforjid") {
             let (recipient, message) = (xml::jid(recipient)?.to_bare(), Envelope { kind, ..message });
-            // Only the stanza can tell the recipient's nickname.
+            // Only the stanza contains the recipient's nickname.
             let addressed =
                 message.to.clone().filter(|it| it.bare_str() == to.as_str()).unwrap_or_else(|| to.clone().into());
             let sent = message.clone().with_from(full(&from, row.get("fromjidresource"))).with_to(addressed);
@@ -73,7 +73,7 @@ pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Ro
     })
 }
 
-/// Tells a message from others of the same millisecond.
+/// A number that distinguishes a message from others with the same millisecond timestamp.
 fn number(row: &Row<'_>) -> u64 {
     let hash = || {
         digest128(&["stanza", "body", "fromjid", "tojid", "sender"].map(|column| row.text(column).as_bytes())) as u64
@@ -85,7 +85,7 @@ fn full(bare: &BareJid, resource: Option<&str>) -> Jid {
     resource.and_then(|resource| bare.with_resource(resource).ok()).map_or_else(|| bare.clone().into(), Into::into)
 }
 
-/// One row serves the sender and the recipient.
+/// Imports a one-to-one message. Openfire has one row for it, which goes into both the sender's and the recipient's archive.
 fn personal(context: &mut Context<'_>, id: LogId, copies: [(&BareJid, Envelope); 2]) -> RowResult {
     let mut is_imported = false;
     for (owner, message) in copies {
@@ -107,7 +107,7 @@ fn room_message(
     sender: Option<&BareJid>,
 ) -> RowResult {
     let jid = &room.stored.jid;
-    // It has the sender's real address, which the room must be free to hide.
+    // Remove `<addresses/>`: it contains the sender's real JID, which the room may have to hide.
     const ADDRESSES: &str = "http://jabber.org/protocol/address";
     if message.content.windows(ADDRESSES.len()).any(|window| window == ADDRESSES.as_bytes()) {
         let mut element = message.to_element().map_err(|error| error.to_string())?;

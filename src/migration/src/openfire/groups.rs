@@ -11,7 +11,7 @@ use crate::{Result, xml};
 
 #[derive(Default)]
 pub(super) struct Group {
-    /// Remote ones too.
+    /// All members, including remote ones.
     pub(super) members: BTreeSet<BareJid>,
     properties: BTreeMap<String, String>,
 }

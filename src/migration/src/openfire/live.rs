@@ -123,7 +123,7 @@ impl Tables for Live {
 
     fn scan(&mut self, table: &str, order: &[&str], each: &mut Each<'_>) -> Result<()> {
         let Some(quoted) = self.tables.get(table) else { return Ok(()) };
-        // MySQL's usual collations take different names for equal.
+        // MySQL's usual collations treat different names as equal, so sort by bytes.
         let key = |column: &&str| {
             if matches!(self.connection, Some(Connection::MySql(_))) {
                 format!("CAST({column} AS BINARY)")

@@ -29,7 +29,7 @@ use self::tables::{Row, Tables};
 use crate::xml::Reason;
 use crate::{Error, Importer, Result};
 
-/// The tables that count for the progress.
+/// The tables whose rows count towards the progress display.
 const LARGE_TABLES: [&str; 10] = [
     "ofuser",
     "ofroster",
@@ -43,7 +43,7 @@ const LARGE_TABLES: [&str; 10] = [
     "ofmessagearchive",
 ];
 
-/// Where Openfire's data is.
+/// The location of Openfire's data.
 pub struct Source {
     /// A PostgreSQL or MySQL URL; Openfire's directory, or its embedded database's; or a `.script` file or SQL dump.
     pub location: String,
@@ -81,7 +81,7 @@ impl From<Error> for Failure {
 
 type RowResult<T = ()> = std::result::Result<T, Failure>;
 
-/// What the handlers of rows work with.
+/// The state that row handlers share.
 struct Context<'a> {
     importer: &'a mut Importer,
     domain: String,
@@ -146,7 +146,7 @@ pub fn import(importer: &mut Importer, source: &Source) -> Result<Configuration>
 }
 
 impl Import<'_> {
-    /// Handles each row of a table, if there is one. A bad row is reported as one of `kind`, by the values of its `key` columns.
+    /// Calls `each` for every row of a table, if the table exists. A bad row is reported under `kind`, identified by its `key` columns.
     fn rows(
         &mut self,
         table: &str,
@@ -157,7 +157,7 @@ impl Import<'_> {
         self.ordered_rows(table, &[], kind, key, each)
     }
 
-    /// As [`Import::rows`], with the rows that are equal in the `order` columns next to each other.
+    /// Like [`Import::for_each_row`], but rows with equal values in the `order` columns are adjacent.
     fn ordered_rows(
         &mut self,
         table: &str,
@@ -199,7 +199,7 @@ impl Context<'_> {
         self.property("provider.user.className").is_some_and(|class| !class.ends_with("DefaultUserProvider"))
     }
 
-    /// The account that a row belongs to, if this import fills it.
+    /// The account that a row belongs to. Fails unless this import is writing that account.
     fn owner(&mut self, row: &Row<'_>) -> RowResult<BareJid> {
         let account = self.address(row.text("username"))?;
         self.check_open(&account).map(|()| account)

@@ -1,4 +1,4 @@
-//! PEP, the pubsub service, and private XML, which Openfire keeps in PEP.
+//! Imports PEP, the pubsub service, and private XML, which Openfire keeps in PEP.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::rc::Rc;
@@ -49,7 +49,7 @@ struct Relations {
     roster_groups: Vec<String>,
 }
 
-/// What one account or entity will hold: an account's nodes, or one node of the general service.
+/// Identifies the account or entity that will store a node: an account for its PEP nodes, or one entity per node of the pubsub service.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Holder {
     service: String,
@@ -188,7 +188,7 @@ fn whole(node: Node, owner: &BareJid, items: Vec<Item>) -> WholeNode {
     let options = fields
         .chain([Field::new("pubsub#roster_groups_allowed", roster_groups)])
         .fold(Form::new(FormKind::Submit), Form::with);
-    // Openfire's whitelist is everybody with a row, whose affiliation may be `none`.
+    // Openfire whitelists every JID that has an affiliation row, even if the affiliation is `none`.
     if options.value("pubsub#access_model") == Some("whitelist") {
         affiliations.iter_mut().filter(|(_, name)| name == "none").for_each(|(_, name)| *name = "member".into());
     }

@@ -1,4 +1,4 @@
-//! Persistent rooms, with their configuration, affiliations and subject.
+//! Imports persistent rooms, with their configuration, affiliations and subject.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -28,11 +28,11 @@ const TEXT_BYTES_MAX: usize = 1_024;
 
 pub(super) struct Room {
     pub(super) stored: StoredRoom,
-    /// The subject's message, and the room's last change as its time if the log has none.
+    /// The subject message, and the room's modification time as a fallback for the message's timestamp.
     pub(super) subject: Option<(Envelope, Timestamp)>,
-    /// Who has last set a subject according to the log, and when.
+    /// When the subject was last set according to the room history, and by whom.
     pub(super) subject_author: Option<(Timestamp, BareJid)>,
-    /// The times of the first and the last message in the log.
+    /// The times of the first and the last message in the room history.
     pub(super) logged: Option<(Timestamp, Timestamp)>,
 }
 
@@ -40,7 +40,7 @@ pub(super) struct Room {
 pub(super) struct Rooms {
     /// The subdomains of the services.
     pub(super) services: Vec<String>,
-    /// By Openfire's id.
+    /// The rooms, keyed by Openfire's room id.
     pub(super) rooms: HashMap<i64, Room>,
 }
 
@@ -138,7 +138,7 @@ fn group_name(text: &str) -> Option<String> {
 
 fn affiliations(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, groups: &Groups) -> Result<()> {
     let mut people: BTreeMap<(BareJid, BareJid), Person> = BTreeMap::new();
-    // Whoever has several affiliations gets the first of these, as in Openfire.
+    // A user with several affiliations gets the first one in this list, as in Openfire.
     let rank = |it: Affiliation| {
         [Affiliation::Owner, Affiliation::Admin, Affiliation::Outcast, Affiliation::Member]
             .iter()

@@ -23,14 +23,14 @@ const PBKDF2_ROUNDS: NonZeroU32 = NonZeroU32::new(100_000).expect("not zero");
 #[derive(Default)]
 pub(super) struct Security {
     uses_aes: bool,
-    /// The key of properties, if one is set.
+    /// The key that encrypts properties, if one is set.
     property_key: Option<String>,
-    /// Blowfish keys are derived by PBKDF2 with this salt, and otherwise by SHA-1.
+    /// If set, Blowfish keys are derived by PBKDF2 with this salt. Otherwise they are derived by SHA-1.
     salt: Option<Vec<u8>>,
     property_cipher: OnceCell<Blowfish>,
 }
 
-/// A derived key.
+/// A derived Blowfish key.
 pub(super) struct Blowfish(Vec<u8>);
 
 fn base64(text: &str) -> Option<Vec<u8>> {

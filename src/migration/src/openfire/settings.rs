@@ -9,7 +9,7 @@ use crate::Result;
 #[derive(Debug, Default)]
 pub struct Configuration {
     table: Table,
-    /// What the operator has to do or check.
+    /// Manual steps and checks for the operator, written as comments at the top of the file.
     notes: Vec<String>,
 }
 
@@ -22,7 +22,7 @@ impl Configuration {
         table.expect("no key is both a value and a table").insert(name.into(), value.into());
     }
 
-    /// As TOML. Without `has_secrets`, passwords are replaced.
+    /// Formats the configuration as TOML. Passwords are hidden unless `include_secrets` is set.
     pub fn to_text(&self, has_secrets: bool) -> String {
         let mut table = self.table.clone();
         if !has_secrets {
@@ -49,7 +49,7 @@ impl Context<'_> {
         self.property(name).map_or(default, |value| value.eq_ignore_ascii_case("true"))
     }
 
-    /// The listen addresses of a port, which is off if the property `switch` says so or the port is not positive.
+    /// The listen addresses for a port property. Empty if the property `switch` is false or the port is not positive.
     fn listener(&self, switch: &str, port: &str, default: u16) -> Vec<String> {
         let port = self.property(port).map_or(Some(default), |port| port.parse().ok().filter(|port| *port > 0));
         port.filter(|_| self.is_on(switch, true)).map(|port: u16| format!("0.0.0.0:{port}")).into_iter().collect()

@@ -8,14 +8,14 @@ use vesta_engine::Timestamp;
 use crate::Result;
 use crate::xml::{self, Reason};
 
-/// Takes a row, or the place of one that cannot be read.
+/// A callback that receives each row, or the location of a row that cannot be read.
 pub(super) type Each<'a> = dyn FnMut(std::result::Result<&Row<'_>, String>) -> Result<()> + 'a;
 
 pub(super) trait Tables {
     fn has(&self, table: &str) -> bool;
-    /// 0 for a table that does not exist.
+    /// Counts a table's rows. Returns 0 if the table does not exist.
     fn count(&mut self, table: &str) -> Result<u64>;
-    /// Reads nothing from a table that does not exist.
+    /// Calls `each` for every row, grouped by the `order` columns. Does nothing if the table does not exist.
     fn scan(&mut self, table: &str, order: &[&str], each: &mut Each<'_>) -> Result<()>;
 }
 
@@ -37,7 +37,7 @@ impl Row<'_> {
         self.get(column).unwrap_or_default()
     }
 
-    /// Text that clients will see.
+    /// A column's text with invalid XML characters replaced, for values that are sent to clients.
     pub(super) fn label(&self, column: &str) -> Option<String> {
         self.get(column).map(xml::clean)
     }

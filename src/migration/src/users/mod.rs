@@ -1,4 +1,4 @@
-//! Users from a CSV file.
+//! Imports users from a CSV file.
 
 mod table;
 
@@ -16,7 +16,7 @@ use crate::{Importer, Report, Result, xml};
 /// One row that can be imported.
 #[derive(Debug)]
 pub struct User {
-    /// The row in the report.
+    /// Identifies the row in the report.
     pub subject: String,
     /// The account.
     pub account: BareJid,
@@ -37,7 +37,8 @@ impl User {
     }
 }
 
-/// Reads a file. `domain` is that of names without one, and `rules` knows each domain that may have users. Bad rows go to the report.
+/// Parses a CSV file. `domain` applies to user names without a domain. `rules` returns the password rules of each domain that may have
+/// users. Bad rows go to the report.
 ///
 /// # Errors
 /// The file is ambiguous or has no header.
@@ -120,7 +121,7 @@ fn update(importer: &mut Importer, user: &User) -> Result<()> {
         if let Some(card) = user.vcard(old) {
             store.put_value_unfenced(&user.account, stored::VCARD, Some(&card.to_bytes(ns::CLIENT))).await?;
         }
-        // No FAST token outlives the old password.
+        // Revoke the FAST tokens, which must not outlive the old password.
         store.put_value_unfenced(&user.account, "devices", None).await
     })?)
 }

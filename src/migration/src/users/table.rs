@@ -6,9 +6,9 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
 use crate::{Error, Report, Result};
 
-/// The largest file.
+/// The maximum size of a CSV file.
 pub const FILE_BYTES_MAX: usize = 64 << 20;
-/// The lines with text among which the header is looked for.
+/// How many non-empty lines are searched for the header.
 const HEADER_LINES_MAX: usize = 30;
 const SEPARATORS: [u8; 4] = *b",;\t|";
 
@@ -24,7 +24,7 @@ pub(super) enum Column {
 }
 
 impl Column {
-    /// Letter case, spaces and punctuation do not matter.
+    /// Recognizes a column by its heading, ignoring case, spaces and punctuation.
     fn named(heading: &str) -> Option<Self> {
         Some(match heading.to_lowercase().replace(|it: char| !it.is_alphanumeric(), "").as_str() {
             "username" | "user" | "account" | "jid" | "login" | "userid" | "uid" => Self::Account,
@@ -99,7 +99,7 @@ fn reader(text: &str, separator: u8) -> csv::Reader<&[u8]> {
     csv::ReaderBuilder::new().delimiter(separator).has_headers(false).flexible(true).from_reader(text.as_bytes())
 }
 
-/// The header in a line, if it names a user name and a password.
+/// Parses a line as the header. Returns `None` unless it has a user name column and a password column.
 fn header(number: usize, line: &str, report: &mut Report) -> Result<Option<Header>> {
     for separator in SEPARATORS {
         let Some(Ok(headings)) = reader(line, separator).into_records().next() else { continue };

@@ -1,4 +1,4 @@
-//! `<scram-credentials/>` (§4.2.1).
+//! Reads and writes `<scram-credentials/>` (XEP-0227 §4.2.1).
 
 use vesta_engine::store::Verifier;
 use vesta_xmpp::sasl::scram::Keys;
@@ -9,7 +9,7 @@ use super::OWN;
 use crate::xml::Reason;
 
 pub(super) const SCRAM: &str = "urn:xmpp:pie:0#scram";
-/// With more, each wrong PLAIN password would keep a core busy for seconds.
+/// The maximum SCRAM iteration count. With more, each wrong PLAIN password would keep a core busy for seconds.
 pub(crate) const ITERATIONS_MAX: u32 = 1_000_000;
 
 /// `encodes_twice` writes the form that ejabberd 23.01 reads.
@@ -47,7 +47,8 @@ pub(super) fn read(element: &Element) -> Result<(Hash, Verifier), Reason> {
     Ok((hash, verifier))
 }
 
-/// From the salt, StoredKey and ServerKey in base64. ejabberd 23.01 encodes all three twice, which the keys' length shows.
+/// Parses a verifier from the salt, StoredKey and ServerKey in base64. ejabberd 23.01 encodes all three twice, which is detected from the
+/// key length.
 pub(crate) fn verifier(hash: Hash, iterations: &str, encoded: [&str; 3]) -> Result<Verifier, Reason> {
     let decode = |text: &str| decode_base64(&text.split_whitespace().collect::<String>()).unwrap_or_default();
     let mut fields = encoded.map(decode);

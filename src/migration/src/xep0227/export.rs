@@ -20,10 +20,10 @@ use super::{ARCHIVE, OWN, PIE, PRIVACY, credentials, nodes};
 use crate::{Error, Host, Result, xml};
 
 const PAGE: u32 = 500;
-/// The key of an account's clients. Its FAST tokens work only in this deployment.
+/// The key of the value that lists an account's clients. The FAST tokens in it work only in this deployment.
 const DEVICES: &str = "devices";
 
-/// Who reads the export.
+/// The intended consumer of an export, which determines how credentials are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dialect {
     /// A server that follows the specification.
@@ -40,11 +40,11 @@ pub struct Exporter<'a> {
     pub runtime: &'a Handle,
     /// The database.
     pub store: &'a SqlStore,
-    /// Who reads the export.
+    /// The intended consumer of the export.
     pub dialect: Dialect,
 }
 
-/// Writes an element's start tag, then what `content` writes, then its end tag.
+/// Writes an element's start tag, calls `content` to write its children, and writes its end tag.
 fn within(
     out: &mut dyn Write,
     element: Element,
@@ -76,7 +76,7 @@ fn with_value(element: Element, value: &[u8]) -> Element {
 }
 
 impl Exporter<'_> {
-    /// Writes a document, whose hosts `content` writes.
+    /// Writes the XML declaration and `<server-data/>`. `content` writes the hosts inside it.
     pub fn document(out: &mut dyn Write, content: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
         out.write_all(b"<?xml version='1.0' encoding='UTF-8'?>\n")?;
         within(out, Element::new(PIE, "server-data"), "", content)
@@ -183,7 +183,8 @@ impl Exporter<'_> {
         })
     }
 
-    /// The credentials and `<account/>`. A locked account's credentials are inside that, so that other servers do not unlock it.
+    /// Builds the credentials and `<account/>`. A locked account's credentials go inside `<account/>`, so that other servers do not unlock
+    /// it.
     fn state(&self, account: &BareJid) -> Result<Vec<Element>> {
         let user = self.runtime.block_on(self.store.user(account))?;
         let user = user.ok_or_else(|| Error::Input(format!("there is no account {account}")))?;

@@ -1,4 +1,4 @@
-//! The outer elements of an import: files, includes, hosts, and Vesta's services.
+//! Imports the outer structure of XEP-0227 input: files, includes, hosts, and Vesta's services.
 
 use std::collections::HashSet;
 use std::path::{Component, Path, PathBuf};

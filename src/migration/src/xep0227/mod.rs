@@ -1,6 +1,6 @@
 //! XEP-0227: Portable Import/Export Format (version 1.1).
 //!
-//! The format covers accounts only. Vesta adds these elements in the namespace [`OWN`], where ejabberd and Prosody ignore them:
+//! The format covers accounts only. Vesta adds these elements in the namespace [`NS_VESTA`], where ejabberd and Prosody ignore them:
 //!
 //! | element | in | content |
 //! |---|---|---|

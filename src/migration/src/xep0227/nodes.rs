@@ -1,4 +1,4 @@
-//! Personal nodes (§4.2.8): their configuration in one `<pubsub/>`, and their items in another.
+//! Reads and writes PEP nodes (XEP-0227 §4.2.8). Their configuration is in one `<pubsub/>` element, and their items in another.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +45,7 @@ pub(super) fn write(nodes: Vec<WholeNode>) -> [Element; 2] {
     [owner, items]
 }
 
-/// Adds the content of one of the two elements to `nodes`.
+/// Adds the content of a `<pubsub/>` element, either configuration or items, to `nodes`.
 pub(super) fn read(
     pubsub: &Element,
     account: &BareJid,

@@ -23,7 +23,7 @@ struct Open {
 
 pub(super) struct Reader {
     path: PathBuf,
-    /// When the file was written, as the time of what has none.
+    /// The file's modification time, used for data that has no timestamp.
     pub(super) modified: Timestamp,
     xml: quick_xml::Reader<Take<BufReader<File>>>,
     buffer: Vec<u8>,
@@ -140,7 +140,7 @@ impl Reader {
         Ok(self.parse(&text, self.open.len()))
     }
 
-    /// Passes over the rest of the element that was just entered.
+    /// Skips the rest of the element that was just entered.
     pub(super) fn skip(&mut self) -> Result<()> {
         let mut depth = 1;
         while depth > 0 {

@@ -21,7 +21,7 @@ use crate::{Importer, Result};
 
 const ROLES: [&str; 4] = ["viewer", "user-manager", "operator", "administrator"];
 
-/// The parts that several elements contribute to. They are written at the end of the user.
+/// Data collected from several children of `<user/>`. It is written when the element ends.
 #[derive(Default)]
 struct User {
     verifiers: BTreeMap<Hash, Verifier>,
@@ -184,7 +184,7 @@ impl User {
         if !self.nodes.is_empty() {
             importer.personal_nodes(account, self.nodes.into_values().collect(), self.private.as_ref())?;
         }
-        // Last, so that nobody logs in to half of an account.
+        // Write the credentials last, so that nobody can log in to a partly imported account.
         match password {
             Some(password) => match ejabberd_keys(password) {
                 Some(verifier) => {

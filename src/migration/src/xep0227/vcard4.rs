@@ -1,10 +1,10 @@
-//! Prosody keeps only a vCard4 (XEP-0292), from which it answers requests for vcard-temp. The import makes that vCard once.
+//! Converts a vCard4 (XEP-0292) to vcard-temp. Prosody stores only the vCard4 and converts it per request; the import converts it once.
 
 use vesta_xmpp::{Element, ns};
 
 pub(super) const NODE: &str = "urn:xmpp:vcard4";
 
-/// Each property with its element in vcard-temp, and the child there that has the value. An empty child is the element itself.
+/// Each vCard4 property, its vcard-temp element, and the child that holds the value. If the child is empty, the element holds the value.
 const PROPERTIES: [(&str, &str, &str); 11] = [
     ("fn", "FN", ""),
     ("nickname", "NICKNAME", ""),

@@ -1,6 +1,6 @@
 //! Reads the `.script` file of a stopped embedded database (HSQLDB), or a plain dump of `pg_dump`.
 //!
-//! One pass finds where each table's rows are. A table is then read from there.
+//! A first pass indexes the position of each table's rows. Each table is then read from those positions.
 
 mod lobs;
 mod syntax;
@@ -94,7 +94,7 @@ impl<'a> Statements<'a> {
         })
     }
 
-    /// Without its line end. PostgreSQL's strings can span lines.
+    /// Reads the next statement or `COPY` line, without its line ending. PostgreSQL's strings can span lines.
     fn next(&mut self, is_copy: bool) -> Result<Option<Vec<u8>>> {
         let (mut text, mut quotes) = (Vec::new(), 0);
         loop {
@@ -124,7 +124,7 @@ impl<'a> Statements<'a> {
 }
 
 impl Dump {
-    /// Also returns the `security.xml` of the installation that the file is in.
+    /// Opens and indexes a dump. Also returns the path of `security.xml` in the surrounding Openfire installation, if there is one.
     pub(super) fn open(location: &Path) -> Result<(Self, Option<PathBuf>)> {
         location.metadata().map_err(|error| unreadable(location, error))?;
         let candidates =

@@ -1,4 +1,4 @@
-//! The few kinds of statement that hold a dump's data.
+//! Parses the SQL statements that contain a dump's data: `CREATE TABLE`, `INSERT` and `COPY`.
 
 use std::borrow::Cow;
 
