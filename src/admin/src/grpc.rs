@@ -1,4 +1,4 @@
-//! The front end for `vesta ctl`: the registry's commands, and the service's older methods with audit entries.
+//! The gRPC front end for `vesta ctl`. It serves the registry's commands, and adds audit entries to the service's older methods.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ type Result<T> = std::result::Result<T, AdministrationError>;
 pub struct Request {
     /// The command's name.
     pub command: String,
-    /// Its input.
+    /// The command's input.
     pub input: Input,
 }
 
@@ -37,7 +37,7 @@ pub struct Service(pub Arc<Admin>);
 const AUDIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Service {
-    /// Writes the audit entry, and then acts. In a task, so that a caller who disconnects leaves nothing half done.
+    /// Writes the audit entry and then runs `action`. Both run in a task, so that a caller's disconnect cannot cancel them halfway.
     async fn audited(
         &self,
         command: &'static str,
@@ -76,7 +76,7 @@ impl Service {
     }
 }
 
-/// A request's elements and attributes. Their text, which may be a room's password, is left out.
+/// Copies a request's elements and attributes without their text, which may contain a room's password.
 fn outline(element: &Element) -> Element {
     let attributes = element.attributes().filter(|(namespace, ..)| namespace.is_empty());
     let copy = attributes
@@ -99,7 +99,7 @@ impl Administration for Service {
             }
             AccountAction::Trace { .. } => "trace",
             AccountAction::Ask { is_set: false, .. } => return self.0.backend.administer(command).await,
-            // Only an older `vesta ctl` sends it.
+            // Only an older `vesta ctl` sends this action.
             AccountAction::Ask { payload, .. } => {
                 input = json!({ "to": account.as_str(), "request": String::from_utf8_lossy(&outline(payload).to_bytes("")) });
                 "service.request"

@@ -1,6 +1,6 @@
 //! Readiness: a list of named checks that must all pass.
 //!
-//! Liveness needs no checks. It means only that the process responds, because a restart fixes neither a lost quorum nor a database.
+//! Liveness has no checks and means only that the process responds, because a restart fixes neither a lost quorum nor a database outage.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use parking_lot::RwLock;
 /// A readiness check. Returns the reason if it fails. It runs on every request, so it must be fast.
 pub type Check = Arc<dyn Fn() -> Option<String> + Send + Sync>;
 
-/// A node's checks. Clones share them.
+/// A node's readiness checks. Clones share the same list.
 #[derive(Clone, Default)]
 pub struct Health {
     checks: Arc<RwLock<Vec<(&'static str, Check)>>>,

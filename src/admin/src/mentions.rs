@@ -4,14 +4,14 @@ use std::ops::Range;
 
 use vesta_xmpp::BareJid;
 
-/// Begins a pseudonym. No account can have that name, because a localpart has no colon.
+/// The prefix of an erased account's pseudonym. It cannot collide with an account, because a localpart has no colon.
 pub(crate) const PSEUDONYM_PREFIX: &str = "erased:";
 /// RFC 7622 §3.3 allows 1023 bytes, and a full-width spelling takes three times as many.
 const LOCALPART_BYTES_MAX: usize = 3 * 1023;
 /// Punctuation that may precede an address, and is also valid within a localpart.
 const OPENING: [char; 8] = [',', ';', '=', '(', '[', '{', '\\', '`'];
 
-/// Where `text` has the account's bare JID, in ascending order.
+/// Returns the byte ranges at which the account's bare JID occurs in `text`, in ascending order.
 pub(crate) fn find(text: &str, account: &BareJid) -> Vec<Range<usize>> {
     let mut found: Vec<Range<usize>> = Vec::new();
     for (at, _) in text.match_indices('@') {

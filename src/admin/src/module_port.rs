@@ -1,4 +1,4 @@
-//! The router and the caller, as a module's command, job or erasure sees them.
+//! Gives a module's commands, jobs and erasure code access to the router and the caller.
 
 use std::sync::Arc;
 
@@ -18,14 +18,14 @@ use crate::access::Caller;
 use crate::registry::Call;
 
 impl Call {
-    /// The same call, for a module's function.
+    /// Converts this call to the type that modules' functions take.
     pub(crate) fn for_modules(&self) -> vesta_management::Call {
         vesta_management::Call(Arc::new(Port { admin: self.admin.clone(), caller: self.caller.clone() }))
     }
 }
 
 impl Admin {
-    /// A call of the server itself, for a module's function.
+    /// Returns a call for modules' functions whose caller is the server itself, with unrestricted rights.
     pub(crate) fn own_call(self: &Arc<Self>) -> vesta_management::Call {
         Call { admin: self.clone(), caller: Caller::unrestricted("the server", "server") }.for_modules()
     }
@@ -70,7 +70,7 @@ impl Server for Port {
         self.admin.act(account, AccountAction::Remove).await.map(drop)
     }
 
-    /// The connection managers' sweep deletes the files that this router cannot.
+    /// Returns the number of deleted files. The connection managers' sweep deletes any that this router cannot.
     async fn delete_files(&self, folder: &[String]) -> usize {
         let (Ok(files), false) = (&self.admin.files, folder.is_empty()) else { return 0 };
         let (folder, mut deleted) = (Path::from_iter(folder.iter().map(String::as_str)), 0);

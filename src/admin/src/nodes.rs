@@ -12,9 +12,9 @@ use crate::types::{Time, now};
 
 /// How often a connection manager reports.
 pub const REPORT_INTERVAL: Duration = Duration::from_secs(2);
-/// A report is forgotten after this time.
+/// A report expires after this time.
 const REPORT_LIFETIME_MS: u64 = 7_000;
-/// Five minutes.
+/// The most load samples that are kept: five minutes at one per report interval.
 const SAMPLES_MAX: usize = 150;
 
 /// A warning or error from a node's log.
@@ -24,7 +24,7 @@ pub struct Warning {
     pub time: Time,
     /// `warn` or `error`.
     pub level: String,
-    /// The node. Whoever collects the warnings fills it in.
+    /// The node that logged it. The code that collects the warnings fills this in.
     pub node: String,
     /// The message and its fields.
     pub message: String,
@@ -41,34 +41,34 @@ pub struct Load {
     pub logins_per_second: f64,
     /// Error stanzas to clients.
     pub errors_per_second: f64,
-    /// The bound that 99 % of deliveries met, in milliseconds. For the cluster, that of the slowest connection manager.
+    /// The 99th percentile of delivery latency, in milliseconds. For the cluster, that of the slowest connection manager.
     pub latency_ms: f64,
 }
 
-/// What a connection manager says of itself.
+/// A connection manager's periodic status report.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
     /// Vesta's version.
     pub version: String,
-    /// [`Directive::settings_hash`] of the rows that it has.
+    /// The [`Directive::settings_hash`] of the settings that the connection manager has.
     pub settings_hash: String,
-    /// Its load.
+    /// The connection manager's load.
     pub load: Load,
     /// Each certificate's name and expiry, in seconds since 1970.
     pub certificates: Vec<(String, i64)>,
     /// Banned addresses, with the ban's end in milliseconds since 1970.
     pub bans: Vec<(String, u64)>,
-    /// Its last warnings. Empty if it shares a process with the router.
+    /// The most recent warnings. Empty if the connection manager shares a process with the router.
     pub warnings: Vec<Warning>,
 }
 
-/// How a connection manager's process is to end.
+/// An administrator's order to stop or restart a connection manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
-    /// As after SIGTERM.
+    /// Shut down gracefully, as on SIGTERM.
     Stop,
-    /// Likewise, and then it starts again.
+    /// Shut down gracefully, and then start again.
     Restart,
 }
 
@@ -80,7 +80,7 @@ pub struct Directive {
     pub settings_hash: String,
     /// The settings, if the report had another hash.
     pub settings: Option<Vec<Entry>>,
-    /// An administrator's order.
+    /// A pending order to stop or restart.
     pub order: Option<Order>,
 }
 
@@ -110,7 +110,7 @@ impl State {
 }
 
 impl Nodes {
-    /// Stores a report, and returns the order that waited for its sender.
+    /// Stores a report, and returns the pending order for that connection manager, if any.
     pub(crate) fn receive(&self, manager: &str, report: Report) -> Option<Order> {
         let (mut state, now) = (self.0.lock(), now());
         let order = state.reports.insert(manager.to_owned(), (now, report, None)).and_then(|(.., order)| order);
@@ -125,7 +125,7 @@ impl Nodes {
         order
     }
 
-    /// Sends an order with the answer to the next report of one manager, or of all. Returns how many there are.
+    /// Queues an order for one manager, or for all, to be sent in the answer to its next report. Returns the number of managers.
     pub(crate) fn order(&self, manager: Option<&str>, order: Order) -> usize {
         let mut state = self.0.lock();
         state.forget_old();
@@ -142,7 +142,7 @@ impl Nodes {
         state.reports.iter().map(|(name, (_, report, _))| (name.clone(), report.clone())).collect()
     }
 
-    /// Whether a connection manager reports a running ban of this network.
+    /// Whether a connection manager reports an active ban of this network.
     pub(crate) fn reports_ban(&self, network: &str) -> bool {
         let (mut state, now) = (self.0.lock(), now());
         state.forget_old();

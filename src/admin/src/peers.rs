@@ -1,4 +1,4 @@
-//! The parts of commands that every router runs on its own state. A router that does not answer contributes nothing.
+//! Runs a part of a command on every router, and collects the results. A router that does not answer is left out.
 
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ pub(crate) enum Request {
 }
 
 impl Admin {
-    /// The answers of all routers.
+    /// Sends a request to all routers, including this one, and returns their answers.
     pub(crate) async fn gather<T: DeserializeOwned>(&self, request: Request) -> Result<Vec<T>> {
         let unreadable = |error: serde_json::Error| {
             ErrorKind::Unavailable.because(format!("cannot read a router's answer: {error}"))

@@ -28,7 +28,7 @@ pub const PLUGIN_LISTS: [&str; 3] = ["grpc", "webhooks", "rules"];
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const ROWS_MAX: usize = 10_000;
 
-/// One row.
+/// One row of the run-time settings table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// The domain that a setting applies to, or empty for all.
@@ -37,21 +37,21 @@ pub struct Entry {
     pub key: String,
     /// The value, as text.
     pub value: String,
-    /// When it was written, in milliseconds since 1970.
+    /// When the row was written, in milliseconds since 1970.
     pub changed_at: u64,
 }
 
 impl Entry {
-    /// All rows.
+    /// Reads all rows from the database.
     ///
     /// # Errors
-    /// The database's.
+    /// The database query fails.
     pub async fn read_all(store: &vesta_storage::SqlStore) -> std::result::Result<Vec<Self>, vesta_engine::StoreError> {
         let entry = |StoredSetting { scope, key, value, changed_at }| Self { scope, key, value, changed_at };
         Ok(store.settings().await?.into_iter().map(entry).collect())
     }
 
-    /// The row as connection managers get it: they hold no secrets, and need only the plug-ins' namespaces.
+    /// Returns the row as it is sent to connection managers, if at all. They get no secrets, and need only the plug-ins' namespaces.
     pub(crate) fn for_managers(&self) -> Option<Self> {
         match self.key.as_str() {
             "grpc" => {
@@ -82,37 +82,37 @@ pub enum Source {
 /// A setting that can change at run time.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Setting {
-    /// Its key.
+    /// The configuration key.
     pub key: String,
-    /// Its current value. A list is separated by commas.
+    /// The current value. A list is separated by commas.
     pub value: String,
-    /// Where that comes from.
+    /// Where the value comes from.
     pub source: Source,
-    /// Its documentation.
+    /// The setting's documentation.
     pub description: String,
 }
 
 /// A virtual host's settings for external providers, whether or not they are enabled.
 #[derive(Clone, Debug)]
 pub struct IdentitySettings {
-    /// Its directory.
+    /// The LDAP settings.
     pub ldap: vesta_identity::ldap::Config,
-    /// Its OpenID provider.
+    /// The OpenID Connect settings.
     pub oidc: vesta_identity::oidc::Config,
 }
 
-/// The server's configuration, which the rows are laid under.
+/// The server's configuration. The file and the environment take precedence over the database rows.
 pub trait Configuration: Send + Sync {
     /// The settings of one virtual host, or of all. Fails with the reason if the rows give an invalid configuration.
     fn describe(&self, entries: &[Entry], domain: Option<&str>) -> std::result::Result<Vec<Setting>, String>;
 
-    /// Fails with the reason if `after` gives an address two owners that `before` did not (T63). Rows of an earlier release may have such
-    /// a collision, and must still load.
+    /// Fails with the reason if `after` gives an address two owners and `before` did not (T63). Rows from an earlier release may already
+    /// have such a collision, and must still load.
     fn check_addresses(&self, _before: &[Entry], _after: &[Entry]) -> std::result::Result<(), String> {
         Ok(())
     }
 
-    /// The virtual host that owns the data at each domain, with these rows.
+    /// Maps each domain to the virtual host that would own its data under these rows.
     fn data_owners(&self, _entries: &[Entry]) -> std::result::Result<BTreeMap<String, String>, String> {
         Ok(BTreeMap::new())
     }
@@ -123,7 +123,7 @@ pub trait Configuration: Send + Sync {
     /// The plug-ins, webhooks and rules that this router has applied.
     fn plugins(&self) -> vesta_plugins::Config;
 
-    /// How long audit entries are kept. `None`: for ever.
+    /// How long audit entries are kept. `None` means forever.
     fn audit_retention(&self) -> Option<Duration> {
         None
     }
@@ -133,7 +133,7 @@ pub trait Configuration: Send + Sync {
         Default::default()
     }
 
-    /// Makes this router use the rows.
+    /// Applies the rows to this router's running configuration.
     fn apply(&self, entries: &[Entry]) -> std::result::Result<(), String>;
 }
 
@@ -159,7 +159,7 @@ pub(crate) async fn follow(admin: Arc<Admin>) {
         };
         match poll.await {
             Ok(summary) => seen = summary,
-            // The store reports an outage itself.
+            // The store logs a database outage itself, so debug level is enough here.
             Err(error) => tracing::debug!(%error, "cannot read the run-time settings; retrying"),
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -195,7 +195,7 @@ impl Admin {
         self.put_entries(scope, &[(key, value)]).await
     }
 
-    /// As [`Admin::put_entry`], for several keys. They are written in order, so those that the others depend on must come first.
+    /// Like [`Admin::put_entry`], for several keys. The keys are written in order, so a key must come before those that depend on it.
     pub(crate) async fn put_entries(&self, scope: &str, changes: &[(&str, Option<&str>)]) -> Result<()> {
         let before = self.entries().await?;
         let mut entries = before.clone();
@@ -211,7 +211,7 @@ impl Admin {
                 ErrorKind::Conflict.because(format!("there can be at most {ROWS_MAX} domains, settings and bans"))
             );
         }
-        // Rows that are invalid already can always be deleted.
+        // If the stored settings are already invalid, allow any deletion, so that they can be repaired.
         if adds || was_valid {
             self.configuration.describe(&entries, None).map_err(invalid)?;
             self.configuration

@@ -28,7 +28,7 @@ pub(crate) async fn run(admin: Arc<Admin>) {
         loop {
             tokio::time::sleep(FLUSH_INTERVAL).await;
             report(flush(&admin).await);
-            // Sessions that last over midnight make their accounts active on the new day.
+            // A session that stays open past midnight marks its account as active on the new day.
             if std::mem::replace(&mut day, now() / DAY_MS) != day {
                 let mut online = BTreeMap::new();
                 admin.router.visit_sessions(None, |it| {
@@ -69,7 +69,7 @@ async fn periodic(admin: &Admin) -> Result<()> {
     Ok(())
 }
 
-/// The client's name: the site in its entity capabilities, or else the beginning of its resource.
+/// Returns the client software's name: the node URL of its entity capabilities, or else its resource up to the first dot.
 pub(crate) fn client_of(session: &Session) -> String {
     let presence = session.available.as_ref().and_then(|available| available.stanza.to_element().ok());
     let node = presence.as_ref().and_then(|it| it.child("http://jabber.org/protocol/caps", "c")?.attribute("node"));
@@ -108,7 +108,7 @@ pub(crate) async fn flush(admin: &Admin) -> Result<()> {
     mark_active(admin, active).await
 }
 
-/// `clients` has each account's client.
+/// Marks accounts as active now. `clients` maps each account to its client's name.
 async fn mark_active(admin: &Admin, clients: BTreeMap<String, String>) -> Result<()> {
     Ok(admin.store.mark_active(&Vec::from_iter(clients), now()).await?)
 }

@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 pub use self::status::{Status, register_metrics};
 pub use self::xmpp::ComponentConfig;
 
-/// The bridges.
+/// The configuration of all bridges.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
@@ -52,7 +52,7 @@ impl Config {
             .chain(matrix.iter_mut().map(|it| &mut it.component))
     }
 
-    /// Checks the bridges of one protocol, or all, and reads their files. Nothing connects until they are awaited.
+    /// Validates the bridges of the protocol `only`, or of all protocols, and reads their files. A bridge connects only when awaited.
     ///
     /// # Errors
     /// The first problem, with the bridge's domain.

@@ -1,8 +1,8 @@
-//! Foreign names as localparts. The result is also valid in a Matrix user id.
+//! Escapes names from other networks as JID localparts. The result is also valid in a Matrix user id.
 
 use std::fmt::Write;
 
-/// The localpart of the bridge itself, which no foreign name gets.
+/// The localpart of the bridge's own JID. No escaped name equals it.
 pub(crate) const OWN: &str = "bridge";
 
 /// Keeps `a-z0-9._-`, writes `/` as `+`, and any other byte as `=` and two hexadecimal digits.

@@ -1,4 +1,4 @@
-//! What a protocol implements, and the loop that reconnects it.
+//! The trait that each bridged protocol implements, and its reconnect loop.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -10,21 +10,21 @@ use vesta_client::Backoff;
 use crate::xmpp::{self, ComponentConfig, Events, RoomConfig, Xmpp};
 use crate::{Bridge, Status};
 
-/// The pauses between attempts to connect, on both sides.
+/// The backoff between connection attempts, to the XMPP server and to the other network.
 pub(crate) const BACKOFF: Backoff =
     Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(30), attempts_max: None };
-/// After a connection that has lasted this long, the pauses begin again with the shortest.
+/// A connection that has lasted this long resets the backoff.
 const STABLE: Duration = Duration::from_secs(60);
 
-/// The other network's side of a bridge. Its value outlives connections, and holds what must survive them.
+/// The other network's side of a bridge. One instance lives across reconnects, and holds the state that must survive them.
 pub(crate) trait Protocol: Sized + Send + 'static {
     const NAME: &'static str;
     type Config;
 
-    /// Its component, and the other network's URL.
+    /// Returns the bridge's component configuration, and the other network's URL.
     fn endpoints(config: &Self::Config) -> (&ComponentConfig, &str);
 
-    /// Checks the configuration. Also returns the rooms that the bridge stays in.
+    /// Validates the configuration. Returns the instance, and the rooms that the bridge must join.
     fn new(config: &Self::Config) -> Result<(Self, Vec<RoomConfig>), String>;
 
     /// Connects, calls [`Status::connected`], and relays in both directions until the connection fails.

@@ -1,4 +1,4 @@
-//! A map that forgets its oldest entries.
+//! A map of bounded size that evicts its oldest entries.
 
 use std::borrow::Borrow;
 use std::collections::{HashMap, VecDeque};

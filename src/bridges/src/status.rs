@@ -42,12 +42,12 @@ pub struct Status {
     dropped: Counter,
     pub(crate) xmpp_connected: Gauge,
     remote_connected: Gauge,
-    /// By subject, which is a part of the configuration.
+    /// The current problems, keyed by the affected server, room or channel.
     pub(crate) problems: watch::Sender<BTreeMap<String, String>>,
 }
 
 impl Status {
-    /// Starts the bridge's series.
+    /// Creates a bridge's status, and its metric series.
     pub fn new(domain: &str, protocol: &'static str, remote: &str) -> Self {
         let labels = |name, value: &str| [("bridge", domain.to_owned()), (name, value.to_owned())];
         let [received, sent, dropped] =
@@ -79,7 +79,7 @@ impl Status {
         self.set_problem(&self.remote, Some(reason));
     }
 
-    /// Sets or clears a problem. A new one is logged.
+    /// Sets or clears the problem of `subject`, and logs it if it is new.
     pub(crate) fn set_problem(&self, subject: &str, problem: Option<String>) {
         self.problems.send_if_modified(|problems| match problem {
             None => problems.remove(subject).is_some(),
@@ -92,7 +92,7 @@ impl Status {
         });
     }
 
-    /// Counts a message that is given up. The first ones are logged, and then ever fewer.
+    /// Counts a dropped message. Logs the first ten, and after that only when the count is a power of two.
     pub(crate) fn drop_message(&self, reason: &str) {
         let count = self.dropped.inc() + 1;
         if count <= 10 || count.is_power_of_two() {

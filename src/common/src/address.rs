@@ -1,4 +1,4 @@
-//! Tells public IP addresses from loopback, private and reserved ones (T47).
+//! Distinguishes public IP addresses from loopback, private and reserved ones (T47).
 
 use std::net::IpAddr;
 

@@ -1,10 +1,10 @@
-//! The address of a client, as all listeners define it for their limits and bans (T10, T11).
+//! Determines a client's IP address, the same way for all listeners' limits and bans (T10, T11).
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use ipnet::IpNet;
 
-/// What counts as one address: an IPv4 address, or the IPv6 /64 that one subscriber is given. IPv4-mapped addresses count as IPv4.
+/// Returns the key for per-address limits: the IPv4 address, or the IPv6 /64 of one subscriber. IPv4-mapped addresses count as IPv4.
 pub fn network_of(ip: IpAddr) -> IpAddr {
     match ip.to_canonical() {
         IpAddr::V6(v6) => Ipv6Addr::from_bits(v6.to_bits() >> 64 << 64).into(),
@@ -34,7 +34,7 @@ pub fn behind_proxies<'a>(
     client
 }
 
-/// Proxies write a hop with or without a port, and IPv6 with or without brackets.
+/// Parses one `X-Forwarded-For` hop, which may have a port, and brackets around an IPv6 address.
 fn parse_hop(hop: &[u8]) -> Option<IpAddr> {
     let hop = std::str::from_utf8(hop).ok()?.trim();
     let bare = hop.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(hop);

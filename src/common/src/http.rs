@@ -16,9 +16,9 @@ use crate::address::is_public;
 /// Which private addresses may be reached.
 #[derive(Clone, Debug, Default)]
 pub struct Allowed {
-    /// These ranges.
+    /// The private address ranges that are allowed.
     pub ranges: Vec<IpNet>,
-    /// Any address of this host, as a URL writes it.
+    /// A host whose addresses are all allowed, spelled as in a URL.
     pub host: Option<String>,
 }
 
@@ -26,7 +26,7 @@ impl Allowed {
     /// Checks one address of a host.
     ///
     /// # Errors
-    /// It is private and not allowed.
+    /// The address is private and not allowed.
     pub fn check(&self, host: &str, address: IpAddr) -> Result<(), String> {
         let is_allowed = self.host.as_deref() == Some(host)
             || self.ranges.iter().any(|range| range.contains(&address.to_canonical()));
@@ -61,7 +61,7 @@ impl Resolve for Allowed {
     }
 }
 
-/// The client. Clones share their connections.
+/// An HTTP client that refuses private addresses unless they are allowed. Clones share one connection pool.
 #[derive(Clone, Debug)]
 pub struct Client {
     inner: reqwest::Client,

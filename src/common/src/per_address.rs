@@ -20,8 +20,8 @@ pub enum Refusal {
     Rate,
 }
 
-/// Counts by [network](crate::client_address::network_of). An address is remembered while it has connections or has used some of its
-/// rate, so the table is bounded by the connections and by what a listener can accept while a bucket refills.
+/// Counts connections per [network](crate::client_address::network_of). An entry is kept while it has connections or its token bucket is
+/// not full. So the table's size is bounded by the open connections plus those that a listener can accept while a bucket refills.
 #[derive(Debug)]
 pub struct PerAddress {
     rate: Rate,
@@ -63,7 +63,7 @@ impl PerAddress {
         Ok(address.bucket.take(rate, 1.0, now))
     }
 
-    /// As [`PerAddress::admit`], but outside the rate: for a request on a proxy's connection.
+    /// Like [`PerAddress::admit`], but without the rate limit. Used for a request on a proxy's connection.
     ///
     /// # Errors
     /// The address has `connections_max` connections already.
@@ -76,14 +76,14 @@ impl PerAddress {
         Ok(())
     }
 
-    /// Ends the count of one connection.
+    /// Records that one of the address's connections has closed.
     pub fn release(&mut self, network: IpAddr) {
         if let Some(address) = self.addresses.get_mut(&network) {
             address.connections -= 1;
         }
     }
 
-    /// Counts a costly request against the address's rate. `false`: the rate is used up.
+    /// Counts an expensive request against the address's rate limit. Returns `false` if the limit is exceeded.
     pub fn try_take(&mut self, network: IpAddr, now: Instant) -> bool {
         let rate = self.rate;
         self.address(network, now).bucket.try_take(rate, now)

@@ -1,4 +1,4 @@
-//! A limited resource of which each party gets a share: an address before login, an account after it, or another server (P7).
+//! Shares a limited resource fairly among parties: IP addresses before login, accounts after login, or other servers (P7).
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -10,13 +10,13 @@ use tokio::sync::Notify;
 
 /// The size of a pool, and of one party's share.
 ///
-/// The share shrinks in proportion to what the others hold, as with the dynamic thresholds of a switch's buffers. So each further
-/// party that takes all it can leaves something for the next one.
+/// A party's share shrinks in proportion to the other parties' usage, like the dynamic buffer thresholds of a network switch. So even a
+/// party that takes its whole share leaves capacity for the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
-    /// For all parties together.
+    /// The limit for all parties together.
     pub capacity: u64,
-    /// For one party, while it is alone.
+    /// The limit for one party while no other party uses the pool.
     pub share: u64,
 }
 
@@ -29,7 +29,7 @@ impl Budget {
     }
 }
 
-/// Clones are the same pool.
+/// A resource pool with a share for each party of type `P`. Clones refer to the same pool.
 #[derive(Clone, Debug)]
 pub struct Pool<P>(Arc<Inner<P>>);
 
@@ -46,7 +46,7 @@ struct Held<P> {
     by_party: HashMap<P, u64>,
 }
 
-/// A part of a pool, which is given back when it is dropped.
+/// An amount taken from a pool. Dropping the permit releases it.
 #[derive(Debug)]
 pub struct Permit<P: Eq + Hash> {
     pool: Arc<Inner<P>>,
@@ -67,7 +67,7 @@ impl<P: Clone + Eq + Hash> Pool<P> {
         permit.try_grow(amount).then_some(permit)
     }
 
-    /// Waits until [`Pool::try_take`] succeeds. The caller must bound the time, and the number of those who wait.
+    /// Waits until [`Pool::try_take`] succeeds. The caller must limit the waiting time and the number of waiting tasks.
     pub async fn take(&self, party: Option<P>, amount: u64) -> Permit<P> {
         loop {
             let mut released = pin!(self.0.released.notified());

@@ -10,7 +10,7 @@ use ppp::{v1, v2};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
-/// The pause before looking again at a beginning that is still ambiguous. Peeking does not wait for further bytes.
+/// The delay before peeking again when the first bytes are still ambiguous. `peek` does not wait for more bytes.
 const PEEK_PAUSE: std::time::Duration = std::time::Duration::from_millis(20);
 /// The longest version 1 header, by the specification.
 const V1_BYTES_MAX: usize = 107;
@@ -24,7 +24,7 @@ const V2_REST_BYTES_MAX: usize = 4096;
 /// # Errors
 /// The header is malformed or too long, or the connection ends inside it.
 pub async fn client_address(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
-    // Four bytes tell PROXY from POST, PUT and PROPFIND.
+    // Four bytes distinguish PROXY from POST, PUT and PROPFIND.
     let mut first = [0; 4];
     loop {
         let count = stream.peek(&mut first).await?;

@@ -1,4 +1,4 @@
-//! Secrets that the configuration holds itself or names a file for. No error shows a secret.
+//! Reads secrets from the configuration, or from the files that it names. Error messages never contain a secret.
 
 use std::io::Read;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Text from other systems.
+//! Sanitizes, truncates and escapes text from other systems.
 
 /// Whether XML 1.0 allows a character.
 pub fn is_xml_char(character: char) -> bool {
@@ -10,19 +10,19 @@ pub fn for_xml(text: &str) -> String {
     text.chars().filter(|it| is_xml_char(*it)).collect()
 }
 
-/// The longest beginning of a text that has at most this many bytes.
+/// Returns the longest prefix of `text` that has at most `bytes_max` bytes and ends at a character boundary.
 pub fn truncated(text: &str, bytes_max: usize) -> &str {
     &text[..text.floor_char_boundary(bytes_max)]
 }
 
-/// Whether a terminal or a reader of lines would obey a character instead of showing it: control characters, line and paragraph
-/// separators, and the controls of text direction (Unicode UAX #9).
+/// Whether a terminal or a line parser would interpret a character instead of displaying it: control characters, line and paragraph
+/// separators, and bidirectional controls (Unicode UAX #9).
 pub fn is_obeyed(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// The text as one line that cannot act on a terminal (T60), with escapes such as `\n` and `\u{9b}`.
+/// Escapes control characters, as in `\n` and `\u{9b}`, so that the text is one line and cannot control a terminal (T60).
 pub fn escape(text: &str) -> String {
     escape_with(text, |character| character.escape_default().collect())
 }

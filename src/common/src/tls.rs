@@ -1,4 +1,4 @@
-//! Trust for outbound TLS.
+//! Builds the TLS client configuration for outbound connections, with the system's CAs or those in a file.
 
 use std::path::Path;
 use std::sync::{Arc, LazyLock};

@@ -21,7 +21,7 @@ pub fn declare(it: &mut Declarations) {
     it.personal_data.push(Box::new(Drafts));
 }
 
-/// Asks the module's instance at a host, which has the configuration.
+/// Requests the limit from a host's instance of the module, which holds the configuration.
 #[derive(Serialize, Deserialize)]
 pub struct GetLimit;
 
@@ -47,7 +47,7 @@ async fn show(call: Call, OneDomain { domain }: OneDomain) -> Result<Output> {
     Ok(Output { characters_max: call.send(&domain, GetLimit).await? })
 }
 
-/// Only an account's own shard writes its data.
+/// Asks an account's shard to delete the draft, because only that shard may write the account's data.
 #[derive(Serialize, Deserialize)]
 pub struct DeleteDraft;
 
@@ -70,7 +70,7 @@ async fn delete_drafts(call: Call, host: BareJid) -> Result<()> {
     Ok(())
 }
 
-/// It needs no `erase`, because an account's own values are deleted with it.
+/// Exports an account's draft. No `erase` is needed, because an account's own values are deleted with the account.
 struct Drafts;
 
 #[async_trait]

@@ -1,4 +1,4 @@
-//! Other servers and components.
+//! Commands that list and test the connections to other servers and to components.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::peers::Request;
 use crate::registry::{Call, Registry};
 use crate::types::{Domain, Page, Paging, Time, matches};
 
-/// How often, and how many times, a test looks for the outcome of its attempt.
+/// The interval at which `federation.test` polls for the outcome of its connection attempt, and the most polls.
 const POLLS: (Duration, u32) = (Duration::from_millis(200), 125);
 
 pub(super) fn register(registry: &mut Registry) {
@@ -44,7 +44,8 @@ pub(crate) struct Peer {
     description: String,
 }
 
-/// The queues that this router leads, each with the steps of its last attempt. It first connects the queue `dial`.
+/// Returns the peer queues that this router leads, each with the steps of its last connection attempt. If `dial` names a queue, a
+/// connection attempt for that queue starts first.
 pub(crate) fn local_peers(admin: &Admin, dial: Option<&str>) -> Vec<(Peer, String)> {
     dial.and_then(|queue| BareJid::parse(queue).ok()).iter().for_each(|queue| admin.router.dial_peer(queue));
     let peers = admin.router.peers().into_iter().map(|(queue, it)| {

@@ -1,4 +1,4 @@
-//! The set-up of LDAP and OpenID Connect. A form's fields are the keys of `[authentication.ldap]` or `[authentication.oidc]`.
+//! Commands that set up LDAP and OpenID Connect. A form's fields are the keys of `[authentication.ldap]` or `[authentication.oidc]`.
 
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
@@ -58,7 +58,7 @@ pub(super) fn register(registry: &mut Registry) {
     );
 }
 
-/// These settings decide where secrets are sent, and who gets a role (T47).
+/// Refuses a caller whose role is limited to one domain. Identity settings decide where secrets are sent and who gets a role (T47).
 pub(super) fn require_all_domains(call: &Call) -> Result<()> {
     match call.caller.grant.domain {
         Some(_) => {
@@ -125,7 +125,7 @@ struct OidcForm {
     administrators: Option<Vec<String>>,
 }
 
-/// The current values, in the shape of a form.
+/// Returns the provider's current settings as form values.
 fn current(call: &Call, domain: &Domain, provider: &str) -> Result<Value> {
     let settings = call.identity_settings(domain.as_str())?;
     let mut values = if provider == ldap::NAME { json!(settings.ldap) } else { json!(settings.oidc) };

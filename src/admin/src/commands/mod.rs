@@ -1,4 +1,5 @@
-//! The commands that belong to no module, one file per subject. A new command needs one line in its file's `register`, and a place in `console/pages`.
+//! The commands that belong to no module, one file per subject. A new command needs one line in its file's `register`, and a place in
+//! `console/pages`.
 
 mod access;
 mod analytics;
@@ -52,7 +53,7 @@ fn attribute(element: &Element, name: &str) -> String {
     element.attribute(name).unwrap_or_default().to_owned()
 }
 
-/// An optional domain as the tables have it.
+/// Converts an optional domain to its database form, in which `None` is the empty string.
 fn or_empty(domain: &Option<Domain>) -> &str {
     domain.as_ref().map_or("", |domain| domain.as_str())
 }

@@ -57,7 +57,7 @@ fn download(admin: Arc<Admin>, output: Value) -> Response {
     };
     let name = account.as_str().replace(|it: char| !it.is_ascii_alphanumeric() && !".@-".contains(it), "_");
     let ((sender, mut parts), runtime) = (mpsc::channel(4), tokio::runtime::Handle::current());
-    // It ends with the response, whose receiver it writes to.
+    // The task ends when the response is dropped, because its next write to the channel then fails.
     tokio::task::spawn_blocking(move || {
         let exporter = Exporter { runtime: &runtime, store: &admin.store, dialect: Dialect::Personal };
         match personal::export(
@@ -73,7 +73,7 @@ fn download(admin: Arc<Admin>, output: Value) -> Response {
             }
             Err(error) => {
                 tracing::warn!(%account, %error, "an export has failed");
-                // The client sees a broken download, unless it has gone.
+                // The error aborts the download. Sending fails only if the client has disconnected.
                 let _ = sender.blocking_send(Err(io::Error::other(error)));
             }
         }
@@ -96,7 +96,7 @@ struct Erase {
 
 async fn erase(call: Call, Erase { account, keep_conversations }: Erase) -> Result<Done> {
     call.check_host(account.domain())?;
-    // Otherwise the audit log would name nobody for the caller's actions, or for this one.
+    // Erasing the caller would remove their name from the audit log, including the entry for this erasure.
     if call.caller.account.as_ref() == Some(&account) {
         return Err(invalid("you cannot erase your own account; ask another administrator"));
     }

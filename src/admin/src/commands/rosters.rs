@@ -1,4 +1,4 @@
-//! An account's contacts.
+//! Commands that list and edit an account's roster.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Sessions, and messages to users.
+//! Commands that list and close sessions, and send messages to users.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -114,7 +114,7 @@ impl Filter {
     }
 }
 
-/// This router's first `limit` sessions from the address `from` on.
+/// Returns this router's first `limit` matching sessions in JID order, starting at the JID `from`.
 pub(crate) fn local_page(admin: &Admin, filter: &Filter, from: &str, limit: usize) -> Vec<Row> {
     let mut first = BTreeMap::new();
     filter.visit(admin, |SessionView { session, manager, shard, is_resumable, is_detached }| {

@@ -1,4 +1,4 @@
-//! Users from a CSV file. Each row is a call of other commands, so it is authorized and audited like them.
+//! Imports users from a CSV file. Each row runs the ordinary user commands, so it is authorized and audited like them.
 
 use futures_util::{StreamExt, stream};
 use schemars::JsonSchema;
@@ -15,7 +15,7 @@ use crate::registry::{Call, Registry};
 use crate::types::{Domain, File, Page};
 use vesta_modules::xep0054_vcard::commands::vcard;
 
-/// More would not be done within a request's time.
+/// The most users in one import. A larger import would exceed the request timeout.
 const USERS_MAX: usize = 2_000;
 const AT_ONCE: usize = 8;
 
@@ -74,7 +74,7 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
     Ok(report.lines().collect())
 }
 
-/// Returns whether the account is new.
+/// Creates or updates one account. Returns whether the account is new.
 async fn apply(call: &Call, input: &Import, user: &User) -> Result<bool> {
     let is_new = !call.store.account_exists(&user.account).await?;
     if !is_new && !input.overwrite {

@@ -1,4 +1,4 @@
-//! Accounts.
+//! Commands that create, show, change, lock and remove accounts.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -148,7 +148,7 @@ struct Details {
     locked: bool,
 }
 
-/// Fails unless the account exists. Rooms and other entities are in the same table.
+/// Returns the stored account, or fails if there is none. The host check excludes rooms and other entities, which share the table.
 pub(super) async fn check(call: &Call, account: &Account) -> Result<StoredUser> {
     let stored = call.store.user(account).await?;
     stored.filter(|_| call.check_host(account.domain()).is_ok()).ok_or_else(|| missing(format!("account {account}")))
@@ -283,7 +283,7 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
     };
     let request = Element::new(NAMESPACE, "set-provider").with("provider", provider).with_text(password);
     call.ask(&account, true, request).await?;
-    // The roles that the earlier owner's groups gave end with that owner.
+    // Revoke the roles that came from the previous provider's groups.
     call.store.set_sso_role(&account, None).await?;
     if call.store.roles(Some(&account), "").await?.iter().any(|(.., source)| !source.is_empty() && source != provider) {
         call.store.set_role(&account, None, "").await?;
@@ -298,10 +298,10 @@ async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> 
         }
         call.store.set_locked(account, true).await?;
         call.end_access(account, Cause::Lock).await?;
-        // A leader of release 0.1.1 has ended only the tokens.
+        // A shard leader of release 0.1.1 revokes only the tokens in `end_access`, so close the sessions explicitly.
         call.act(account, AccountAction::CloseSessions { resource: None }).await?;
     } else if call.store.is_locked(account).await? {
-        // An earlier release or an import has locked it without ending anything.
+        // An earlier release or an import may have locked the account without ending its sessions and tokens, so end them now.
         call.end_access(account, Cause::Lock).await?;
         call.store.set_locked(account, false).await?;
     }

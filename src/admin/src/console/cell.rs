@@ -1,4 +1,4 @@
-//! How one value is shown. The templates escape all of it.
+//! Formats one output value for display. The templates HTML-escape the result.
 
 use serde_json::Value;
 

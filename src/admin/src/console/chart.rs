@@ -1,4 +1,4 @@
-//! Time series as SVG. The style sheet replaces the two marker colours, so that charts follow the light and dark themes.
+//! Draws time series as SVG. The style sheet replaces the two placeholder colours, so that charts follow the light and dark themes.
 
 use plotters::prelude::*;
 use serde_json::Value;
@@ -13,11 +13,11 @@ const SIZE: (u32, u32) = (480, 160);
 pub(super) struct Chart {
     pub(super) title: String,
     pub(super) latest: String,
-    /// Has only numbers and times, and no user's text.
+    /// The SVG markup. It is safe to embed unescaped, because it contains only numbers and times.
     pub(super) svg: String,
 }
 
-/// `rows` are newest first, and `time` is their column of times or days.
+/// Charts the column `field` against the column `time`, which holds times or days. `rows` are ordered newest first.
 pub(super) fn chart(rows: &[Value], time: &Field, field: &Field) -> Chart {
     let latest = rows.first().map(|row| cell(field, &row[&field.name]).text).unwrap_or_default();
     let failed = |error: &_| tracing::debug!(%error, "cannot draw a chart");

@@ -1,4 +1,4 @@
-//! Lists as CSV files.
+//! Exports a list command's output as a CSV file.
 
 use axum::extract::Path;
 use axum::http::header;
@@ -49,7 +49,7 @@ async fn export(visit: &Visit, name: &str) -> Result<Vec<u8>> {
     writer.into_inner().map_err(|error| failed(&error))
 }
 
-/// Puts an apostrophe before text that a spreadsheet would take for a formula.
+/// Prefixes an apostrophe to text that a spreadsheet would evaluate as a formula.
 fn inert(value: &Value) -> String {
     let text = text_of(value);
     let is_formula = text.starts_with(['\t', '\r', '\n'])

@@ -1,4 +1,4 @@
-//! A command's form, and its submission. Parameters that begin with an underscore are the console's own.
+//! Renders a command's form and handles its submission. Parameters that begin with an underscore are for the console, not the command.
 
 use askama::Template;
 use axum::extract::Path;
@@ -63,7 +63,7 @@ impl Control {
     }
 }
 
-/// The input that takes a value which pages know by another name.
+/// Finds the command input for a page parameter. Some commands name it differently, such as `to` for `account`.
 fn input_for<'a>(command: &'a Command, name: &str) -> Option<&'a Field> {
     let other = match name {
         "account" => command.input("accounts").or(command.input("to")),
@@ -128,7 +128,7 @@ fn form(visit: &Visit, command: &'static Command, each: Vec<String>, error: Opti
             control.blank = "Default";
         }
         let is_subject = command.path.contains(&format!("{{{}}}", field.name));
-        // After an error, the user may have to correct it.
+        // After an error, the field stays editable so that the user can correct it.
         if is_subject && !control.value.is_empty() && error.is_none() {
             control.kind = "fixed";
         }

@@ -1,4 +1,4 @@
-//! Logins: the session cookie, the check of each request (T44 to T46), and the first administrator.
+//! Handles console logins: the session cookie, request authentication (T44 to T46), and the set-up of the first administrator.
 
 use std::sync::Arc;
 
@@ -21,13 +21,13 @@ use crate::listener::{Client, body, header_text, pairs};
 use crate::{Admin, Error, ErrorKind, audit};
 
 const SESSION: &str = "vesta_session";
-/// Carries the result of a change to the next page.
+/// The cookie that carries a command's result message to the page after the redirect.
 const NOTICE: &str = "vesta_notice";
 pub(super) const CLEAR_NOTICE: &str = "vesta_notice=; Path=/; Max-Age=0";
 /// The parameters that say which account, room or node a page is about.
 const CONTEXT: [&str; 6] = ["domain", "account", "room", "name", "node", "session"];
 
-/// A logged-in request.
+/// A console request with a valid session cookie.
 pub(super) struct Visit {
     pub(super) admin: Arc<Admin>,
     pub(super) caller: Caller,
@@ -50,7 +50,7 @@ pub(super) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
         .unwrap_or_default()
 }
 
-/// A path of this site, for a redirection.
+/// Returns `path` if it stays on this site, and otherwise `/`. This prevents open redirects.
 pub(super) fn local(path: &str) -> &str {
     let is_local = path.starts_with('/')
         && !path.starts_with("//")
@@ -58,7 +58,7 @@ pub(super) fn local(path: &str) -> &str {
     if is_local { path } else { "/" }
 }
 
-/// Reads the form of a request that this site's own pages have sent.
+/// Reads a request's form fields. Fails if the `Origin` header names another site.
 async fn own_form(admin: &Admin, head: &Parts, content: axum::body::Body) -> Result<Vec<(String, String)>> {
     let (origin, host) = (header_text(&head.headers, header::ORIGIN), header_text(&head.headers, header::HOST));
     if !origin.is_empty()
@@ -76,7 +76,7 @@ async fn own_form(admin: &Admin, head: &Parts, content: axum::body::Body) -> Res
     }
 }
 
-/// The fields of a form with a file, whose content becomes base64.
+/// Parses a multipart form. The content of a file becomes base64.
 async fn multipart(content: bytes::Bytes, boundary: String) -> multer::Result<Vec<(String, String)>> {
     let mut parts =
         multer::Multipart::new(futures_util::stream::iter([Ok::<_, std::convert::Infallible>(content)]), boundary);
@@ -135,7 +135,7 @@ impl Visit {
         CONTEXT.iter().filter_map(|name| Some((name.to_string(), self.get(name)?.to_owned()))).collect()
     }
 
-    /// Fills in the domain that a page needs.
+    /// Adds the caller's domain, or else the default domain, if the page needs a domain and the request names none.
     pub(super) fn on(mut self, page: &Page) -> Self {
         if page.scope == Scope::OneDomain && self.get("domain").is_none() {
             let domain = self.caller.grant.domain.as_ref().unwrap_or(&self.admin.config.default_domain);
@@ -177,8 +177,8 @@ pub(super) fn refusal(error: &Error, view: LoginView) -> Response {
     render(error.kind.status(), &LoginView { error: sentence(&error.detail), ..view })
 }
 
-/// The cookie is `Secure` unless the browser uses loopback, or the plain URL that the operator has configured. The HTTPS
-/// listener makes every cookie `Secure`.
+/// Returns the session cookie's attributes. The cookie is `Secure` unless the browser uses loopback or a configured `http://` URL. The
+/// HTTPS listener makes every cookie `Secure`.
 pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'static str> {
     let (origin, host) = (header_text(headers, header::ORIGIN), header_text(headers, header::HOST));
     let name = host.rsplit_once(':').filter(|(_, port)| !port.contains(']')).map_or(host, |(name, _)| name);
@@ -200,7 +200,7 @@ async fn begin(admin: &Admin, head: &Parts, Client(client): Client, form: &[(Str
     Ok(([(header::SET_COOKIE, cookie)], Redirect::to(local(find(form, "next")))).into_response())
 }
 
-/// Returns the cookie to set.
+/// Starts a console session and writes its audit entry. Returns the `Set-Cookie` value.
 pub(super) async fn start_session(
     admin: &Admin,
     caller: &Caller,
@@ -289,7 +289,7 @@ pub(super) async fn set_up(
         }
         let caller = Caller::unrestricted("set-up link", "console");
         admin.run(&caller, "user.add", json!({ "account": account, "password": password })).await?;
-        // Of two requests with one link, only one gets the role.
+        // If two requests use the same set-up link, only the one that revokes the token gets the role.
         if !admin.revoke(token).await? {
             return Err(used_link());
         }

@@ -40,7 +40,7 @@ use crate::error::missing;
 use crate::nodes::REPORT_INTERVAL;
 use crate::{Admin, Error, ErrorKind};
 
-/// Every handler but those of the assets and the login takes a [`Visit`], which only a logged-in request has (T44).
+/// Returns the console's routes. Except for assets and login, every handler extracts a [`ConsoleRequest`], which requires a login (T44).
 pub(crate) fn routes() -> Router<Arc<Admin>> {
     let asset = |kind: &'static str, text: &'static str| get(async move || ([(header::CONTENT_TYPE, kind)], text));
     let assets = Router::new()
@@ -81,7 +81,7 @@ struct Entry {
     is_current: bool,
 }
 
-/// What surrounds every page.
+/// The data for the layout that all pages share: title, navigation and logged-in user.
 struct Frame {
     title: String,
     navigation: Vec<Entry>,
@@ -159,7 +159,7 @@ impl Visit {
     }
 }
 
-/// An error's text with a capital and a full stop.
+/// Formats an error message as a sentence, with a capital letter and a full stop. A leading address or key keeps its case.
 fn sentence(text: &str) -> String {
     let (first, rest) = text.split_at(text.chars().next().map_or(0, char::len_utf8));
     let is_address = text.split(' ').next().is_some_and(|word| word.contains(['@', '.', '_']));
@@ -177,7 +177,7 @@ async fn show(visit: Visit, page: &'static Page) -> Response {
     let panels =
         join_all(page.open_panels(&visit.caller).map(|(index, panel)| panel::load(&visit, page, index, panel))).await;
     let parent = PAGES.iter().find(|other| Some(other.path) == page.parent);
-    // The subject of a detail page is missing, or belongs to another domain.
+    // On a detail page, a failed first panel means that the object is missing or belongs to another domain.
     if let Some(error) = panels.first().and_then(|panel| panel.failure.as_ref()).filter(|_| parent.is_some()) {
         return visit.failure(error);
     }
@@ -222,7 +222,7 @@ async fn show(visit: Visit, page: &'static Page) -> Response {
     response
 }
 
-/// Sends the page's live panels again and again, for as long as the login is valid.
+/// Streams the page's live panels as server-sent events, once per report interval, until the login ends.
 fn live(visit: Visit, page: &'static Page) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
     let stop = visit.admin.stop().cancelled_owned();
     let here = visit.here.trim_start_matches("/live").to_owned();

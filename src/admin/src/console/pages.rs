@@ -1,4 +1,4 @@
-//! The console's pages.
+//! Declares the console's pages, and the commands that each one shows.
 
 use crate::access::Caller;
 use crate::registry::command;
@@ -14,12 +14,12 @@ pub(super) enum Scope {
 
 pub(super) struct Page {
     pub(super) path: &'static str,
-    /// For a detail page, the parameter that holds its title.
+    /// The page's title. For a detail page, the name of the parameter that holds the title.
     pub(super) title: &'static str,
     pub(super) section: &'static str,
-    /// An SVG path on a grid of 24.
+    /// An SVG path on a 24 × 24 grid.
     pub(super) icon: &'static str,
-    /// The list that a detail page belongs to.
+    /// For a detail page, the path of the list page that it belongs to.
     pub(super) parent: Option<&'static str>,
     pub(super) scope: Scope,
     pub(super) actions: &'static [&'static str],
@@ -31,18 +31,18 @@ pub(super) enum View {
     /// A table for a list, and otherwise labelled values.
     Plain,
     Tiles,
-    /// One chart for each of these columns, over the first column.
+    /// One chart for each named column, with the first column as the x axis.
     Charts(&'static [&'static str]),
 }
 
-/// One command's output.
+/// A part of a page that shows one command's output.
 #[derive(Clone, Copy)]
 pub(super) struct Panel {
     pub(super) command: &'static str,
     pub(super) view: View,
     pub(super) is_live: bool,
     pub(super) is_half: bool,
-    /// Whether it is loaded only when the user asks for it.
+    /// Whether the panel loads only when the user asks for it.
     pub(super) is_on_demand: bool,
     /// The inputs that the user can set.
     pub(super) filters: &'static [&'static str],

@@ -1,4 +1,4 @@
-//! A command's output on a page.
+//! Runs a panel's command, and renders its output as a table, labelled values or charts.
 
 use askama::Template;
 use serde_json::Value;
@@ -15,13 +15,13 @@ use crate::registry::{Command, Kind, command, text_of};
 type Pairs = Vec<(String, String)>;
 
 pub(super) struct Row {
-    /// The value that a bulk action gets.
+    /// The value that identifies this row to a bulk action.
     key: String,
     cells: Vec<Cell>,
     actions: Vec<Link>,
 }
 
-/// The template renders the part that live updates replace.
+/// A panel, ready to render. Its template produces the HTML that a live update replaces.
 #[derive(Default, Template)]
 #[template(path = "panel.html")]
 pub(super) struct PanelView {
@@ -31,7 +31,7 @@ pub(super) struct PanelView {
     pub(super) class: &'static str,
     pub(super) actions: Vec<Link>,
     pub(super) filters: Vec<Control>,
-    /// The fields that the filter form carries along.
+    /// The hidden fields of the filter form.
     pub(super) carried: Pairs,
     pub(super) failure: Option<Error>,
     error: String,
@@ -43,9 +43,9 @@ pub(super) struct PanelView {
     facts: Vec<Cell>,
     charts: Vec<Chart>,
     bulk_actions: Vec<Link>,
-    /// The fields that the bulk form carries along.
+    /// The hidden fields of the bulk action form.
     bulk_fields: Pairs,
-    /// Paging and export.
+    /// The links for paging and export.
     footer: Vec<Link>,
 }
 
@@ -117,7 +117,7 @@ pub(super) fn frame(command: &Command, index: usize, panel: &Panel) -> PanelView
     }
 }
 
-/// A row's values, and the page's parameters that it does not have.
+/// Merges a row's values with the page's parameters. The row's values take precedence.
 fn with_row(context: &Pairs, row: &Value) -> Pairs {
     let fields = row.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
     let mut pairs: Pairs = fields.map(|(name, value)| (name.clone(), text_of(value))).collect();
@@ -125,7 +125,7 @@ fn with_row(context: &Pairs, row: &Value) -> Pairs {
     pairs
 }
 
-/// Whether an action makes sense for a row. What the configuration file sets cannot be changed.
+/// Whether a row offers this action. Values from the configuration file cannot be changed, and only database values can be reset.
 fn applies(action: &str, row: &Value) -> bool {
     row["source"] != "file" && (action != "setting.reset" || row["source"] == "database")
 }

@@ -1,4 +1,4 @@
-//! The login through an OpenID provider.
+//! Logs administrators in to the console through an OpenID provider.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::listener::{Client, pairs};
 use crate::{Admin, Error, ErrorKind};
 
 pub(super) const CALLBACK: &str = "/login/oidc/callback";
-/// Holds the login's secret, domain and target page.
+/// The cookie that holds a pending login's secret, domain and target page.
 const PENDING: &str = "vesta_sso";
 
 /// The URL that the provider sends browsers back to.
@@ -60,7 +60,7 @@ pub(super) async fn begin(
             .await
             .map_err(failed)?;
         let pending = url("", [("secret", secret.as_str()), ("domain", domain), ("next", find(&query, "next"))]);
-        // The browser comes back from another site, and would not send a strict cookie.
+        // The browser returns from the provider's site, so it would not send a `SameSite=Strict` cookie.
         let attributes = cookie_attributes(&admin, &headers)?.replace("Strict", "Lax");
         Ok((
             [(header::SET_COOKIE, format!("{PENDING}={}; Max-Age=600; {attributes}", &pending[1..]))],
@@ -71,14 +71,14 @@ pub(super) async fn begin(
     outcome.await.unwrap_or_else(|error| refusal(&error, LoginView::new(&admin)))
 }
 
-/// A redirection would still count as cross-site, and arrive without the session's cookie.
+/// A page that forwards the browser to `next`. An HTTP redirect would still count as cross-site, and arrive without the session cookie.
 #[derive(Template)]
 #[template(path = "onward.html")]
 struct Onward<'a> {
     next: &'a str,
 }
 
-/// Also returns whether the caller's role comes from the provider's groups.
+/// Returns the caller for an OpenID user, and whether the caller's role comes from the provider's groups.
 async fn caller_of(admin: &Admin, domain: &str, user: &User) -> Result<(Caller, bool)> {
     let (account, engine) = (&user.identity.account, admin.router.engine().clone());
     let role = user.role.and_then(|role| serde_json::from_value(role.into()).ok());
@@ -94,7 +94,7 @@ async fn caller_of(admin: &Admin, domain: &str, user: &User) -> Result<(Caller, 
     let mut generation = admin.admit(&user.identity, lookup.as_ref()).await?;
     let role = mapped.as_ref().map(Grant::to_stored);
     if role != seen {
-        // Only console sessions have this role, so there is nothing to end when it is seen for the first time.
+        // Only console sessions use this role, so no session has to end when the account gets it for the first time.
         if seen.is_some() {
             admin.end_access(account, Cause::Role).await?;
             generation = admin.check_access(account, None).await?.ok_or_else(no_role)?;

@@ -1,4 +1,4 @@
-//! Brings accounts in line with the directory. An account's data is never deleted, so a user who is enabled again has lost nothing.
+//! Updates accounts to match the directory. An account's data is never deleted, so a user who is enabled again has lost nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::error::{ErrorKind, Result};
 const PAGE: u32 = 2_000;
 const CONCURRENCY: usize = 64;
 
-/// A host's accounts. Those that the directory owns have their stored links.
+/// A host's accounts. If the directory owns an account, the value is its stored identity record.
 pub(super) type Accounts = BTreeMap<BareJid, Option<Bytes>>;
 
 pub(super) async fn read(admin: &Admin, host: &str) -> Result<Accounts> {
@@ -33,10 +33,10 @@ pub(super) async fn read(admin: &Admin, host: &str) -> Result<Accounts> {
     }
 }
 
-/// The directory takes over the existing accounts of its users, also of disabled ones, so that no stored password outlives its
-/// decision. `early` are the accounts to create before their first login.
+/// Creates, updates and disables accounts. The directory becomes the owner of its users' existing accounts, including disabled users, so
+/// that a stored password cannot bypass it. `to_create` lists the accounts to create before their first login.
 ///
-/// Returns the directory's users whose accounts it does not own.
+/// Returns the directory users whose accounts the directory does not own.
 pub(super) async fn apply<'a>(
     admin: &Admin,
     listing: &'a Listing,
@@ -68,7 +68,7 @@ pub(super) async fn apply<'a>(
     foreign
 }
 
-/// Returns whether the account is enabled.
+/// Applies `identity` to the account, or disables the account if it is `None`. Returns whether the account is enabled.
 async fn update<'a>(admin: &Admin, account: &'a BareJid, identity: Option<&Identity>) -> (&'a BareJid, Result<bool>) {
     let disable = || Element::new(admin_requests::NAMESPACE, "disable").with("provider", ldap::NAME);
     let outcome = match admin.ask(account, true, identity.map_or_else(disable, Identity::to_request)).await {

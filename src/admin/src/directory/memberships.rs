@@ -23,7 +23,7 @@ const BATCH: usize = 500;
 
 type Members<'a> = BTreeSet<&'a BareJid>;
 
-/// What the directory and the configuration call for.
+/// The shared groups, room members and roles that should exist, according to the directory and the configuration.
 #[derive(Default)]
 pub(super) struct Wanted<'a> {
     groups: BTreeMap<String, Members<'a>>,
@@ -32,7 +32,7 @@ pub(super) struct Wanted<'a> {
 }
 
 impl<'a> Wanted<'a> {
-    /// A group that is missing or ambiguous has no members.
+    /// Resolves the configured groups in the listing. A missing or ambiguous group is reported and has no members.
     pub(super) fn new(config: &Config, listing: &'a Listing, report: &mut Report) -> Self {
         let (mut wanted, mut members) =
             (Self::default(), |name: &str| report.note("a group", listing.members(name).map_err(invalid)));
@@ -55,7 +55,7 @@ impl<'a> Wanted<'a> {
         self.groups.values().chain(self.rooms.values()).flatten().chain(self.roles.keys()).copied().collect()
     }
 
-    /// An account that only has the name of a directory user gets nothing from that user's groups.
+    /// Removes the accounts that the directory does not own. Sharing a directory user's name must not confer that user's memberships.
     pub(super) fn exclude(&mut self, foreign: &Members<'_>) {
         for members in self.groups.values_mut().chain(self.rooms.values_mut()) {
             members.retain(|account| !foreign.contains(account));
@@ -85,7 +85,7 @@ impl<'a> Wanted<'a> {
         state.rooms.retain(|_, added| !added.is_empty());
     }
 
-    /// A role that an administrator has granted is left alone.
+    /// Grants and revokes the roles that come from directory groups. A role that an administrator has granted is not changed.
     async fn apply_roles(&self, admin: &Admin, host: &str) -> Result<()> {
         let (domain, mut changes) = (admin.role_scope(host).unwrap_or_default(), BTreeMap::new());
         for (account, role) in &self.roles {
@@ -110,7 +110,7 @@ impl<'a> Wanted<'a> {
     }
 }
 
-/// Makes a shared group equal to the directory's, or deletes it.
+/// Sets a shared group's members, or deletes the group if `members` is `None`.
 async fn apply_group(call: &Call, host: &str, name: &str, members: Option<&Members<'_>>) -> Result<()> {
     let domain = Domain(BareJid::parse(host).map_err(|_| missing(format!("domain {host}")))?);
     let group = Group { domain, name: name.into() };

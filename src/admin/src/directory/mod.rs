@@ -42,7 +42,7 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Records a failure, so that the rest can go on.
+    /// Adds an error to `problems` and returns `None`, so that the synchronization can continue.
     fn note<T>(&mut self, subject: impl std::fmt::Display, outcome: Result<T>) -> Option<T> {
         if let Some(error) = outcome.as_ref().err().filter(|_| self.problems.len() < PROBLEMS_MAX) {
             self.problems.push(format!("{subject}: {error}"));
@@ -51,7 +51,7 @@ impl Report {
     }
 }
 
-/// What is kept between synchronizations, so that only their own additions are removed again.
+/// The state stored between synchronizations. It lists the groups and room members that they added, so that only those are removed.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct State {
@@ -61,7 +61,7 @@ pub(crate) struct State {
 }
 
 pub(crate) async fn run(admin: Arc<Admin>) {
-    // When each host last asked for the lease.
+    // When this router last tried to take each host's synchronization lease.
     let mut asked = BTreeMap::<String, u64>::new();
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -94,10 +94,10 @@ pub(crate) async fn state(admin: &Admin, host: &str) -> Result<State> {
         .map_err(|error| invalid(format!("the stored state of the directory is corrupt: {error}")))
 }
 
-/// If the directory cannot be read in full, nothing changes.
+/// Synchronizes one host with its directory. If the directory cannot be read in full, nothing changes.
 pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str) -> Result<Report> {
     let config = admin.identity_settings(host)?.ldap;
-    // Read before the directory, so that a user who is newer than the listing is not taken for a removed one.
+    // Read the accounts before the directory, so that a user created after the listing is not mistaken for a removed one.
     let existing = accounts::read(admin, host).await?;
     let listing =
         async { Ldap::new(&config, host)?.list().await }.await.map_err(|cause| ErrorKind::Unavailable.because(cause));

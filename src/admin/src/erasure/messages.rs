@@ -7,10 +7,10 @@ use vesta_xmpp::{BareJid, Element, Jid, ns};
 use crate::error::Result;
 use crate::{Admin, mentions, registry};
 
-/// Returns how many there were.
+/// Deletes the account's messages from other accounts, and returns their number.
 pub(super) async fn erase(admin: &Admin, call: &Call, account: &BareJid) -> Result<u64> {
     let mut count = admin.store.erase_conversations(account).await?;
-    // No index finds the messages that came through a module or from the server.
+    // Messages that a module relayed or the server sent are not indexed by this account, so scan for them.
     let (hosts, mut next) = (admin.hosts(), Some(MessageCursor::default()));
     while let Some(after) = next {
         let messages;
@@ -26,7 +26,7 @@ pub(super) async fn erase(admin: &Admin, call: &Call, account: &BareJid) -> Resu
     Ok(count)
 }
 
-/// Whether a message is the account's, also through a module, or is a notice of the server that names the account.
+/// Whether the account sent the message, directly or through a module, or the message is a server notice that names the account.
 async fn is_trace(admin: &Admin, call: &Call, message: &Element, account: &BareJid) -> Result<bool> {
     let Some(from) = message.attribute("from").and_then(|from| Jid::parse(from).ok()) else { return Ok(false) };
     let body = || message.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default();

@@ -21,10 +21,10 @@ use crate::audit;
 use crate::error::{Result, optional};
 use crate::registry::{self, Call};
 
-/// Messages of removed accounts that one statement deletes.
+/// The most messages of removed accounts that one SQL statement deletes.
 const PRUNE_STEP: u32 = 2_000;
 
-/// What an erasure leaves alone.
+/// The options that limit an erasure.
 #[derive(Clone, Copy)]
 pub(crate) struct Options<'a> {
     /// Other accounts, rooms and nodes keep the account's messages and items.
@@ -32,7 +32,7 @@ pub(crate) struct Options<'a> {
     pub(crate) audit_reach: audit::pseudonyms::Reach<'a>,
 }
 
-/// What an erasure has deleted, and what it had to leave.
+/// Counts of the data that an erasure deleted, and of the data that it had to keep.
 pub(crate) struct Report {
     pub(crate) existed: bool,
     pub(crate) erasure: Erasure,
@@ -52,9 +52,9 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     if existed {
         admin.act(account, AccountAction::Remove).await?;
     }
-    // An older router does not know the request, and completes the removal later.
+    // An older router does not support this request, and completes the removal later.
     erasure.refused += u64::from(optional(admin.finish_removal(account).await)?.is_none());
-    // Without a time, this takes only the logs of removed accounts.
+    // With a cutoff of zero, this deletes only the stored messages of removed accounts.
     while admin.store.log_prune("", LogId(0), PRUNE_STEP).await? > 0 {}
     let roster_entries = rosters::erase(admin, account).await?;
     for module in modules {

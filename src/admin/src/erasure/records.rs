@@ -14,10 +14,10 @@ pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<()> {
     for table in [Documents::Properties, Documents::DirectoryStates] {
         erase_from_documents(admin, table, account).await?;
     }
-    // A client's name comes from its resource, which the user may have chosen.
+    // The statistics hold client names, which may come from a resource that the user chose.
     statistics::roll_up(admin, account.domain()).await?;
     admin.store.delete_unused_client_names(account.domain(), now() / DAY_MS).await?;
-    // The counters of failed logins are named by a hash that a guessed name would match.
+    // Failed-login counters are keyed by a hash of the JID, which anyone who guesses the JID could confirm.
     Ok(admin.store.delete_counters_ending_with(&digest(account.as_str())).await?)
 }
 
@@ -33,7 +33,7 @@ async fn erase_deliveries(admin: &Admin, account: &BareJid) -> Result<()> {
     }
 }
 
-/// Whether the account is a party to an event. The text of somebody else's message does not count.
+/// Whether a webhook event names the account in one of its fields. A mention in the body of someone else's message does not count.
 fn is_about(body: &str, account: &BareJid) -> bool {
     let Ok(event) = serde_json::from_str::<Value>(body) else { return false };
     let fields = event["data"].as_object().into_iter().flatten().filter(|(name, _)| *name != "body");
@@ -58,7 +58,7 @@ async fn erase_from_documents(admin: &Admin, table: Documents, account: &BareJid
     }
 }
 
-/// Removes the texts that name the account from all lists. Returns whether there were any.
+/// Removes the strings that mention the account from every array in `value`. Returns whether any were removed.
 fn remove_mentions(value: &mut Value, account: &BareJid) -> bool {
     match value {
         Value::Array(items) => {

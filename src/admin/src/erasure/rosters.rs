@@ -5,7 +5,7 @@ use vesta_xmpp::{BareJid, Element, ns};
 use crate::Admin;
 use crate::error::{Result, optional};
 
-/// Returns how many entries there were.
+/// Removes the account from other accounts' rosters, and returns the number of entries.
 pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<usize> {
     let entries = admin.store.roster_entries_for(account).await?;
     for (holder, contact) in entries.iter().filter_map(|(holder, jid)| Some((BareJid::parse(holder).ok()?, jid))) {

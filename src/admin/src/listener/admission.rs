@@ -1,4 +1,4 @@
-//! Keeps one address from taking all of a listener's connections (T10).
+//! Applies per-address limits, so that one address cannot use all of a listener's connections (T10).
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -11,9 +11,9 @@ use vesta_common::client_address::{is_in, network_of};
 use vesta_common::per_address::{PerAddress, Refusal};
 use vesta_common::rate::Rate;
 
-/// A quarter of a listener's connections. The limit for clients is meant for a listener with a million.
+/// A quarter of this listener's 256 connections. The configured limit is sized for XMPP listeners with a million connections.
 const CONNECTIONS_PER_ADDRESS_MAX: u32 = 64;
-/// A script that opens a connection for each request is slowed to the rate instead of failing.
+/// The longest delay for a connection over the rate limit. A script that connects for each request is slowed down instead of failing.
 const RATE_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// The limits that the console shares with the client listeners.
@@ -23,13 +23,13 @@ pub struct Limits {
     pub exempt: Vec<IpNet>,
     /// Most connections of one address to one listener. Values above 64 count as 64.
     pub connections_per_address: u32,
-    /// New connections of one address.
+    /// The rate limit for new connections from one address.
     pub connection_rate: Rate,
     /// Most failed logins of one address within five minutes. Values above 100 count as 100.
     pub failed_logins: u32,
-    /// For a PROXY protocol header, and for a TLS handshake.
+    /// Timeout for reading a PROXY protocol header, and for a TLS handshake.
     pub handshake_timeout: Duration,
-    /// For a request's headers, and for an idle connection. Values above 15 s count as 15 s.
+    /// Timeout for reading a request's headers, and for an idle connection. Values above 15 s count as 15 s.
     pub header_timeout: Duration,
     /// How long sent data may remain unacknowledged by TCP.
     pub tcp_user_timeout: Duration,
@@ -73,9 +73,9 @@ impl Admission {
         Self { table: Arc::new(Mutex::new(PerAddress::new(limits.connection_rate))), limits }
     }
 
-    /// Admits a connection, after the wait that the rate requires. An exempt address needs no slot.
+    /// Admits a connection, after any delay that the rate limit requires. An exempt address needs no slot.
     pub(super) async fn connection(&self, client: IpAddr, is_banned: bool) -> Result<Option<Slot>, Refusal> {
-        /// Enough to learn of the ban and to lift it.
+        /// A banned address keeps enough connections for an operator to see the ban and lift it.
         const CONNECTIONS_WHILE_BANNED: u32 = 4;
         if self.limits.is_exempt(client) {
             return Ok(None);
@@ -90,7 +90,8 @@ impl Admission {
         Ok(Some(slot))
     }
 
-    /// Admits a request that a proxy has forwarded. It occupies one of the proxy's connections, so it counts as one of the client's.
+    /// Admits a request that a proxy has forwarded. The request occupies a proxy connection, so it counts against the client's connection
+    /// limit.
     pub(super) fn forwarded_request(&self, client: IpAddr) -> Result<Option<Slot>, Refusal> {
         if self.limits.is_exempt(client) {
             return Ok(None);

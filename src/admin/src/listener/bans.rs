@@ -1,4 +1,4 @@
-//! Which addresses are banned. The sources are those of `ban.list`.
+//! Decides whether a client address is banned, from the same sources as `ban.list`.
 
 use std::net::IpAddr;
 
@@ -8,11 +8,11 @@ use crate::Admin;
 use crate::settings::BAN;
 use crate::types::now;
 
-/// The connection managers' reports lag behind a ban that was just lifted, by less than this.
+/// The longest time for which connection managers may still report a ban after it is lifted.
 const REPORT_LAG_MS: u64 = 10_000;
 
 impl Admin {
-    /// Bans that are automatic or only in Redis are known from the connection managers' reports.
+    /// Checks the stored bans, and then the connection managers' reports, which cover automatic bans and bans that are only in Redis.
     pub(super) fn is_banned(&self, client: IpAddr) -> bool {
         if self.limits.is_exempt(client) {
             return false;

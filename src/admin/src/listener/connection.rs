@@ -1,4 +1,4 @@
-//! One connection, from the accepted socket to its last request.
+//! Serves one connection, from the accepted socket to its last request.
 
 use std::convert::Infallible;
 use std::io;
@@ -19,7 +19,7 @@ use super::dispatch::Dispatcher;
 
 const HEADER_TIMEOUT_MAX: Duration = Duration::from_secs(15);
 
-/// Fails if a limit refuses the connection, or if the peer breaks a protocol or a timeout.
+/// Serves a connection until it closes. Fails if a limit refuses it, the peer violates a protocol, or a timeout expires.
 pub(super) async fn serve(
     mut socket: TcpStream,
     mut peer: IpAddr,
@@ -32,7 +32,7 @@ pub(super) async fn serve(
     if dispatcher.is_trusted_proxy(peer) {
         peer = timeout(limits.handshake_timeout, read_proxy_header(&mut socket, peer)).await??;
     }
-    // A proxy's connection carries the requests of many clients, which are counted one by one.
+    // A proxy's connection carries the requests of many clients, so the limits apply to each request instead.
     let _slot = if dispatcher.is_trusted_proxy(peer) {
         None
     } else {
@@ -45,7 +45,7 @@ pub(super) async fn serve(
     }
 }
 
-/// The client that the proxy names, or else the proxy.
+/// Returns the client address from the PROXY protocol header, or the proxy's address if there is none.
 async fn read_proxy_header(socket: &mut TcpStream, proxy: IpAddr) -> io::Result<IpAddr> {
     let client = proxy_protocol::client_address(socket).await.inspect_err(|error| {
         if error.kind() == io::ErrorKind::InvalidData {

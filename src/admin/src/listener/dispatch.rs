@@ -1,4 +1,4 @@
-//! One request: finds its sender, applies bans and limits, runs its route, and adds the headers that every response has.
+//! Handles one request: finds the client's address, applies bans and limits, runs the route, and adds the security headers.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -77,7 +77,8 @@ impl Dispatcher {
     }
 }
 
-/// An operator can list and lift bans from a banned address. These routes take only API tokens, which are too long to guess.
+/// Whether the path is a ban route, which an operator can use from a banned address. These routes accept only API tokens, which are too
+/// long to guess.
 fn is_about_bans(path: &str) -> bool {
     path.strip_prefix("/api/v1/bans").is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }

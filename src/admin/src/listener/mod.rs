@@ -27,7 +27,7 @@ use self::dispatch::Dispatcher;
 pub(crate) use self::request::{Client, body, credentials, header_text, pairs};
 use crate::Admin;
 
-/// Per listener. Further connections wait in the kernel's backlog (P7).
+/// The most open connections per listener. Further connections wait in the kernel's backlog (P7).
 const CONNECTIONS_MAX: usize = 256;
 
 /// Serves plain HTTP until the future is dropped.

@@ -5,16 +5,16 @@ use std::net::IpAddr;
 use axum::body::Body;
 use axum::http::{HeaderMap, header};
 
-/// The address of whoever sent a request.
+/// The IP address of the client that sent a request.
 #[derive(Clone, Copy)]
 pub(crate) struct Client(pub(crate) IpAddr);
 
-/// A header's text, or an empty one.
+/// Returns a header's value, or an empty string if it is missing or not ASCII.
 pub(crate) fn header_text(headers: &HeaderMap, name: header::HeaderName) -> &str {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
-/// The pairs of a query string or a form.
+/// Parses a query string or a URL-encoded form into name-value pairs.
 pub(crate) fn pairs(encoded: &[u8]) -> Vec<(String, String)> {
     url::form_urlencoded::parse(encoded).into_owned().collect()
 }

@@ -1,4 +1,4 @@
-//! The API's two formats. Handlers see only JSON values.
+//! Converts between the Openfire API's XML and JSON formats. Handlers see only JSON values.
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -50,7 +50,7 @@ fn singular(name: &str) -> &str {
     if name == "properties" { "property" } else { name.strip_suffix('s').unwrap_or(name) }
 }
 
-/// The items of a list at the top have no wrapper but the root.
+/// Converts a value to an XML document. The items of a top-level list become direct children of the root element.
 fn document(root: &str, value: &Value) -> Element {
     match value.as_object().filter(|fields| fields.len() == 1).and_then(|fields| fields.iter().next()) {
         Some((name, Value::Array(items))) => {
@@ -74,7 +74,7 @@ fn element(name: &str, value: &Value) -> Element {
     }
 }
 
-/// Reads a body in either format. Scripts often label it wrongly, so its first character decides.
+/// Parses an XML or JSON body. The first character decides the format, because scripts often send the wrong `Content-Type`.
 pub(super) fn read(text: &str) -> Result<Value> {
     match text.trim_start_matches('\u{feff}').trim() {
         "" => Ok(Value::Null),
@@ -95,7 +95,7 @@ fn value(element: &Element) -> Value {
     if fields.is_empty() { element.text().into() } else { fields.into() }
 }
 
-/// The items of the list `name`, in any of the shapes that XML and the two generations of JSON give it.
+/// Returns the items of the list `name`, whether it came as XML or in either of Openfire's two JSON layouts.
 pub(super) fn items<'a>(parent: &'a Value, name: &str) -> Vec<&'a Value> {
     let outer = parent.get(name).unwrap_or(parent);
     match outer.get(singular(name)).or(parent.get(name)) {

@@ -1,4 +1,4 @@
-//! Groups. A group's description and administrators are kept as its properties, and have no effect.
+//! Openfire's group routes. A group's description and administrators are stored as its properties, and have no effect.
 
 use serde_json::{Value, json};
 
@@ -52,7 +52,7 @@ async fn summary(call: &Call, name: &str) -> Result<Value> {
     )
 }
 
-/// Lists that the body leaves out stay as they are.
+/// Updates a group's members, administrators and description. A list that the body omits is not changed.
 async fn update(call: &Call, name: &str) -> Result<()> {
     let (present, old) = (members(call, name).await?, summary(call, name).await?);
     let given = |list| {

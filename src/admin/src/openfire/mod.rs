@@ -1,4 +1,4 @@
-//! The routes of Openfire's REST API plug-in, translated to commands. They concern one domain: the caller's, or else the first.
+//! Translates the routes of Openfire's REST API plug-in to commands. They act on the caller's domain, or else on the default domain.
 
 mod format;
 mod groups;
@@ -24,9 +24,9 @@ use crate::listener::{Client, body, credentials, header_text, pairs};
 use crate::{Admin, Error, ErrorKind};
 
 const BASE: &str = "/plugins/restapi/v1";
-/// These routes have no paging.
+/// The most items in one list response. These routes have no paging.
 const LIST_MAX: usize = 100_000;
-/// Commands that run at a time for one list.
+/// The most commands that run concurrently to build one list.
 const CONCURRENCY: usize = 8;
 
 pub(crate) fn routes() -> Router<Arc<Admin>> {
@@ -68,7 +68,7 @@ impl Call {
         self.query.iter().find(|(key, value)| key == name && !value.is_empty()).map(|(_, value)| value.as_str())
     }
 
-    /// The address of a user name. An address stays as it is.
+    /// Converts a user name to a JID in this call's domain. A JID is returned unchanged.
     fn account(&self, name: &str) -> String {
         if name.contains('@') { name.to_owned() } else { format!("{name}@{}", self.domain) }
     }
@@ -122,7 +122,7 @@ async fn handle(State(admin): State<Arc<Admin>>, Extension(client): Extension<Cl
     response
 }
 
-/// HTTP Basic with an account that has a role; or the bare shared secret, or an API token in its place.
+/// Authenticates a request by HTTP Basic for an account that has a role, by the shared secret, or by an API token.
 async fn authenticate(admin: &Admin, head: &Parts, Client(client): Client) -> Result<Caller> {
     const VIA: &str = "openfire-rest";
     // A browser that has cached Basic credentials would attach them to another site's request.
@@ -140,7 +140,7 @@ async fn authenticate(admin: &Admin, head: &Parts, Client(client): Client) -> Re
     let secret =
         credentials(&head.headers, "Bearer").unwrap_or_else(|| header_text(&head.headers, header::AUTHORIZATION));
     match &admin.config.openfire_secret {
-        // A request without credentials asks for the challenge, and is no guess.
+        // A request without credentials only asks for the challenge, so it does not count as a failed attempt.
         Some(shared) if !secret.is_empty() && !secret.starts_with("vesta_") => {
             admin.check_secret(shared, secret, client).await?;
             Ok(Caller::unrestricted("shared secret", VIA))
@@ -149,7 +149,7 @@ async fn authenticate(admin: &Admin, head: &Parts, Client(client): Client) -> Re
     }
 }
 
-/// Clients choose their own error by this name.
+/// Returns the Openfire exception name for an error. Client libraries choose their error type by this name.
 fn exception(error: &Error, subject: &str) -> &'static str {
     match (error.kind, subject) {
         (ErrorKind::NotFound, _) if error.detail.contains("no group") => "GroupNotFoundException",

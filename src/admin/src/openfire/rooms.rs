@@ -1,4 +1,4 @@
-//! Chat rooms. A group in an affiliation stands for its members at the time of the request.
+//! Openfire's chat room routes. A group in an affiliation list is expanded to its members at the time of the request.
 
 use serde_json::{Value, json};
 
@@ -12,7 +12,7 @@ use crate::error::{Result, invalid, missing};
 use crate::registry::text_of;
 use crate::types::matches;
 
-/// Openfire's fields with the room settings that they are.
+/// Openfire's text fields, each with the room setting that it maps to.
 const TEXTS: [(&str, &str); 3] = [("naturalName", "roomname"), ("description", "roomdesc"), ("allowPM", "allowpm")];
 const FLAGS: [(&str, &str); 7] = [
     ("persistent", "persistentroom"),
@@ -23,7 +23,7 @@ const FLAGS: [(&str, &str); 7] = [
     ("membersOnly", "membersonly"),
     ("moderated", "moderatedroom"),
 ];
-/// Each list of users, the list of groups, and their affiliation.
+/// For each affiliation: Openfire's field for its users, the field for its groups, and the affiliation's name.
 const LISTS: [(&str, &str, &str); 4] = [
     ("owners", "ownerGroups", "owner"),
     ("admins", "adminGroups", "admin"),
@@ -35,7 +35,7 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
     let own = call.admin.own_call();
     let (main, services) = (main_service(&own, &call.domain)?, services(&own, &call.domain)?);
     let subdomain = |service: &BareJid| service.as_str().split('.').next().unwrap_or_default().to_owned();
-    // Openfire's default name stands for the main service, unless a service has that name.
+    // Openfire's default name, `conference`, means the main service, unless a service has that name.
     let name = call.parameter("servicename").unwrap_or("conference");
     let named = services.iter().find(|service| subdomain(service) == name).or((name == "conference").then_some(&main));
     let service = named.ok_or_else(|| missing(format!("room service {name:?}")))?;
@@ -65,7 +65,7 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
             return Ok(Reply::Document("results", json!({ "success": success, "failure": failure, "other": [] })));
         }
         ("GET", ["chatrooms", name]) => {
-            // The page begins at its cursor.
+            // A page starts at its cursor, so the first row is this room if it exists.
             let rows =
                 call.admin.list(&call.caller, "room.list", json!({ "domain": call.domain, "cursor": room }), 1).await?;
             let row =

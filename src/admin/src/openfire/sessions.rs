@@ -1,4 +1,4 @@
-//! Sessions, the broadcast, and the count of offline messages.
+//! Openfire's routes for sessions, broadcasts and the count of offline messages.
 
 use serde_json::{Value, json};
 
@@ -38,7 +38,7 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
     }
 }
 
-/// Milliseconds since 1970.
+/// Converts a command's time value to milliseconds since 1970.
 pub(super) fn timestamp(time: &Value) -> Option<u64> {
     serde_json::from_value(time.clone()).ok().map(|time: crate::types::Time| time.0)
 }

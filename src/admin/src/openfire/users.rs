@@ -1,4 +1,4 @@
-//! Users, their rosters, groups and vCards, and lockouts.
+//! Openfire's routes for users, their rosters, groups and vCards, and lockouts.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use crate::error::{Result, invalid, missing, optional};
 use crate::registry::text_of;
 use crate::types::matches;
 
-/// By `subscriptionType`.
+/// The roster subscription states, indexed by Openfire's `subscriptionType`.
 const SUBSCRIPTIONS: [&str; 4] = ["none", "to", "from", "both"];
 
 pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Reply> {

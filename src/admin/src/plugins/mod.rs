@@ -1,4 +1,4 @@
-//! The tasks behind plug-ins, webhooks and rules. They are restarted when their entries change.
+//! Runs the background tasks of plug-ins, webhooks and rules, and restarts them when their configuration changes.
 
 mod rooms;
 pub(crate) mod webhooks;
@@ -20,7 +20,7 @@ use crate::error::{Result, optional};
 use crate::registry::text_of;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How long a change of a group takes to reach the rules.
+/// How often the members of the groups that rules name are reloaded.
 const GROUPS_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) fn start(admin: &Arc<Admin>) {
@@ -87,7 +87,7 @@ async fn follow_groups(admin: Arc<Admin>, groups: Vec<String>) {
     }
 }
 
-/// A group that does not exist has no members.
+/// Returns the members of each group. A group that does not exist has no members.
 async fn members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String, HashSet<String>>> {
     let mut all = HashMap::new();
     for (name, domain) in groups.iter().filter_map(|it| it.rsplit_once('@')) {

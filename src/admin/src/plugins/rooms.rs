@@ -1,4 +1,4 @@
-//! Tells plug-ins whom a stanza to a room is for.
+//! Resolves the recipients of a room stanza to their real JIDs, for plug-ins.
 
 use std::sync::Weak;
 

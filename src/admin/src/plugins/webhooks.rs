@@ -1,4 +1,4 @@
-//! The webhooks' queue in the database. Any router may deliver any row, after claiming it.
+//! Queues webhook events in the database and delivers them. Any router may deliver any row, after claiming it.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(crate) fn new_id(time: u64) -> String {
     format!("msg_{time:013}_{}", &digest(webhook::new_secret())[..16])
 }
 
-/// Stores events as they come. During an outage of the database they wait in memory.
+/// Writes events to the database queue as they arrive. During a database outage they wait in memory.
 pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
     let mut reserves: HashMap<String, Reserve> = HashMap::new();
     while let Some(first) = events.next().await {
@@ -78,7 +78,7 @@ pub(super) async fn deliver(admin: Arc<Admin>, webhook: Webhook, config: Config)
     }
 }
 
-/// Returns whether anything was due.
+/// Claims and attempts the deliveries that are due. Returns whether there were any.
 async fn deliver_due(admin: &Admin, name: &str, sender: &std::result::Result<Sender, String>) -> Result<bool> {
     let lease = now() + 2 * webhook::TIMEOUT.as_millis() as u64;
     let rows = admin.store.claim_deliveries(name, now(), lease).await?;

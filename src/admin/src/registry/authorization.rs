@@ -8,7 +8,7 @@ use crate::access::Caller;
 use crate::error::{ErrorKind, Result};
 
 impl Admin {
-    /// Fills in the domain where the caller has left it out, and returns the virtual host that the call concerns.
+    /// Checks the caller's role and domain, and fills in an omitted domain. Returns the virtual host that the call acts on.
     pub(super) async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
         let forbidden = |text: String| Err(ErrorKind::Forbidden.because(text));
         let own = caller.grant.domain.as_ref();

@@ -22,25 +22,25 @@ pub enum Kind {
     List,
 }
 
-/// One field.
+/// One field of a command's input or output.
 #[derive(Clone, Debug)]
 pub struct Field {
-    /// Its name.
+    /// The field's name in JSON.
     pub name: String,
-    /// Its documentation.
+    /// The field's documentation.
     pub description: String,
-    /// Its type.
+    /// The field's JSON type.
     pub kind: Kind,
     /// The schema's `format`, or empty.
     pub format: String,
-    /// Its possible values, if it is an enumeration.
+    /// The allowed values, if the field is an enumeration.
     pub choices: Vec<String>,
-    /// Whether an input must have it.
+    /// Whether an input must include the field.
     pub is_required: bool,
     pub(crate) schema: Value,
 }
 
-/// A value as one piece of text.
+/// Formats a JSON value as text. An array becomes one line per item, and null becomes the empty string.
 pub fn text_of(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
@@ -79,34 +79,34 @@ impl Field {
         object["properties"].as_object().into_iter().flatten().map(field).collect()
     }
 
-    /// Whether it is a file's content, in base64.
+    /// Whether the field holds a file's content, in base64.
     pub fn is_file(&self) -> bool {
         self.format == "byte"
     }
 
-    /// Whether `vesta ctl` prints it without `--json`. Scripts count rows and columns, so a field that is added to a released output has
-    /// `"x-column": false` in its schema.
+    /// Whether `vesta ctl` prints the field without `--json`. Scripts count rows and columns, so a field that is added to a released output
+    /// has `"x-column": false` in its schema.
     pub fn is_column(&self) -> bool {
         self.schema["x-column"] != false
     }
 
-    /// Whether leaving it out keeps its value, unlike an empty text, an empty list or `false`.
+    /// Whether omitting the field keeps its current value, so that omission differs from an empty text, an empty list or `false`.
     pub fn is_kept_if_missing(&self) -> bool {
         self.schema["x-kept-if-missing"] == true && !self.is_required
     }
 
-    /// The `format` of its items if it is a list, or else its own.
+    /// The `format` of the items if the field is a list, and otherwise the field's own.
     pub(crate) fn item_format(&self) -> &str {
         self.schema["items"]["format"].as_str().unwrap_or(&self.format)
     }
 
-    /// Its name for people.
+    /// The field's name as a label, such as `Base dn` for `base_dn`.
     pub fn label(&self) -> String {
         let text = self.name.replace('_', " ");
         text[..1].to_uppercase() + &text[1..]
     }
 
-    /// Text that does not fit the type stays text, and is refused later.
+    /// Parses `text` as this field's type and adds it to `input`. Text that does not parse stays a string, which `check` refuses later.
     pub(super) fn read_text(&self, text: &str, input: &mut Input) {
         let value = match (self.kind, text.trim()) {
             (Kind::List, _) => {

@@ -24,7 +24,7 @@ use crate::{Admin, audit};
 /// The input fields that hold a local address or domain.
 pub const SCOPE_FIELDS: [&str; 6] = ["domain", "account", "room", "session", "to", "invited"];
 
-/// What a handler is given beside its input.
+/// The context that a command's handler gets with its input: the administration state and the caller.
 pub struct Call {
     pub(crate) admin: Arc<Admin>,
     pub(crate) caller: Caller,
@@ -38,21 +38,21 @@ impl std::ops::Deref for Call {
     }
 }
 
-/// One command.
+/// An administration command: its route, required role, fields and handler.
 pub struct Command {
-    /// `subject.verb`, which are also its words in `vesta ctl`.
+    /// The name, as `subject.verb`. In `vesta ctl`, the command is `subject verb`.
     pub name: &'static str,
     /// The HTTP method.
     pub method: &'static str,
     /// The path below `/api/v1`.
     pub path: &'static str,
-    /// The least role that may run it.
+    /// The lowest role that may run the command.
     pub role: Role,
-    /// Its effect.
+    /// Whether the command reads, changes or destroys data.
     pub effect: Effect,
     /// A short imperative, for buttons and menus.
     pub title: &'static str,
-    /// What else a user needs to know. May be empty.
+    /// The help text that follows the title. May be empty.
     pub details: &'static str,
     /// The input's fields.
     pub inputs: Vec<Field>,
@@ -60,10 +60,10 @@ pub struct Command {
     pub outputs: Vec<Field>,
     /// Whether the output is a list.
     pub is_list: bool,
-    /// Makes a ZIP archive from the output. REST and the console send that instead, and `vesta ctl` leaves the command out.
+    /// Builds a ZIP archive from the output. REST and the console send the archive instead of JSON, and `vesta ctl` omits the command.
     pub download: Option<fn(Arc<Admin>, Value) -> axum::response::Response>,
     pub(crate) output_schema: Value,
-    /// The fields of its object that can only be read. An input may have them, so that what was read can be written back.
+    /// The read-only fields of the object that the command writes. An input may include them, so that a GET's result can be written back.
     read_only: Vec<String>,
     handler: Handler<Call>,
 }
@@ -88,7 +88,7 @@ static REGISTRY: LazyLock<(Vec<Command>, Declarations)> = LazyLock::new(|| {
     (registry.0, modules)
 });
 
-/// Adds the declarations of a binary's own modules. It works once, before the first use of the registry.
+/// Adds the declarations of a binary's own modules. Only the first call counts, and it must precede any use of the registry.
 pub fn extend_modules(declare: fn(&mut Declarations)) {
     EXTENSION_MODULES.get_or_init(|| declare);
 }
@@ -98,7 +98,7 @@ pub fn modules() -> &'static Declarations {
     &REGISTRY.1
 }
 
-/// Adds the commands of a binary's own extensions. It works once, before the first use of the registry.
+/// Adds the commands of a binary's own extensions. Only the first call counts, and it must precede any use of the registry.
 pub fn extend(register: fn(&mut Registry)) {
     EXTENSION.get_or_init(|| register);
 }
@@ -111,14 +111,14 @@ pub fn commands() -> &'static [Command] {
 /// The command with this name.
 ///
 /// # Errors
-/// There is none.
+/// No command has this name.
 pub fn command(name: &str) -> Result<&'static Command> {
     commands().iter().find(|command| command.name == name).ok_or_else(|| missing(format!("command {name:?}")))
 }
 
 impl Registry {
-    /// `route` is a method and a path. A GET reads, a DELETE is destructive, and the others change something. `text` is the title,
-    /// and then the details after a full stop.
+    /// Registers a command. `route` is a method and a path: a GET reads, a DELETE is destructive, and other methods change data. `text` is
+    /// the title, optionally followed by a full stop and the details.
     pub fn add<I, O, F>(
         &mut self,
         name: &'static str,
@@ -160,7 +160,7 @@ impl Registry {
         })
     }
 
-    /// A GET of an object's path reads it. A PUT or PATCH there, and a POST to its parent, write it.
+    /// Fills in `read_only` for each command that writes an object: a PUT or PATCH of the path that GET reads, or a POST to its parent.
     fn find_read_only_fields(&mut self) {
         let readers = self.0.iter().filter(|it| it.method == "GET" && !it.is_list && it.path.ends_with('}'));
         let objects = Vec::from_iter(readers.map(|it| (it.path, it.outputs.clone())));
@@ -183,18 +183,19 @@ impl Command {
         self.inputs.iter().find(|field| field.name == name)
     }
 
-    /// Whether it changes nothing.
+    /// Whether the command changes nothing.
     pub fn is_read(&self) -> bool {
         matches!(self.effect, Effect::Read | Effect::AuditedRead)
     }
 
-    /// Whether a caller may run it for some input.
+    /// Whether the caller may run the command with at least one input.
     pub(crate) fn is_open_to(&self, caller: &Caller) -> bool {
         let has_scope = SCOPE_FIELDS.iter().any(|name| self.input(name).is_some());
         caller.grant.role >= self.role && (caller.grant.domain.is_none() || has_scope)
     }
 
-    /// Builds an input from text values, as forms and query strings have them. Empty values count as missing where they may be.
+    /// Builds an input from the text values of a form or query string. An empty value of an optional field counts as missing, unless the
+    /// field is text that [`Field::is_kept_if_missing`].
     pub fn input_from_text<K: AsRef<str>, V: AsRef<str>>(&self, pairs: impl IntoIterator<Item = (K, V)>) -> Input {
         let mut input = Input::new();
         for (name, text) in pairs {
@@ -211,7 +212,7 @@ impl Admin {
     /// Runs a command.
     ///
     /// # Errors
-    /// The caller may not, the input is wrong, or the command fails.
+    /// The caller is not authorized, the input is invalid, or the command fails.
     pub async fn call(self: &Arc<Self>, caller: &Caller, name: &str, mut input: Input) -> Result<Value> {
         let command = command(name)?;
         input.retain(|_, value| !value.is_null());
@@ -224,7 +225,7 @@ impl Admin {
         if command.effect == Effect::Read {
             return (command.handler)(call, input).await;
         }
-        // In a task, so that a caller who disconnects leaves nothing half done. Without an audit entry, nothing is done.
+        // Run in a task, so that a disconnect cannot cancel the command halfway. The command runs only if its audit entry is written.
         let (sender, outcome) = tokio::sync::oneshot::channel();
         self.router.spawn(async move {
             let admin = call.admin.clone();
@@ -295,7 +296,7 @@ mod tests {
         }
     }
 
-    /// Otherwise a role that is limited to one domain could leave the scope out.
+    /// Otherwise a caller whose role is limited to one domain could bypass the domain check by omitting the field.
     #[test]
     fn only_the_domain_is_an_optional_scope() {
         for command in commands().iter().filter(|command| command.input("domain").is_none()) {

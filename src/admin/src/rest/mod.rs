@@ -55,7 +55,7 @@ async fn call(
     for (name, value) in command.input_from_text(&path.map_err(|_| invalid("the path is not UTF-8"))?) {
         let differs =
             |other: &Value| !other.is_null() && text_of(other).to_lowercase() != text_of(&value).to_lowercase();
-        // Released routes ignore the body's value.
+        // Only `.update` commands refuse a body value that differs from the path. Routes from earlier releases ignore it.
         if command.name.ends_with(".update") && input.get(&name).is_some_and(differs) {
             return Err(invalid(format!("{name} differs from the path, and cannot be changed")));
         }

@@ -19,7 +19,7 @@ type Question = (&'static str, FieldKind, &'static str);
 pub(super) struct Definition {
     pub(super) name: &'static str,
     pub(super) title: &'static str,
-    /// The registry's command whose role it needs.
+    /// The registry command that a caller must be allowed to run in order to use this ad-hoc command.
     pub(super) needs: &'static str,
     pub(super) fields: &'static [Question],
 }
@@ -33,7 +33,7 @@ const fn define(
     Definition { name, title, needs, fields }
 }
 
-/// The longest list that an answer has.
+/// The most items in a list that a command returns.
 const ITEMS_MAX: usize = 2_000;
 const ACCOUNT: Question = ("accountjid", JidSingle, "Account");
 const ACCOUNTS: Question = ("accountjids", JidMulti, "Accounts");
@@ -85,7 +85,7 @@ pub(super) const COMMANDS: [Definition; 30] = [
     define("shutdown", "Shut down service", "cluster.shutdown", &[DELAY, ANNOUNCEMENT]),
 ];
 
-/// One execution, at the domain that it was sent to.
+/// One execution of an ad-hoc command, for the domain that the request was sent to.
 pub(super) struct Run<'a> {
     pub(super) admin: &'a Arc<Admin>,
     pub(super) caller: &'a Caller,
@@ -126,7 +126,7 @@ impl Run<'_> {
         Ok(settings.iter().find(|it| it["key"] == key).map(|it| text_of(&it["value"])).unwrap_or_default())
     }
 
-    /// The administrators of this domain alone. Roles for all domains are changed in the console.
+    /// Returns the administrators whose role is limited to this domain. Roles for all domains are changed in the console.
     async fn administrators(&self) -> Result<Vec<String>> {
         let roles = self.list("role.list", json!({ "domain": self.domain })).await?;
         Ok(roles.iter().filter(|it| it["role"] == "administrator").map(|it| text_of(&it["account"])).collect())
@@ -155,7 +155,7 @@ impl Run<'_> {
         Ok(fields)
     }
 
-    /// The result's fields, and a roster if one was asked for.
+    /// Executes the command. Returns the result's fields, and the roster for `get-user-roster`.
     pub(super) async fn complete(&self, name: &str) -> Result<(Vec<Field>, Option<Element>)> {
         let fields = match name {
             "get-user-roster" => return self.roster().await,
@@ -204,7 +204,7 @@ impl Run<'_> {
         ])
     }
 
-    /// The counts and lists. A session is idle if its presence is `away` or `xa`.
+    /// Executes the commands that count or list users. A session is idle if its presence is `away` or `xa`.
     async fn users(&self, name: &str) -> Result<Field> {
         let kind = name.split('-').nth(1).unwrap_or_default();
         let is_accounts = matches!(kind, "registered" | "disabled");

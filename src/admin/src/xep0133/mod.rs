@@ -20,10 +20,11 @@ use crate::{Admin, Error, ErrorKind, registry};
 
 const NAMESPACE: &str = "http://jabber.org/protocol/admin";
 const VIA: &str = "xmpp";
-/// Commands that one router runs at a time, and those of one sender, whose role is not yet checked (P7). Further ones are answered as unknown.
+/// The most concurrent commands per router, and per sender (P7). The limit applies before the sender's role is checked. Further requests
+/// are answered as unknown commands.
 const RUNNING: Budget = Budget { capacity: 64, share: 8 };
 
-/// The module. One value serves all hosts, and outlives changes of the engine.
+/// The XEP-0133 module. One instance serves all hosts, and is kept when the engine is replaced.
 pub struct ServiceAdministration {
     admin: OnceLock<Weak<Admin>>,
     running: Pool<String>,
@@ -36,7 +37,7 @@ impl Default for ServiceAdministration {
 }
 
 impl ServiceAdministration {
-    /// Connects the module to the commands. Before that, it offers none.
+    /// Connects the module to the administration layer. Until then, the module offers no commands.
     pub fn connect(&self, admin: &Arc<Admin>) {
         self.admin.get_or_init(|| Arc::downgrade(admin));
     }

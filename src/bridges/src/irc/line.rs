@@ -1,4 +1,4 @@
-//! IRC lines (RFC 2812, IRCv3 tags), and the conversion of their text.
+//! Parses IRC lines (RFC 2812, IRCv3 tags), and converts message text between IRC and XMPP.
 
 use vesta_common::text::truncated;
 
@@ -14,7 +14,7 @@ pub(super) struct Line {
 }
 
 impl Line {
-    /// A line that is not UTF-8 is read as Latin-1.
+    /// Parses one line. A line that is not UTF-8 is read as Latin-1.
     pub(super) fn parse(bytes: &[u8]) -> Self {
         let text =
             str::from_utf8(bytes).map_or_else(|_| bytes.iter().map(|it| char::from(*it)).collect(), str::to_owned);
@@ -53,7 +53,7 @@ pub(super) fn is_word(text: &str) -> bool {
         && !text.contains(|it: char| it.is_control() || it == ' ' || it == ',')
 }
 
-/// Text without line breaks, CTCP and formatting, so it cannot become a command.
+/// Removes line breaks, CTCP delimiters and other control characters, so that the text cannot inject an IRC command.
 pub(super) fn one_line(text: &str) -> String {
     text.chars().filter_map(|it| if it.is_control() { it.is_whitespace().then_some(' ') } else { Some(it) }).collect()
 }

@@ -1,4 +1,4 @@
-//! Registration, with SASL PLAIN or a server password.
+//! Registers the connection with the IRC server, using SASL PLAIN or a server password.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -33,7 +33,7 @@ impl Login {
         Self { nick: config.nick.clone(), attempts: 0, sasl }
     }
 
-    /// Returns the nickname when the registration is complete.
+    /// Handles one line from the server during registration. Returns the nickname once registration is complete.
     pub(super) fn step(&mut self, line: &Line, output: &mut Vec<u8>) -> Result<Option<String>, String> {
         match (line.command.as_str(), &self.sasl) {
             ("CAP", Some(_)) if line.get(1) == "ACK" => write(output, "AUTHENTICATE PLAIN"),

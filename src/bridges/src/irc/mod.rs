@@ -1,6 +1,6 @@
-//! IRC. One connection relays for all XMPP occupants, and each IRC user is an occupant of the room.
+//! The IRC bridge. One connection relays for all XMPP occupants, and each IRC user is an occupant of the room.
 //!
-//! `line` has the format, `login` the registration, and `relay` the mapping. This file does the I/O and keeps to the flood limit.
+//! `line` parses lines, `login` registers, and `relay` maps channels to rooms. This file does the I/O and obeys the server's flood limit.
 
 mod line;
 mod login;
@@ -25,7 +25,7 @@ use crate::net::{self, Endpoint};
 use crate::protocol::Protocol;
 use crate::xmpp::{ComponentConfig, Events, RoomConfig, Xmpp};
 
-/// A longer line is skipped. IRCv3 allows 8,191 bytes of tags and 512 more.
+/// The longest accepted line; longer ones are skipped. IRCv3 allows 8,191 bytes of tags plus 512 for the rest.
 const LINE_BYTES_MAX: usize = 8_703;
 /// How often the bridge pings the server and retries its joins. Three intervals of silence end the connection.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
@@ -151,7 +151,7 @@ impl Irc {
         let (mut connection, mut output, mut input) = (self.endpoint.connect().await?, Vec::new(), Vec::new());
         let mut login = Some(Login::begin(&self.config, self.password.as_deref(), &mut output));
         let (interval, mut is_skipping) = (self.config.line_interval.0, false);
-        // When the server's flood counter is empty again. It may run ahead of now by the burst.
+        // `flood_clears_at` is when the server's flood counter returns to zero. It may be up to `burst_allowance` in the future.
         let (mut drained, mut heard, allowance) = (Instant::now(), Instant::now(), interval * (self.config.burst - 1));
         let mut ticks = tokio::time::interval_at(heard + PING_INTERVAL, PING_INTERVAL);
         loop {

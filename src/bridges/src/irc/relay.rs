@@ -1,4 +1,4 @@
-//! The mapping between channels and rooms.
+//! Relays messages and membership between IRC channels and XMPP rooms.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -9,7 +9,7 @@ use vesta_xmpp::{BareJid, Element, MessageType, ns};
 use super::line::{Line, is_word, one_line, plain_text, split};
 use crate::xmpp::{Action, Event, Person, RoomEvent, Xmpp, message};
 
-/// What is left of a line's 512 bytes after the prefix that the server adds, with a user name and host at their longest.
+/// The usable part of a line's 512 bytes. The rest is reserved for the longest prefix that the server may add.
 const LINE_BYTES: usize = 400;
 const MEMBERS_MAX: usize = 20_000;
 
@@ -18,7 +18,7 @@ pub(super) struct Channel {
     pub(super) name: String,
     key: Option<Hidden>,
     is_joined: bool,
-    /// In lower case.
+    /// The nicknames of the channel's members, in lower case.
     members: BTreeSet<String>,
 }
 
@@ -34,14 +34,14 @@ impl Channel {
     fn add(&mut self, xmpp: &Xmpp, nick: &str) {
         if self.members.len() < MEMBERS_MAX {
             self.members.insert(nick.to_ascii_lowercase());
-            // A long list of names must leave room for messages.
+            // Skip the join when the queue is half full, so that a long NAMES reply leaves space for messages.
             if xmpp.capacity() > 5_000 {
                 xmpp.try_queue(Action::join(&self.room, person(nick)));
             }
         }
     }
 
-    /// Returns whether they were a member.
+    /// Removes a user from the channel and the room. Returns whether the user was a member.
     fn remove(&mut self, xmpp: &Xmpp, nick: &str) -> bool {
         self.members
             .take(&nick.to_ascii_lowercase())
@@ -60,7 +60,7 @@ pub(super) struct Relay {
     announces_joins: bool,
     /// The bridge's current nickname.
     pub(super) nick: String,
-    /// What waits for the flood limit: the lines of one event, and the bridge's own commands.
+    /// The lines that wait because of the flood limit: those of one XMPP event, and the bridge's own commands.
     pub(super) lines: VecDeque<String>,
 }
 
@@ -137,7 +137,7 @@ impl Relay {
         }
     }
 
-    /// A line that concerns no channel.
+    /// Handles a line that names no linked channel: a nick change, a quit or a private message.
     fn on_user_line(&mut self, xmpp: &Xmpp, line: &Line) {
         let nick = line.nick.as_str();
         match line.command.as_str() {
@@ -175,7 +175,7 @@ impl Relay {
     pub(super) fn on_event(&mut self, xmpp: &Xmpp, event: Event) {
         let (room, nick, event) = match event {
             Event::Room { room, nick, event } => (room, one_line(truncated(&nick, 60)), event),
-            // The answers bring the users back into the rooms.
+            // The NAMES replies make the IRC users rejoin the rooms.
             Event::Connected => {
                 return self
                     .lines
@@ -208,7 +208,7 @@ impl Relay {
             }
             _ => return,
         };
-        // Each line names its author, so no text can pass for someone else's or be a command to a bot.
+        // Each line names its author, so that a message cannot impersonate someone else or be read as a bot command.
         let (start, text, end) = match text.strip_prefix("/me ") {
             Some(action) => (format!("PRIVMSG {target} :\u{1}ACTION <{nick}> "), action, "\u{1}"),
             None => (format!("PRIVMSG {target} :<{nick}> "), text.as_str(), ""),

@@ -28,7 +28,7 @@ impl From<Failure> for String {
     }
 }
 
-/// Turns the refusal with this code into `None`.
+/// Converts a refusal with the Matrix `errcode` `code` into `Ok(None)`.
 pub(super) fn unless<T>(code: &str, outcome: Result<T, Failure>) -> Result<Option<T>, Failure> {
     match outcome {
         Err(Failure::Refused(refusal, _)) if refusal == code => Ok(None),

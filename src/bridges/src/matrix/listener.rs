@@ -15,9 +15,9 @@ use serde_json::{Value, json};
 use super::{Service, sign};
 use crate::xmpp::Xmpp;
 
-/// A hundred events of the largest size.
+/// The largest transaction body: enough for 100 Matrix events of the maximum size.
 const TRANSACTION_BYTES_MAX: usize = 8 << 20;
-/// The types that a browser may show in place of a download.
+/// The media types that a browser may display inline instead of downloading.
 const INLINE: [&str; 6] = ["image/png", "image/jpeg", "image/gif", "image/webp", "audio/", "video/"];
 
 type Shared = State<(Arc<Service>, Arc<Xmpp>)>;
@@ -40,7 +40,7 @@ impl Service {
         verify_slices_are_equal(sign(&self.key, purpose).as_bytes(), given).is_ok()
     }
 
-    /// The link through which anyone can fetch one file, although the homeserver asks for a login.
+    /// Returns a signed URL through which anyone can fetch one file. The homeserver's own media URLs require a login.
     pub(super) fn media_url(&self, server: &str, id: &str, name: &str) -> Option<String> {
         let mut url =
             url::Url::parse(&self.config.public_url.clone().unwrap_or_else(|| self.config.callback_url())).ok()?;
@@ -58,7 +58,8 @@ impl Service {
     }
 }
 
-/// Responds once the XMPP server has confirmed the events, so the homeserver repeats them until then.
+/// Handles a transaction from the homeserver. Responds only after the XMPP server has confirmed its events, so the homeserver retries until
+/// then.
 async fn transaction(State((service, xmpp)): Shared, request: Request) -> Response {
     let token = request.headers().get(header::AUTHORIZATION).and_then(|it| it.as_bytes().strip_prefix(b"Bearer "));
     if !token.is_some_and(|token| service.is_signature("hs_token", token)) {
@@ -67,7 +68,7 @@ async fn transaction(State((service, xmpp)): Shared, request: Request) -> Respon
     let Ok(body) = to_bytes(request.into_body(), TRANSACTION_BYTES_MAX).await else {
         return error(StatusCode::PAYLOAD_TOO_LARGE, "M_TOO_LARGE");
     };
-    // Event by event, so that one that cannot be read does not block the rest for ever.
+    // Parse each event separately, so that one malformed event does not block the others permanently.
     #[derive(serde::Deserialize)]
     struct Transaction {
         #[serde(default)]

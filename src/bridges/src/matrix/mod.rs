@@ -1,4 +1,4 @@
-//! Matrix, as an application service. Each XMPP occupant who speaks gets a Matrix user, and each Matrix user an occupant.
+//! The Matrix bridge, an application service. Each XMPP occupant who sends a message gets a Matrix user, and each Matrix user an occupant.
 //!
 //! | file | subject |
 //! |---|---|
@@ -36,7 +36,7 @@ use crate::protocol::Protocol;
 use crate::recent::Recent;
 use crate::xmpp::{Action, ComponentConfig, Event, Events, Person, RoomConfig, Xmpp, message, new_id};
 
-/// What the localparts of the bridge's Matrix users begin with.
+/// The localpart prefix of the Matrix users that the bridge creates.
 const PREFIX: &str = "_xmpp_";
 /// How often the homeserver is checked, and rooms that could not be joined are tried again.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -146,26 +146,26 @@ struct Linked {
     is_encrypted: bool,
 }
 
-/// What the bridge remembers of recent messages. After a restart, relations to older ones are left out.
+/// The linked rooms, and caches of recent users and messages. The caches are lost on restart, so relations to older messages are dropped.
 #[derive(Default)]
 struct State {
-    /// By the Matrix room's name in the configuration.
+    /// The joined rooms, keyed by the Matrix alias or id from the configuration.
     links: HashMap<String, Linked>,
     /// The Matrix users that have joined, by room id and user id.
     joined: Recent<(String, String), bool>,
     names: Recent<(String, String), String>,
     /// The events that have been queued for XMPP, with their authors.
     authors: Recent<String, Person>,
-    /// For XMPP messages: the event and its sender by the room's or the sender's id, and the room's id by the event.
+    /// Maps an XMPP message's stanza id, or its sender and `id`, to its Matrix event and sender. `stanza_ids` is the reverse map.
     events: Recent<String, (String, String)>,
     stanza_ids: Recent<String, String>,
-    /// By the target's event and the reacting Matrix user: each reaction with its event.
+    /// Each user's reactions to a message, with their event ids. The key is the target event and the reacting user.
     reactions: Recent<(String, String), Vec<(String, String)>>,
     /// The target of each reaction event from Matrix.
     reaction_targets: Recent<String, String>,
 }
 
-/// What the listener and the session share.
+/// The state shared by the HTTP listener and the session.
 struct Service {
     config: Config,
     api: Api,
@@ -178,7 +178,7 @@ struct Service {
 pub(crate) struct Matrix {
     service: Arc<Service>,
     listener: JoinSet<std::io::Result<()>>,
-    /// The event that the homeserver has not taken yet.
+    /// The XMPP event that the homeserver has not accepted yet. It is retried after a reconnect.
     pending: Option<Event>,
 }
 
@@ -217,7 +217,7 @@ impl Protocol for Matrix {
     async fn session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
         let service = &self.service;
         service.join_rooms(xmpp).await?;
-        // Only now, because events of rooms that are not known yet would be lost.
+        // Start listening only after joining the rooms, because events for unknown rooms are dropped.
         if self.listener.is_empty() {
             let address = service.config.listen;
             let socket = tokio::net::TcpListener::bind(address)
@@ -292,7 +292,7 @@ impl Service {
         Ok(())
     }
 
-    /// Stops a link, and says why in both rooms and in the console.
+    /// Disables the link to an encrypted Matrix room, and posts the reason in both rooms and in the console.
     async fn refuse_encrypted(&self, xmpp: &Xmpp, id: &str) {
         for (name, link) in self.state.lock().links.iter_mut().filter(|(_, it)| it.id == id) {
             link.is_encrypted = true;

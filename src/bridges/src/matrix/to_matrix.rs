@@ -1,4 +1,4 @@
-//! From room messages to Matrix events. Each request's transaction id follows from the message, so a repetition adds nothing.
+//! Converts XMPP room messages to Matrix events. Transaction ids are derived from the message, so retries are idempotent.
 
 use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
@@ -18,9 +18,9 @@ use super::{Linked, PREFIX, Service};
 use crate::names::{escape, hex};
 use crate::xmpp::{Event, Post, RoomEvent, Xmpp};
 
-/// A larger file stays a link.
+/// The largest file that is copied to the homeserver. A larger one is sent as a link.
 const FILE_BYTES_MAX: usize = 20 << 20;
-/// An event has at most 64 KiB, and an edit holds its text twice.
+/// The longest message text. A Matrix event has at most 64 KiB, and an edit contains its text twice.
 const TEXT_BYTES_MAX: usize = 24_000;
 
 fn digest(parts: &[&str]) -> String {
@@ -72,7 +72,7 @@ impl Service {
         Ok(())
     }
 
-    /// The Matrix user of an occupant, registered and in the room.
+    /// Returns an occupant's Matrix user id, after registering the user and joining it to the room if necessary.
     async fn user(&self, link: &Linked, nick: &str) -> Result<String, Failure> {
         let name =
             format!("{}_{}", escape(&truncated(nick, 20).to_lowercase()), &digest(&[link.room.as_str(), nick])[..12]);
@@ -141,7 +141,7 @@ impl Service {
         Ok(())
     }
 
-    /// Copies a file to the homeserver. A user has named the URL, so private addresses are refused (T47).
+    /// Copies a file to the homeserver. The URL comes from a user, so private addresses are refused (T47).
     async fn copy_file(&self, user: &str, url: &str) -> Result<MessageType, String> {
         let (status, bytes) = vesta_common::http::send(self.files.request(Method::GET, url)?, FILE_BYTES_MAX).await?;
         if !status.is_success() {
@@ -174,7 +174,7 @@ impl Service {
             .map(drop)
     }
 
-    /// Matrix has one event per reaction, so the difference to the sender's earlier reactions is sent.
+    /// Sends the added reactions and redacts the removed ones. XMPP sends the whole set, while Matrix has one event per reaction.
     async fn react(
         &self,
         link: &Linked,

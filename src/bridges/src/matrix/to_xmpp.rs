@@ -1,4 +1,4 @@
-//! From Matrix events to room messages. A message's id in XMPP is its event's id.
+//! Converts Matrix events to XMPP room messages. The Matrix event id becomes the message's `id`.
 
 use ruma_common::{OwnedEventId, OwnedUserId};
 use ruma_events::reaction::ReactionEventContent;
@@ -13,7 +13,7 @@ use vesta_xmpp::{Element, Envelope, MessageType, ns};
 use super::{Linked, Service};
 use crate::xmpp::{Action, OOB, Person, REPLY, Xmpp, message};
 
-/// What all events have. The content's type depends on `kind`.
+/// The fields common to all Matrix events. The type of `content` depends on `kind`.
 #[derive(Deserialize)]
 pub(super) struct Event {
     #[serde(rename = "type")]
@@ -70,7 +70,7 @@ impl Service {
         self.state.lock().authors.insert(id, sender);
     }
 
-    /// Someone who leaves or is renamed leaves the room, and is back with their next message.
+    /// Handles a membership event. A Matrix user who leaves or is renamed leaves the XMPP room, and rejoins with their next message.
     async fn on_membership(&self, xmpp: &Xmpp, link: &Linked, event: &Event) {
         let (Some(user), is_joined) = (&event.state_key, event.content["membership"] == "join") else { return };
         let key = (link.id.clone(), user.clone());
@@ -107,9 +107,9 @@ impl Service {
         }
     }
 
-    /// The room's id of the message that an event stands for.
+    /// Returns the stanza id that the XMPP room assigned to the message for this Matrix event.
     async fn stanza_id(&self, xmpp: &Xmpp, event: &str) -> Option<String> {
-        // It may still be on its way.
+        // The message may still be queued, so wait until the queue is confirmed.
         xmpp.flush().await;
         xmpp.stanza_id_of(event).or_else(|| self.state.lock().stanza_ids.get(event).cloned())
     }
@@ -163,7 +163,7 @@ impl Service {
         .await
     }
 
-    /// XMPP always names all of one sender's reactions to a message.
+    /// Applies `change` to a sender's reactions to a message. Returns a stanza with the whole set, as XEP-0444 requires.
     async fn change_reactions(
         &self,
         xmpp: &Xmpp,
@@ -181,7 +181,7 @@ impl Service {
         Some(with(message(MessageType::Groupchat, ""), [reactions, store_hint()]))
     }
 
-    /// The homeserver has checked the right to redact, so the author's occupant retracts.
+    /// Converts a redaction. The homeserver has already authorized it, so it is sent as a retraction from the author's occupant.
     async fn redaction(&self, xmpp: &Xmpp, target: &str) -> Option<(Person, Envelope)> {
         let author = self.state.lock().authors.get(target).cloned()?;
         let reacted_to = self.state.lock().reaction_targets.get(target).cloned();

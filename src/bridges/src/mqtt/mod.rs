@@ -1,7 +1,8 @@
-//! MQTT 3.1.1 and 5, as a client with a persistent session.
+//! The MQTT bridge: an MQTT 3.1.1 or 5 client with a persistent session.
 //!
-//! `packet` has the format, and `route` the mapping. This file does the I/O and the acknowledgements: a QoS 1 message is acknowledged
-//! when the XMPP server has confirmed all that it has become, and the bridge's own are repeated until the broker acknowledges them.
+//! `packet` encodes and decodes packets, and `route` maps topics to XMPP. This file does the I/O and the acknowledgements. An incoming QoS
+//! 1 message is acknowledged once the XMPP server has confirmed all resulting stanzas. An outgoing one is retransmitted until the broker
+//! acknowledges it.
 
 mod packet;
 mod route;
@@ -27,11 +28,11 @@ use crate::protocol::Protocol;
 use crate::recent::Recent;
 use crate::xmpp::{Action, ComponentConfig, Event, Events, RoomConfig, Xmpp};
 
-/// The most own messages that wait for the broker's acknowledgement.
+/// The most published messages that may await the broker's acknowledgement.
 const WINDOW: u16 = 20;
-/// The most echoes that are expected at one time.
+/// The most entries in `expected_echoes`.
 const ECHOES_MAX: usize = 10_000;
-/// Published messages have lower packet ids.
+/// The packet id of SUBSCRIBE. Published messages use lower ids.
 const SUBSCRIBE_ID: u16 = u16::MAX;
 const TICK: Duration = Duration::from_secs(KEEP_ALIVE_SECONDS as u64 / 3);
 
@@ -82,13 +83,13 @@ pub(crate) struct Mqtt {
     connect: Vec<u8>,
     status_topic: Option<String>,
     routes: Vec<Route>,
-    /// Whether this process has subscribed, and to which nodes it still must.
+    /// Whether this process has subscribed to its topic filters at the broker.
     has_subscribed: bool,
     nodes_to_subscribe: Vec<usize>,
     /// The bridge's own QoS 1 messages that the broker has not acknowledged.
     unacked: VecDeque<Message>,
     last_id: u16,
-    /// How many copies of its own messages an MQTT 3.1.1 broker will send back.
+    /// By topic and payload hash, how many copies of the bridge's own messages an MQTT 3.1.1 broker will send back.
     echoes: HashMap<(String, Vec<u8>), u32>,
     /// The last payload of each status topic, and of each topic that the bridge has retained.
     statuses: Recent<String, Vec<u8>>,
@@ -99,9 +100,9 @@ pub(crate) struct Mqtt {
 #[derive(Default)]
 struct Session {
     output: Vec<u8>,
-    /// Zero until the broker has accepted the connection.
+    /// The most unacknowledged messages on this connection. Zero until the broker has accepted the connection.
     window: usize,
-    /// Received packet ids, each with the action that must be finished first.
+    /// The received packet ids, each with the number of the XMPP action that must finish before the packet is acknowledged.
     to_acknowledge: VecDeque<(u16, u64)>,
 }
 
@@ -187,7 +188,7 @@ impl Protocol for Mqtt {
                 _ = finished.changed() => {}
                 Some(event) = events.recv(), if self.unacked.len() < session.window => self.on_event(xmpp, event, &mut session).await?,
                 _ = ticks.tick() => {
-                    // While the bridge does not read, it cannot hear the broker.
+                    // Backpressure has paused reading, so silence does not mean that the broker is down.
                     if !has_room() {
                         heard = Instant::now();
                     } else if heard.elapsed() > 4 * TICK {
@@ -278,7 +279,7 @@ impl Mqtt {
 
     fn publish(&mut self, message: &Message, is_repeated: bool, session: &mut Session) -> Result<(), String> {
         if self.version == Version::V3 && self.routes.iter().any(|it| it.takes(&message.topic)) {
-            // A broker that forbids the topic sends nothing back.
+            // A broker that forbids the topic sends no echo, so stale entries must be cleared.
             if self.echoes.len() >= ECHOES_MAX {
                 self.echoes.clear();
             }
@@ -291,7 +292,7 @@ impl Mqtt {
     }
 
     async fn on_event(&mut self, xmpp: &Xmpp, event: Event, session: &mut Session) -> Result<(), String> {
-        // A reply goes to the route that its recipient belongs to.
+        // For a chat message, first try the routes that subscribe to the recipient's topic.
         let is_addressed = |route: &&Route| matches!(&event, Event::Chat { to, .. } if route.takes(to));
         let mut routes = self.routes.iter().filter(is_addressed).chain(&self.routes);
         match (routes.find_map(|it| Some((it.to_mqtt(&event)?, it.is_acknowledged))), event) {

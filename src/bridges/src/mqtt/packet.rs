@@ -1,4 +1,4 @@
-//! MQTT 3.1.1 and 5 behind one interface, and the framing of the input.
+//! Frames, decodes and encodes MQTT 3.1.1 and 5 packets behind one interface.
 
 use bytes::{Buf, BytesMut};
 use mqtt_protocol_core::mqtt::packet::{
@@ -9,14 +9,14 @@ use mqtt_protocol_core::mqtt::result_code::MqttError;
 
 use super::Version;
 
-/// A larger payload is dropped.
+/// The largest accepted payload. A message with a larger one is dropped.
 pub(super) const PAYLOAD_BYTES_MAX: usize = 64 * 1024;
-/// How much of a packet is kept: enough for the longest topic, some properties, and a payload that is too large.
+/// The most bytes of a packet that are parsed: enough for the longest topic, some properties, and detecting an oversized payload.
 const PACKET_BYTES_MAX: usize = 4 * PAYLOAD_BYTES_MAX;
 pub(super) const KEEP_ALIVE_SECONDS: u16 = 30;
-/// How many messages a broker may send unacknowledged. Only MQTT 5 can be told.
+/// How many unacknowledged messages the broker may send. Only MQTT 5 can announce this limit.
 const RECEIVE_MAX: u16 = 2_048;
-/// How long an MQTT 5 broker keeps the session and its messages while the bridge is away.
+/// How long an MQTT 5 broker keeps the session and its messages while the bridge is disconnected.
 const SESSION_SECONDS: u32 = 7 * 24 * 3600;
 
 #[derive(Clone, Debug)]
@@ -29,7 +29,7 @@ pub(super) struct Message {
 }
 
 pub(super) enum Packet {
-    /// The most unacknowledged messages that the broker takes, and whether it has kept the session.
+    /// CONNACK, with the most unacknowledged messages that the broker accepts, and whether it has kept the session.
     Connected {
         window: u16,
         has_session: bool,
@@ -45,7 +45,7 @@ pub(super) enum Packet {
     Other,
 }
 
-/// Runs the same code with `$module` as either version's packets.
+/// Evaluates `$body` with `$module` as an alias for the packet module of `$version`.
 macro_rules! in_version {
     ($version:expr, $module:ident => $body:expr) => {
         match $version {
@@ -97,7 +97,7 @@ impl Version {
         })
     }
 
-    /// With MQTT 5, the broker does not send the bridge's own messages back.
+    /// Encodes SUBSCRIBE. With MQTT 5 it sets No Local, so that the broker does not echo the bridge's own messages.
     pub(super) fn subscribe(self, id: u16, filters: &[(&str, bool)]) -> Result<Vec<u8>, MqttError> {
         let entry = |(filter, is_acknowledged): &(&str, bool)| {
             SubEntry::new(*filter, SubOpts::new().set_qos(qos(*is_acknowledged)).set_nl(self == Version::V5))
@@ -172,7 +172,7 @@ impl Version {
     }
 }
 
-/// The input. Of an oversized packet it keeps the beginning, so that the packet can still be acknowledged.
+/// Splits received bytes into packets. An oversized packet is truncated instead of discarded, so that it can still be acknowledged.
 #[derive(Default)]
 pub(super) struct Input {
     pub(super) bytes: BytesMut,

@@ -1,4 +1,4 @@
-//! The mapping between topics and XMPP.
+//! Maps MQTT topics to XMPP rooms, pubsub nodes, chats and presence.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -51,7 +51,7 @@ pub(super) struct Route {
     pub(super) target: Target,
 }
 
-/// MQTT §4.7.
+/// Whether a topic matches a topic filter (MQTT §4.7).
 fn matches(filter: &str, topic: &str) -> bool {
     let mut levels = topic.split('/');
     if topic.starts_with('$') && filter.starts_with(['+', '#']) {
@@ -68,7 +68,7 @@ fn matches(filter: &str, topic: &str) -> bool {
     levels.next().is_none()
 }
 
-/// Brokers close the connection over a wildcard or a control character in a topic.
+/// Whether a topic is safe to publish to. Brokers close the connection if it contains a wildcard or a control character.
 pub(super) fn is_topic(topic: &str) -> bool {
     let is_refused = |it: char| {
         it.is_control()
@@ -94,7 +94,7 @@ fn readable(payload: &[u8]) -> String {
     text.map_or_else(|| format!("base64:{}", BASE64_STANDARD.encode(payload)), str::to_owned)
 }
 
-/// The presence that a status topic's payload stands for.
+/// Converts a status topic's payload to a presence stanza.
 pub(super) fn presence(payload: &[u8]) -> Envelope {
     let status = readable(payload);
     let is_offline = OFFLINE.iter().any(|it| it.eq_ignore_ascii_case(status.trim()));
@@ -146,7 +146,7 @@ impl Route {
         self.filter.as_ref().is_some_and(|filter| matches(filter, topic))
     }
 
-    /// What a message becomes. A retained one is old, so it is only an item or a presence.
+    /// Converts an MQTT message to XMPP actions. A retained message is old, so it yields only a pubsub item or a presence.
     pub(super) fn to_xmpp(&self, xmpp: &Xmpp, Message { topic, payload, retain, id }: &Message) -> Vec<Action> {
         let to_each = |accounts: &[BareJid], stanza: Envelope| match xmpp.address_of(topic) {
             Some(from) => accounts
@@ -190,11 +190,11 @@ impl Route {
                 )]
             }
         };
-        // Retracting a missing item is an error that lasts.
+        // Retractions do not retry forever, because retracting a missing item always fails.
         actions.into_iter().map(|it: Action| it.insisting(id.is_some() && !payload.is_empty())).collect()
     }
 
-    /// The message that an event becomes, if this route publishes it. It has no packet id yet.
+    /// Converts an XMPP event to an MQTT message, if this route publishes it. The caller assigns the packet id.
     pub(super) fn to_mqtt(&self, event: &Event) -> Option<Message> {
         let publish = |topic: &str, payload, retain| Some(Message { topic: topic.into(), payload, retain, id: None });
         let topic = self.topic.as_deref()?;

@@ -1,4 +1,4 @@
-//! Turns stanzas into events. Nothing here waits, so a slow network never holds up joins and confirmations.
+//! Converts incoming stanzas to events. No handler blocks, so a slow remote network never delays joins and confirmations.
 
 use vesta_client::component::{Message, Presence};
 use vesta_client::stanza;
@@ -11,13 +11,13 @@ use crate::names;
 
 #[derive(Debug)]
 pub(crate) enum Event {
-    /// The connection is new, and foreign people are in no room.
+    /// The component has connected or reconnected, so no remote user is in any room.
     Connected,
-    /// `nick` is empty for the room itself.
+    /// An event in a linked room. `nick` is empty if the room itself is the sender.
     Room { room: BareJid, nick: String, event: RoomEvent },
-    /// A message outside rooms, to the address of the foreign name `to`.
+    /// A message outside rooms, addressed to the remote name `to`.
     Chat { from: Jid, to: String, body: String, stanza: Box<Envelope> },
-    /// A subscription request or a probe, for the address of a foreign name.
+    /// A subscription request or a presence probe, addressed to the remote name `to`.
     Presence { from: BareJid, to: String, kind: PresenceType },
     /// A pubsub item's payload.
     Item { service: Jid, node: String, payload: Element },
@@ -29,7 +29,7 @@ pub(crate) enum RoomEvent {
     Left,
     Subject(String),
     Post(Box<Post>),
-    /// A private message to the foreign person with this id.
+    /// A private message to the remote user whose id is `to`.
     Private {
         to: String,
         body: String,
@@ -41,7 +41,7 @@ fn foreign_name(address: &Jid) -> String {
 }
 
 impl Xmpp {
-    /// Returns the response, if one is needed.
+    /// Converts a message to an event. Returns the stanza to send in response, if any.
     pub(super) fn on_message(&self, Message { from, to, kind, body, stanza }: Message) -> Option<Envelope> {
         let (mut state, room, nick) =
             (self.state.lock(), from.to_bare(), from.resource().unwrap_or_default().to_owned());
@@ -55,7 +55,7 @@ impl Xmpp {
                 self.emit(Event::Room { room, nick, event });
                 return None;
             }
-            // An occupant that an earlier connection has left behind.
+            // If the recipient is a stale occupant from an earlier connection, it leaves the room.
             (MessageType::Groupchat, known, _) => {
                 let is_stale = known.is_none_or(|it| !it.has(&to));
                 return is_stale.then(|| stanza::presence(PresenceType::Unavailable, Some(from)).with_from(to));
@@ -91,7 +91,7 @@ impl Xmpp {
         let (post, room) = (Post::parse(message, address), state.rooms.get_mut(address)?);
         if let Some(subject) = message.child(ns::CLIENT, "subject").map(Element::text).filter(|_| post.body.is_empty())
         {
-            // The first subject comes with the join, and is no change.
+            // The room sends its subject on every join, so the first one is not a change.
             let before = room.subject.replace(subject.clone());
             return (before.is_some_and(|it| it != subject) && !self.is_marked(message))
                 .then_some(RoomEvent::Subject(subject));
@@ -143,7 +143,7 @@ impl Xmpp {
             }
             PresenceType::Unavailable if has_status("110") => return room.seats.remove(to).and(None),
             _ if *to != self.own || self.is_marked(&element) => return None,
-            // Those who are there already come before the bridge's own presence.
+            // The room lists existing occupants before the bridge's own presence, so those do not count as joins.
             PresenceType::Available if room.occupants.insert(nick.into()) && room.seats.contains_key(to) => {
                 RoomEvent::Joined
             }

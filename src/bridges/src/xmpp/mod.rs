@@ -1,7 +1,7 @@
 //! The XMPP side of every bridge.
 //!
-//! A protocol queues [`Action`]s and reads [`Event`]s. Both queues are bounded. Everything that the bridge sends is marked with its
-//! domain, and nothing with that mark becomes an event, so nothing echoes.
+//! A protocol queues [`Action`]s and reads [`Event`]s. Both queues are bounded. The bridge adds a marker element with its domain to the
+//! stanzas that it sends, and ignores incoming stanzas with that marker, which prevents loops.
 //!
 //! | file | subject |
 //! |---|---|
@@ -39,7 +39,7 @@ use crate::recent::Recent;
 use crate::{Status, names, protocol};
 
 pub(crate) const NAMESPACE: &str = "urn:vesta:bridge";
-/// The most events, and the most actions, that wait (P7).
+/// The capacity of the event queue, and of the action queue (P7).
 const QUEUED_MAX: usize = 10_000;
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -68,7 +68,7 @@ struct State {
     rooms: HashMap<BareJid, rooms::Room>,
     /// The errors for the messages of the current batch, by id.
     bounces: HashMap<Box<str>, Option<StanzaError>>,
-    /// The ids of the bridge's own room messages and those that rooms have given them, in both directions.
+    /// Maps the `id` of each room message from the bridge to the stanza id that the room assigned. `own_ids` is the reverse map.
     stanza_ids: Recent<String, String>,
     own_ids: Recent<String, String>,
     /// The number of the last queued action.
@@ -81,7 +81,7 @@ pub(crate) struct Xmpp {
     pub(crate) own: Jid,
     link: Link,
     state: Mutex<State>,
-    /// Counts connections and their ends, so it is odd while there is one.
+    /// Increases on every connect and disconnect. It is odd while the component is connected.
     connection: watch::Sender<u64>,
     events: mpsc::Sender<Event>,
     actions: mpsc::Sender<Action>,
@@ -166,7 +166,7 @@ pub(crate) fn message(kind: MessageType, text: &str) -> Envelope {
 }
 
 impl Xmpp {
-    /// The address that stands for a foreign name, unless that is too long.
+    /// Returns the JID for a name on the other network, or `None` if the name is too long.
     pub(crate) fn address_of(&self, name: &str) -> Option<Jid> {
         Jid::from_parts(Some(&names::escape(name)), self.own.domain(), Some(self.status.protocol)).ok()
     }
@@ -204,7 +204,7 @@ impl Xmpp {
         self.connection.subscribe().wait_for(|count| count % 2 == 1).await.map_or(0, |count| *count)
     }
 
-    /// `false`: the queue is full.
+    /// Queues an event for the protocol. Returns `false`, and drops the event, if the queue is full.
     fn emit(&self, event: Event) -> bool {
         self.events
             .try_send(event)
@@ -220,7 +220,7 @@ impl Xmpp {
             if let Err(error) = self.link.request(IqType::Set, host.clone(), &self.status.report()).await {
                 tracing::debug!(%error, "the server does not take the bridge's report; only Vesta does");
             }
-            // The timeout is the next report's time.
+            // Report again when the problems change, or after the interval.
             let _ = tokio::time::timeout(REPORT_INTERVAL, problems.changed()).await;
         }
     }

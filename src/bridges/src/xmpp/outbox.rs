@@ -1,4 +1,4 @@
-//! Carries out actions in batches, and repeats them until the server has confirmed them.
+//! Sends actions to the XMPP server in batches, and retries them until the server has confirmed them.
 //!
 //! The component protocol has no acknowledgements. A server processes one sender's stanzas to one recipient in order, so the response
 //! to a ping confirms the messages before it, unless they have bounced. Vesta responds once they are stored.
@@ -16,9 +16,9 @@ use super::{Person, Xmpp, new_id};
 
 const BATCH: usize = 512;
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// How often a connected server may refuse an action for a temporary reason.
+/// The most retries of an action that a connected server refuses with a temporary error.
 const ATTEMPTS_MAX: u32 = 10;
-/// The subject of the problem while an action is repeated.
+/// The key of the status problem that is reported while an action is retried.
 const DELIVERY: &str = "delivery to XMPP";
 
 #[derive(Debug)]
@@ -36,7 +36,7 @@ enum Kind {
     Send(Envelope),
 }
 
-/// What confirms an action.
+/// The response that confirms an action.
 enum Proof {
     Nothing,
     Response(BoxFuture<'static, Result<Option<Element>, Error>>),
@@ -56,19 +56,19 @@ impl Action {
         Self::of(Kind::Leave(room.clone(), id.into()))
     }
 
-    /// A message from a person, who joins if needed, or from the bridge itself. Without `to`, it is for the whole room.
+    /// A room message from a remote user, who joins first if needed, or from the bridge itself. Without `to`, it goes to the whole room.
     pub(crate) fn say(room: &BareJid, person: Option<Person>, mut message: Envelope) -> Self {
         message.to.get_or_insert_with(|| room.clone().into());
         Self::of(Kind::Say(room.clone(), person, identified(message)))
     }
 
-    /// Any stanza with both addresses.
+    /// Sends any stanza that already has `from` and `to`.
     pub(crate) fn send(stanza: Envelope) -> Self {
         Self::of(Kind::Send(identified(stanza)))
     }
 
-    /// Makes it wait, and hold up later actions, unless the server refuses the message itself. Otherwise it is given up after a
-    /// lasting error, such as a missing right.
+    /// If set, the action is retried without limit and blocks later actions, unless the server rejects the stanza's content. Otherwise the
+    /// action is dropped after a permanent error, such as a missing permission.
     pub(crate) fn insisting(self, insists: bool) -> Self {
         Self { insists, ..self }
     }
@@ -78,7 +78,7 @@ impl Action {
     }
 }
 
-/// The origin id lets the server recognize a repetition.
+/// Ensures that the stanza has an `id`, and adds it to a message as `origin-id`, so that the server can deduplicate retries.
 fn identified(mut stanza: Envelope) -> Envelope {
     let id = stanza.id.get_or_insert_with(|| new_id().into()).clone();
     if matches!(stanza.kind, StanzaType::Message(_)) && !stanza.kind.is_error() {
@@ -88,7 +88,7 @@ fn identified(mut stanza: Envelope) -> Envelope {
 }
 
 impl Xmpp {
-    /// Queues an action, and returns its number. It waits while the queue is full.
+    /// Queues an action, and returns its sequence number. Waits while the queue is full.
     pub(crate) async fn queue(&self, action: Action) -> u64 {
         let permit = self.actions.reserve().await;
         self.number(permit.ok(), action)
@@ -99,7 +99,7 @@ impl Xmpp {
         self.number(self.actions.try_reserve().ok(), action)
     }
 
-    /// Tells a message's sender that the bridge does not take it.
+    /// Answers a message with a `forbidden` error that contains `text`.
     pub(crate) fn refuse(&self, message: &Envelope, text: &str) {
         if let Some(error) = message.error(&vesta_xmpp::StanzaError::new(Condition::Forbidden).with_text(text)) {
             self.try_queue(Action::send(error));
@@ -130,7 +130,7 @@ impl Xmpp {
         self.link.send_request(iq).await?.await
     }
 
-    /// The number of the last action that is confirmed or given up.
+    /// Watches the sequence number of the last action that was confirmed or dropped.
     pub(crate) fn finished(&self) -> watch::Receiver<u64> {
         self.finished.subscribe()
     }
@@ -154,7 +154,7 @@ impl Xmpp {
         }
     }
 
-    /// Leaves the actions that must be repeated in the batch, and returns the reason if there are any.
+    /// Sends the batch once, and keeps in it only the actions that must be retried. Returns the reason if any remain.
     async fn attempt(&self, batch: &mut Vec<Action>) -> Option<String> {
         let (connection, mut changes) = (self.connected().await, self.connection.subscribe());
         self.state.lock().bounces.clear();

@@ -1,4 +1,4 @@
-//! The parts of a room message that other networks can show.
+//! Extracts the parts of a room message that other networks can show.
 
 use vesta_xmpp::{BareJid, Element, ns};
 
@@ -8,12 +8,12 @@ const FALLBACK: &str = "urn:xmpp:fallback:0";
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Post {
-    /// The sender's id.
+    /// The message's `id` attribute, as set by the sender.
     pub(crate) id: String,
-    /// The room's id, or without one the sender's.
+    /// The stanza id that the room assigned (XEP-0359), or `id` if there is none.
     pub(crate) stanza_id: String,
     pub(crate) body: String,
-    /// The body without the quotation that stands in for a reply.
+    /// The body without the fallback quotation of a reply.
     pub(crate) text: String,
     /// The `id` of the message that it corrects (XEP-0308).
     pub(crate) replaces: Option<String>,
@@ -55,12 +55,12 @@ impl Post {
         }
     }
 
-    /// Whether it is only a chat state, a marker or the like.
+    /// Whether the message has nothing to relay, such as a bare chat state or chat marker.
     pub(super) fn is_empty(&self) -> bool {
         self.body.is_empty() && self.reactions.is_none() && self.retracts.is_none()
     }
 
-    /// Whether a network without reactions and retractions should show it.
+    /// Whether the message is neither a reaction nor a retraction, so a text-only network should show it.
     pub(crate) fn is_text(&self) -> bool {
         self.reactions.is_none() && self.retracts.is_none()
     }

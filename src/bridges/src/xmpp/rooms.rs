@@ -1,4 +1,4 @@
-//! The bridge's occupants in linked rooms: its own, which listens, and one for each foreign person.
+//! Manages the bridge's occupants in linked rooms: its own, which receives the room's messages, and one for each remote user.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
@@ -16,7 +16,7 @@ use super::{Post, Xmpp, new_id};
 use crate::names;
 use crate::recent::Recent;
 
-/// The most foreign people in one room. Each one gets a copy of everything.
+/// The most remote users in one room. The room sends a copy of every stanza to each of them.
 const SEATS_MAX: usize = 500;
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 const REJOIN_INTERVAL: Duration = Duration::from_secs(3);
@@ -40,12 +40,12 @@ impl RoomConfig {
     }
 }
 
-/// Someone on the other network.
+/// A user on the other network.
 #[derive(Clone, Debug)]
 pub(crate) struct Person {
-    /// Their permanent name there, which their address is made of.
+    /// The user's stable id on that network, from which the JID is derived.
     pub(crate) id: String,
-    /// The nickname that they should have.
+    /// The preferred room nickname.
     pub(crate) name: String,
 }
 
@@ -57,10 +57,10 @@ pub(super) struct Room {
     /// The bridge's addresses that are in the room, with their nicknames.
     pub(super) seats: HashMap<Jid, String>,
     joins: HashMap<Jid, oneshot::Sender<Joined>>,
-    /// The nicknames of everyone else.
+    /// The nicknames of the occupants that do not belong to the bridge.
     pub(super) occupants: HashSet<String>,
     pub(super) subject: Option<String>,
-    /// From when history is wanted. `None` before the first join.
+    /// The time from which a rejoin requests history, in milliseconds since 1970. `None` before the first join.
     since: Option<u64>,
     seen: Recent<u64, ()>,
     hasher: RandomState,
@@ -86,7 +86,7 @@ impl Room {
         self.seats.contains_key(address) || self.joins.contains_key(address)
     }
 
-    /// Ends a join. `None`: nobody waits for it.
+    /// Records a join's outcome and passes it to the waiting task. Returns `None` if no task is waiting.
     pub(super) fn joined(&mut self, address: &Jid, outcome: Joined) -> Option<()> {
         if let Ok((nick, _)) = &outcome {
             self.seats.insert(address.clone(), nick.clone());
@@ -94,7 +94,7 @@ impl Room {
         self.joins.remove(address)?.send(outcome).ok()
     }
 
-    /// Returns whether the message is new.
+    /// Records a message for deduplication, and advances `history_since`. Returns whether the message is new.
     pub(super) fn note_message(&mut self, from: &str, post: &Post) -> bool {
         self.since = self.since.max(Some(now().saturating_sub(OVERLAP_MS)));
         self.seen.insert(self.hasher.hash_one((from, &post.stanza_id, &post.body)), ())
@@ -115,7 +115,7 @@ impl Xmpp {
         self.state.lock().rooms.get_mut(room).map(act).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).into())
     }
 
-    /// Whether someone who is not the bridge's has this nickname.
+    /// Whether an occupant that does not belong to the bridge has this nickname.
     pub(crate) fn has_occupant(&self, room: &BareJid, nick: &str) -> bool {
         self.with_room(room, |it| it.occupants.contains(nick)).unwrap_or(false)
     }
@@ -137,13 +137,13 @@ impl Xmpp {
                     .set_problem(room.as_str(), outcome.err().map(|error| format!("cannot join the room: {error}")));
             });
             futures_util::future::join_all(joins).await;
-            // The timeout is the next check's time.
+            // Check again when the connection changes, or after the interval.
             let _ = tokio::time::timeout(REJOIN_INTERVAL, connection.changed()).await;
         }
     }
 
-    /// Brings a person into a room, and returns their address. In a full room they replace someone if they have something to say,
-    /// and otherwise stay outside. `None` stands for the bridge itself.
+    /// Joins a remote user to a room if needed, and returns the user's JID. `None` means the bridge itself. If the room is full, a user
+    /// with a message to send evicts another remote user, and any other user does not join.
     pub(super) async fn seat(&self, room: &BareJid, person: Option<&Person>, speaks: bool) -> Result<Jid, Error> {
         let Some(person) = person else {
             let absent = StanzaError::new(Condition::RecipientUnavailable).with_text("the bridge is not in the room");

@@ -1,4 +1,4 @@
-//! The table `[authentication.ldap]`.
+//! Defines and validates the configuration table `[authentication.ldap]`.
 
 use std::path::PathBuf;
 
@@ -183,7 +183,7 @@ impl Config {
     }
 }
 
-/// People often leave out a filter's outer parentheses.
+/// Adds a filter's outer parentheses if they are missing, because people often omit them.
 pub(super) fn parenthesized(filter: &str) -> String {
     let filter = filter.trim();
     if filter.starts_with('(') { filter.into() } else { format!("({filter})") }

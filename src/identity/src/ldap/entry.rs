@@ -1,4 +1,4 @@
-//! Reads users out of directory entries.
+//! Converts directory entries to users.
 
 use ldap3::SearchEntry;
 use vesta_engine::login::Identity;
@@ -12,7 +12,7 @@ const PASSWORD_STAMPS: [&str; 3] = ["pwdLastSet", "pwdChangedTime", "shadowLastC
 const STATES: [&str; 4] = ["userAccountControl", "accountExpires", "nsAccountLock", "pwdAccountLockedTime"];
 /// The bit ACCOUNTDISABLE of `userAccountControl`.
 const DISABLED: u64 = 2;
-/// From 1601, where Windows' clock begins, to 1970.
+/// The seconds from the Windows epoch (1601) to the Unix epoch (1970).
 const WINDOWS_EPOCH_SECONDS: u64 = 11_644_473_600;
 
 /// A user in the directory.
@@ -26,7 +26,7 @@ pub struct User {
     pub is_disabled: bool,
 }
 
-/// An attribute's values. Servers spell its name in their own letter case.
+/// Returns an attribute's values. The name is matched case-insensitively, because servers differ in its letter case.
 pub(super) fn values<'a>(entry: &'a SearchEntry, attribute: &str) -> &'a [String] {
     entry.attrs.iter().find(|(name, _)| name.eq_ignore_ascii_case(attribute)).map_or(&[], |(_, values)| values)
 }
@@ -35,7 +35,7 @@ fn first<'a>(entry: &'a SearchEntry, attribute: &str) -> Option<&'a str> {
     values(entry, attribute).first().map(String::as_str)
 }
 
-/// A lockout after failed guesses does not count, or a stranger could end anyone's sessions.
+/// Whether the entry is disabled or expired. A lockout after failed logins does not count, or an attacker could end anyone's sessions.
 fn is_disabled(entry: &SearchEntry) -> bool {
     let number = |attribute| first(entry, attribute).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
     let now = jsonwebtoken::get_current_timestamp() + WINDOWS_EPOCH_SECONDS;
@@ -53,7 +53,7 @@ impl Ldap {
         profile.cloned().chain(PASSWORD_STAMPS.into_iter().chain(STATES).map(Into::into)).collect()
     }
 
-    /// The account that a value of the user name attribute stands for.
+    /// Converts a value of the user name attribute to the account's JID.
     pub(super) fn account_of(&self, value: &str) -> Option<BareJid> {
         let (name, suffix) = value.split_at_checked(value.len().checked_sub(self.suffix.len())?)?;
         account_named(name, &self.host).filter(|_| suffix.eq_ignore_ascii_case(&self.suffix))

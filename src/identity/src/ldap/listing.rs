@@ -14,12 +14,12 @@ use super::{Ldap, User};
 /// The most entries of one listing (P7).
 const ENTRIES_MAX: usize = 1_000_000;
 
-/// The directory's content.
+/// The users and groups that were read from the directory.
 #[derive(Debug, Default)]
 pub struct Listing {
     /// The users who may log in.
     pub users: BTreeMap<BareJid, User>,
-    /// Entries that are disabled, have no valid user name, or share one.
+    /// The number of entries that are disabled, have no valid user name, or share a name with another entry.
     pub skipped: usize,
     /// The names of disabled entries.
     pub disabled: BTreeSet<BareJid>,
@@ -31,9 +31,9 @@ pub struct Listing {
 #[derive(Debug)]
 struct Group {
     name: String,
-    /// Normalized DNs.
+    /// The normalized DNs of the member users and nested groups.
     members: Vec<String>,
-    /// From `memberUid`.
+    /// The accounts that the `memberUid` attribute lists.
     accounts: Vec<BareJid>,
 }
 
