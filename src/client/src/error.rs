@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use vesta_xmpp::management::TooMany;
+use vesta_xmpp::management::HandledCountTooHigh;
 use vesta_xmpp::negotiation::initiating::Failure;
 use vesta_xmpp::payload::PayloadError;
 use vesta_xmpp::scan::ScanError;
@@ -48,7 +48,7 @@ pub enum Error {
     Scan(#[from] ScanError),
     /// The server acknowledged more stanzas than were sent (XEP-0198 §4).
     #[error(transparent)]
-    Miscounted(#[from] TooMany),
+    Miscounted(#[from] HandledCountTooHigh),
     /// The server keeps sending requests without acknowledging the responses.
     #[error("the server acknowledges nothing")]
     Unacknowledged,

@@ -13,7 +13,7 @@
 
 use std::collections::VecDeque;
 
-use vesta_xmpp::management::{Command, Counters, Failed, Notice, TooMany};
+use vesta_xmpp::management::{Command, Counters, Failed, Notice, HandledCountTooHigh};
 use vesta_xmpp::negotiation::initiating::Resumption;
 use vesta_xmpp::{Element, Envelope, StanzaType};
 
@@ -64,7 +64,7 @@ pub(crate) enum Output {
         resent: Vec<Envelope>,
     },
     /// End the stream with an error.
-    Fail(TooMany),
+    Fail(HandledCountTooHigh),
 }
 
 /// The client requests an ack after this many stanzas, even if it has more to send.

@@ -179,7 +179,7 @@ impl Stream {
 
     /// Creates a stream over any transport, such as one end of a pipe.
     pub fn over(transport: impl Transport + 'static, config: &Config) -> Self {
-        let limits = Limits { stanza_bytes: config.stanza_bytes_max, ..Limits::PASSED_ON };
+        let limits = Limits { stanza_bytes: config.stanza_bytes_max, ..Limits::REPARSE };
         Self {
             transport: Box::new(transport),
             input: Input::new(limits),
@@ -215,7 +215,7 @@ impl Stream {
             mechanisms: config.mechanisms.clone(),
         })
         .resuming(resumption)
-        .knowing(config.known.salted(&config.password))
+        .with_salted_password(config.known.salted(&config.password))
         .with_options(options);
         let outcome = self.run(&mut machine, config).await;
         config.known.keep_salted(&config.password, machine.salted());

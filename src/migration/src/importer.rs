@@ -361,7 +361,7 @@ pub(crate) fn entry(
         return Err("not a message".into());
     }
     let is_old_server = |by: &Jid| by.bare_str() == owner.as_str() || by.as_str() == owner.domain();
-    message.take_out_impersonations(is_old_server).map_err(|error| format!("invalid XML: {error}"))?;
+    message.strip_impersonations(is_old_server).map_err(|error| format!("invalid XML: {error}"))?;
     // A stanza without an address is from or to the account itself.
     let is_sent = message.from.as_ref().is_none_or(|from| from.bare_str() == owner.as_str());
     let other = if is_sent && list != List::Offline { &message.to } else { &message.from };

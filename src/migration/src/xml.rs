@@ -25,7 +25,7 @@ fn scan(bytes: &[u8]) -> Result<Envelope, Reason> {
     if bytes.len() > ELEMENT_BYTES_MAX {
         return Err("larger than 1 MiB".into());
     }
-    Envelope::read_alone(bytes).map_err(|error| format!("invalid XML: {error}"))
+    Envelope::read_standalone(bytes).map_err(|error| format!("invalid XML: {error}"))
 }
 
 /// Checks an element that will be a stanza's payload.
@@ -68,7 +68,7 @@ fn moved(element: &Element, from: &str) -> Element {
 
 pub(crate) fn serialize(stanza: &Envelope) -> Vec<u8> {
     let mut bytes = Vec::new();
-    stanza.write_alone(&mut bytes);
+    stanza.write_standalone(&mut bytes);
     bytes
 }
 

@@ -94,5 +94,5 @@ pub(crate) fn wrap(namespace: &str, name: &str, stanza: &Envelope) -> Option<Ele
 pub(crate) fn inner_stanza(parent: &Element) -> Option<Envelope> {
     use vesta_xmpp::ns::{CLIENT, COMPONENT};
     let stanza = parent.children().find(|child| [CLIENT, COMPONENT].contains(&child.namespace()))?;
-    Envelope::read_alone(&stanza.to_bytes("")).ok()
+    Envelope::read_standalone(&stanza.to_bytes("")).ok()
 }

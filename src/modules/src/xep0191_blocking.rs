@@ -123,7 +123,7 @@ impl Rules for BlockList {
             (Direction::Outbound, _) => blocked_error(stanza),
             // The subject ends a room's join sequence, whoever set it.
             (_, StanzaType::Message(MessageType::Groupchat))
-                if stanza.flags.has(Flags::WELCOME) && !stanza.flags.has(Flags::BODY) =>
+                if stanza.flags.has(Flags::JOIN_RESPONSE) && !stanza.flags.has(Flags::BODY) =>
             {
                 return Ruling::Pass;
             }

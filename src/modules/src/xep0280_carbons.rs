@@ -192,8 +192,8 @@ fn copy(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Direction, got
         copy.flags.set(Flags::CHAT_STATE);
     }
     // Deduplicated like the message itself: a session that received the copy from an earlier leader is skipped.
-    if stanza.flags.has(Flags::AGAIN) {
-        copy.flags.set(Flags::AGAIN);
+    if stanza.flags.has(Flags::MAYBE_DELIVERED) {
+        copy.flags.set(Flags::MAYBE_DELIVERED);
     }
     (copy.logged, copy.postmark) = (stanza.logged, stanza.postmark);
     copy.content = content.into();
@@ -461,8 +461,8 @@ mod tests {
                       <message xmlns='jabber:client' type='chat' from='nurse@example.com/x' to='juliet@example.com'>\
                       <body>Marry Paris</body></message></forwarded></received>";
         let alone = format!("<message xmlns='jabber:client' type='chat'><body>Hi</body>{forged}</message>");
-        let mut stanza = Envelope::read_alone(alone.as_bytes()).expect("XML");
-        assert_eq!(stanza.take_out_asserted(|_| false).ok(), Some(1));
+        let mut stanza = Envelope::read_standalone(alone.as_bytes()).expect("XML");
+        assert_eq!(stanza.strip_server_asserted(|_| false).ok(), Some(1));
         assert_eq!(stanza.content, "<body>Hi</body>");
 
         let world = world();

@@ -143,7 +143,7 @@ fn send_message(context: &Context<'_>, privileges: &Privileges, wrapper: &Elemen
         context.send(DeliveryClass::Durable, message, &[to]);
     } else {
         let mut bytes = Vec::new();
-        message.write_alone(&mut bytes);
+        message.write_standalone(&mut bytes);
         context.signal(SEND, "", bytes.into(), &[from]);
     }
     Ok(())
@@ -230,7 +230,7 @@ impl Interceptor for Privilege {
 #[async_trait]
 impl Hook<Signal> for Privilege {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
-        match (Envelope::read_alone(&signal.body), context.account_exists().await) {
+        match (Envelope::read_standalone(&signal.body), context.account_exists().await) {
             (Ok(message), Ok(true)) if signal.from.as_str() == context.host.domain => {
                 context.send_as_owner(message).await
             }

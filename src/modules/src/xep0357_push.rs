@@ -285,7 +285,7 @@ fn is_important(context: &Context<'_>, stanza: &Envelope) -> bool {
         // Excludes a room's history and the echo of the user's own messages.
         StanzaType::Message(MessageType::Groupchat) => {
             has_content
-                && !flags.has(Flags::WELCOME)
+                && !flags.has(Flags::JOIN_RESPONSE)
                 && !context.sessions().iter().any(|session| session.directed.contains(from))
         }
         StanzaType::Message(MessageType::Chat | MessageType::Normal) => has_content && !flags.has(Flags::COPY),

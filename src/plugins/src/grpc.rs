@@ -60,7 +60,7 @@ fn describe(status: &Status) -> String {
 
 fn to_proto(stanza: &Envelope) -> proto::Stanza {
     let mut xml = Vec::new();
-    stanza.write_alone(&mut xml);
+    stanza.write_standalone(&mut xml);
     let texts = stanza.to_element().as_ref().map(texts).unwrap_or_default();
     proto::Stanza {
         normalized_texts: texts.iter().map(|text| normalized(text).into()).collect(),
@@ -88,8 +88,8 @@ fn stanza_error(error: proto::Error) -> Result<StanzaError, String> {
 /// Parses a stanza from a plug-in, which may omit the namespace `jabber:client`.
 fn parse_stanza(xml: &str) -> Result<Envelope, String> {
     let (name, rest) = xml.trim().split_at(xml.trim().find([' ', '\t', '\r', '\n', '/', '>']).unwrap_or(0));
-    Envelope::read_alone(format!("{name} xmlns='{}'{rest}", vesta_xmpp::ns::CLIENT).as_bytes())
-        .or_else(|_| Envelope::read_alone(xml.as_bytes()))
+    Envelope::read_standalone(format!("{name} xmlns='{}'{rest}", vesta_xmpp::ns::CLIENT).as_bytes())
+        .or_else(|_| Envelope::read_standalone(xml.as_bytes()))
         .map_err(|error| format!("the plug-in's stanza is invalid: {error}"))
 }
 

@@ -30,11 +30,11 @@ pub(crate) fn with_content(stanza: &Envelope, replacement: &Element) -> Result<E
     let start =
         Envelope { id: Some("new".into()), attributes: stanza.attributes.clone(), ..Envelope::new(stanza.kind) };
     let root = start.to_element().map_err(|error| error.to_string())?;
-    let scanned = Envelope::read_alone(&root.with_children(replacement.children().cloned()).to_bytes(""));
+    let scanned = Envelope::read_standalone(&root.with_children(replacement.children().cloned()).to_bytes(""));
     let Envelope { attributes, content, payload, mut flags, .. } =
         scanned.map_err(|error| format!("the new stanza is invalid: {error}"))?;
-    if stanza.flags.has(Flags::REPEATED) {
-        flags.set(Flags::REPEATED);
+    if stanza.flags.has(Flags::MAYBE_APPLIED) {
+        flags.set(Flags::MAYBE_APPLIED);
     }
     Ok(Envelope { attributes, content, payload, flags, ..stanza.clone() })
 }

@@ -146,7 +146,7 @@ mod tests {
         };
         let xml = "<message xmlns='jabber:client' id='1' to='a@b'><body>PLAGUE</body><body xml:lang='de'>&#112;lague!</body>\
                    <html xmlns='http://jabber.org/protocol/xhtml-im'>plague</html><x xmlns='urn:x'/></message>";
-        let (rule, stanza) = (CompiledRule::new(&rule).unwrap(), Envelope::read_alone(xml.as_bytes()).unwrap());
+        let (rule, stanza) = (CompiledRule::new(&rule).unwrap(), Envelope::read_standalone(xml.as_bytes()).unwrap());
         assert!(rule.matches(&stanza, &Hub::default()));
         let Decision::Pass(masked) = rule.apply(stanza.into(), 1_000) else { panic!("stopped") };
         let content = String::from_utf8_lossy(&masked.content).replace('"', "'");
@@ -159,7 +159,7 @@ mod tests {
         let (pattern, text) = (Some(r"\d([ -]*\d){15}".into()), Some("[card]".into()));
         let rule = CompiledRule::new(&Rule { action: Action::Mask, pattern, text, ..Rule::default() }).unwrap();
         let stanza =
-            Envelope::read_alone(format!("<message xmlns='jabber:client'>{children}</message>").as_bytes()).unwrap();
+            Envelope::read_standalone(format!("<message xmlns='jabber:client'>{children}</message>").as_bytes()).unwrap();
         rule.matched_text(&stanza)?;
         let Decision::Pass(masked) = rule.apply(stanza.into(), 1_000) else { panic!("stopped") };
         Some(String::from_utf8_lossy(&masked.content).into())

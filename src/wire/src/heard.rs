@@ -69,10 +69,10 @@ impl Entries {
 
     /// Records a stanza as received.
     pub fn hear(&mut self, stanza: &Envelope) {
-        if let Some(postmark) = stanza.unlogged() {
+        if let Some(postmark) = stanza.unstored_dedup_key() {
             return self.0.get_or_insert_default().unlogged.note(postmark);
         }
-        let id = stanza.logged_by_account();
+        let id = stanza.account_stored_id();
         self.note(id);
         if stanza.flags.has(Flags::DELAY) {
             self.note_waited(id);
@@ -185,7 +185,7 @@ impl Heard {
     /// the earlier high-water mark, because a recreated room may start with lower ids. If that stanza may be a retransmission, the mark is
     /// kept, because more messages may have arrived since.
     pub fn hear(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
-        if stanza.flags.has(Flags::COPY) && !stanza.flags.has(Flags::AGAIN) {
+        if stanza.flags.has(Flags::COPY) && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
             self.0.retain(|it| it.source != entry.source);
         }
         self.note(entry);

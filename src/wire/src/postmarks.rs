@@ -10,7 +10,7 @@
 
 use std::collections::VecDeque;
 
-use vesta_xmpp::Postmark;
+use vesta_xmpp::DedupKey;
 
 /// The size of each sender's deduplication window, in stanzas, ending at its newest message.
 pub const SPAN: u64 = 256;
@@ -42,7 +42,7 @@ impl Postmarks {
     pub const NONE: Self = Self { senders: Vec::new(), origins: VecDeque::new() };
 
     /// Records a message as received.
-    pub fn note(&mut self, Postmark { sender, sequence, origin }: Postmark) {
+    pub fn note(&mut self, DedupKey { sender, sequence, origin }: DedupKey) {
         let known = self.senders.iter().rposition(|it| it.sender == sender).map(|at| self.senders.remove(at));
         let mut of_sender = known.unwrap_or(OfSender { sender, newest: sequence, ..OfSender::default() });
         of_sender.note(sequence);
@@ -65,13 +65,13 @@ impl Postmarks {
     }
 
     /// Whether a message is recorded as received.
-    pub fn has(&self, Postmark { sender, sequence, origin }: Postmark) -> bool {
+    pub fn has(&self, DedupKey { sender, sequence, origin }: DedupKey) -> bool {
         let of_sender = self.senders.iter().rfind(|it| it.sender == sender);
         of_sender.is_some_and(|it| it.has(sequence)) || (origin != 0 && self.origins.contains(&origin))
     }
 
     /// Removes the record of a message that did not arrive after all.
-    pub fn forget(&mut self, Postmark { sender, sequence, origin }: Postmark) {
+    pub fn forget(&mut self, DedupKey { sender, sequence, origin }: DedupKey) {
         if let Some(of_sender) = self.senders.iter_mut().find(|it| it.sender == sender && it.spans(sequence)) {
             of_sender.clear(sequence);
         }
@@ -82,14 +82,14 @@ impl Postmarks {
     pub fn join(&mut self, later: Self) {
         for it in later.senders {
             let come = (it.newest.saturating_sub(SPAN)..=it.newest).filter(|sequence| it.has(*sequence));
-            come.for_each(|sequence| self.note(Postmark { sender: it.sender, sequence, origin: 0 }));
+            come.for_each(|sequence| self.note(DedupKey { sender: it.sender, sequence, origin: 0 }));
         }
         later.origins.into_iter().for_each(|origin| self.note_origin(origin));
     }
 }
 
-impl FromIterator<Postmark> for Postmarks {
-    fn from_iter<I: IntoIterator<Item = Postmark>>(come: I) -> Self {
+impl FromIterator<DedupKey> for Postmarks {
+    fn from_iter<I: IntoIterator<Item = DedupKey>>(come: I) -> Self {
         let mut postmarks = Self::NONE;
         come.into_iter().for_each(|postmark| postmarks.note(postmark));
         postmarks
@@ -134,8 +134,8 @@ mod tests {
 
     use super::*;
 
-    fn from(sender: u64, sequence: u64) -> Postmark {
-        Postmark { sender, sequence, origin: 0 }
+    fn from(sender: u64, sequence: u64) -> DedupKey {
+        DedupKey { sender, sequence, origin: 0 }
     }
 
     proptest! {
@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn recent_origin_ids_are_deduplicated_across_sessions() {
-        let called = |sender, origin| Postmark { origin, ..from(sender, origin) };
+        let called = |sender, origin| DedupKey { origin, ..from(sender, origin) };
         let mut postmarks: Postmarks = (1..=ORIGINS_MAX as u64 + 1).map(|origin| called(7, origin)).collect();
         postmarks.forget(called(7, 3));
         assert_eq!([1, 2, 3].map(|origin| postmarks.has(called(8, origin))), [false, true, false]);

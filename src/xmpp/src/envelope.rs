@@ -197,19 +197,19 @@ impl Flags {
     pub const MUC_USER: Flags = Flags(1 << 16);
     /// An earlier leader of the recipient's shard may have delivered the stanza, so sessions that already have it are skipped
     /// ([`Envelope::logged`]). Set by servers, never by the scanner.
-    pub const AGAIN: Flags = Flags(1 << 17);
+    pub const MAYBE_DELIVERED: Flags = Flags(1 << 17);
     /// A copy for one session (a carbon, a page of an archive, a room's subject for a joining occupant). It can be dropped if that session
     /// has ended. Set by servers, never by the scanner.
     pub const COPY: Flags = Flags(1 << 18);
     /// An earlier leader may have stored the stanza's change without sending the notifications, so they must be sent even if nothing
     /// changes now. Set by servers, never by the scanner.
-    pub const REPEATED: Flags = Flags(1 << 19);
+    pub const MAYBE_APPLIED: Flags = Flags(1 << 19);
     /// Part of a room's response to a join (XEP-0045 §7.1). A client waits for the whole response, in order, so duplicate or late delivery
     /// is preferred to partial delivery. Set by servers, never by the scanner.
-    pub const WELCOME: Flags = Flags(1 << 20);
+    pub const JOIN_RESPONSE: Flags = Flags(1 << 20);
     /// A partitioned leader held the message, and newer messages from its sender may have arrived since. It is too late to deliver it. Set
     /// by servers, never by the scanner.
-    pub const OVERTAKEN: Flags = Flags(1 << 21);
+    pub const REORDERED: Flags = Flags(1 << 21);
     /// Part of a burst that the client cannot be expected to read at once, such as a large group's presence. Set by servers.
     pub const BULK: Flags = Flags(1 << 22);
     /// The `to` attribute is written as the recipient's bare JID. Set by servers on a stanza without `to`.
@@ -217,9 +217,9 @@ impl Flags {
 
     /// Whether a message carries a chat state and no other significant content.
     pub fn is_chat_state_alone(self) -> bool {
-        const SUBSTANCE: [Flags; 6] =
+        const SIGNIFICANT_CONTENT: [Flags; 6] =
             [Flags::BODY, Flags::SUBJECT, Flags::RECEIPT, Flags::MARKER, Flags::OTHER, Flags::STORE];
-        self.has(Flags::CHAT_STATE) && !SUBSTANCE.into_iter().any(|flag| self.has(flag))
+        self.has(Flags::CHAT_STATE) && !SIGNIFICANT_CONTENT.into_iter().any(|flag| self.has(flag))
     }
 
     /// Whether all of `flags` are set.
@@ -270,7 +270,7 @@ impl Name {
 /// The deduplication key of a message or a request, assigned where it entered the cluster. It identifies the stanza everywhere, even if
 /// the stanza is not stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Postmark {
+pub struct DedupKey {
     /// A number that uniquely identifies the sending session.
     pub sender: u64,
     /// The stanza's position among all that the session has sent, from 1. 0 means that the stanza has no deduplication key.
@@ -279,7 +279,7 @@ pub struct Postmark {
     pub origin: u64,
 }
 
-impl Postmark {
+impl DedupKey {
     /// Whether both keys identify the same message.
     pub fn matches(self, other: Self) -> bool {
         (self.sender, self.sequence) == (other.sender, other.sequence)
@@ -308,7 +308,7 @@ pub struct Envelope {
     /// Ids only grow and entries arrive in order, so the highest id identifies all entries that a session has received from a store.
     pub logged: u64,
     /// The deduplication key. Set by servers, never by the scanner. See [`Envelope::unstored_dedup_key`].
-    pub postmark: Postmark,
+    pub postmark: DedupKey,
     /// Other attributes of the start tag as written, each with a space before it: prefix declarations that the content
     /// needs, attributes in foreign namespaces. Mostly empty.
     pub attributes: Bytes,
@@ -328,7 +328,7 @@ impl Envelope {
             payload: None,
             flags: Flags::default(),
             logged: 0,
-            postmark: Postmark::default(),
+            postmark: DedupKey::default(),
             attributes: Bytes::new(),
             content: Bytes::new(),
         }
@@ -360,21 +360,21 @@ impl Envelope {
     }
 
     /// The deduplication key of a message that is not stored, if it has one. A [copy](Flags::COPY) gets a different key from the original.
-    pub fn unlogged(&self) -> Option<Postmark> {
-        let Postmark { sender, sequence, origin } = self.postmark;
+    pub fn unstored_dedup_key(&self) -> Option<DedupKey> {
+        let DedupKey { sender, sequence, origin } = self.postmark;
         (self.logged == 0 && sequence > 0).then(|| match self.flags.has(Flags::COPY) {
-            true => Postmark { sender: !sender, sequence, origin: origin.wrapping_neg() },
+            true => DedupKey { sender: !sender, sequence, origin: origin.wrapping_neg() },
             false => self.postmark,
         })
     }
 
     /// Whether a retransmission of the stanza can be deduplicated for a session that already has it.
-    pub fn is_recognisable(&self) -> bool {
+    pub fn can_be_deduplicated(&self) -> bool {
         self.logged > 0 || self.postmark.sequence > 0
     }
 
     /// Whether the stanza reports its sender's current state and is superseded by the next of its kind: presence or a chat state.
-    pub fn is_fleeting(&self) -> bool {
+    pub fn is_ephemeral(&self) -> bool {
         match self.kind {
             StanzaType::Presence(kind) => matches!(kind, PresenceType::Available | PresenceType::Unavailable),
             StanzaType::Message(kind) => kind != MessageType::Error && self.flags.is_chat_state_alone(),
@@ -409,7 +409,7 @@ impl Envelope {
             content.extend_from_slice(&self.content);
             answer.attributes = self.attributes.clone();
             answer.payload = self.payload.clone();
-            answer.flags = self.flags.without(Flags::AGAIN | Flags::COPY | Flags::WELCOME | Flags::OVERTAKEN);
+            answer.flags = self.flags.without(Flags::MAYBE_DELIVERED | Flags::COPY | Flags::JOIN_RESPONSE | Flags::REORDERED);
         }
         error.write(&mut content);
         answer.content = content.into();
@@ -430,15 +430,15 @@ impl Envelope {
     /// Appends the stanza as XML, addressed to `to` (or to [`Envelope::to`] where `None`). The default namespace is
     /// inherited from the stream's header.
     pub fn write(&self, out: &mut Vec<u8>, to: Option<&str>) {
-        self.write_start(out, to, None);
+        self.write_xml(out, to, None);
     }
 
     /// Appends the stanza as standalone XML, with its namespace declared. Used for storage and for payloads that carry whole stanzas.
-    pub fn write_alone(&self, out: &mut Vec<u8>) {
-        self.write_start(out, None, Some(ns::CLIENT));
+    pub fn write_standalone(&self, out: &mut Vec<u8>) {
+        self.write_xml(out, None, Some(ns::CLIENT));
     }
 
-    fn write_start(&self, out: &mut Vec<u8>, to: Option<&str>, namespace: Option<&str>) {
+    fn write_xml(&self, out: &mut Vec<u8>, to: Option<&str>, namespace: Option<&str>) {
         // Allocate once instead of growing repeatedly.
         out.reserve(self.weight());
         let element = self.kind.element().as_bytes();
@@ -488,7 +488,7 @@ impl Envelope {
     /// Only for bytes that the scanner has not accepted.
     pub fn to_element(&self) -> Result<Element, ElementError> {
         let mut bytes = Vec::with_capacity(self.content.len() + 256);
-        self.write_alone(&mut bytes);
+        self.write_standalone(&mut bytes);
         Element::parse(&bytes)
     }
 
@@ -517,7 +517,7 @@ impl Envelope {
     }
 
     /// The stanza's id in the message store of the receiving session's account. 0 if it is not stored, or is stored by a room.
-    pub fn logged_by_account(&self) -> u64 {
+    pub fn account_stored_id(&self) -> u64 {
         if self.kind == StanzaType::Message(MessageType::Groupchat) { 0 } else { self.logged }
     }
 
@@ -525,8 +525,8 @@ impl Envelope {
     pub fn size(&self) -> usize {
         self.content.len()
             + self.attributes.len()
-            + written_size(self.id.as_deref())
-            + written_size(self.lang.as_deref())
+            + escaped_size(self.id.as_deref())
+            + escaped_size(self.lang.as_deref())
     }
 
     /// The number of bytes that the stanza counts for in queues.
@@ -538,11 +538,11 @@ impl Envelope {
 }
 
 /// An attribute value's size after escaping, where each escaped character takes up to 6 bytes. Short values are counted unescaped.
-fn written_size(value: Option<&str>) -> usize {
-    const SEARCHED_FROM_BYTES: usize = 128;
+fn escaped_size(value: Option<&str>) -> usize {
+    const SCANNED_BYTES_MIN: usize = 128;
     let is_escaped = |byte: &u8| *byte < b' ' || b"&<>'\"".contains(byte);
     match value.unwrap_or_default() {
-        short if short.len() < SEARCHED_FROM_BYTES => short.len(),
+        short if short.len() < SCANNED_BYTES_MIN => short.len(),
         long => long.len() + 5 * long.bytes().filter(is_escaped).count(),
     }
 }

@@ -64,7 +64,7 @@ pub mod stream_error;
 mod text;
 
 pub use element::Element;
-pub use envelope::{Envelope, Flags, IqType, MessageType, Postmark, PresenceType, StanzaType};
+pub use envelope::{Envelope, Flags, IqType, MessageType, DedupKey, PresenceType, StanzaType};
 pub use jid::{BareJid, FullJid, Jid, JidError};
 pub use secret::Secret;
 pub use stanza_error::StanzaError;

@@ -137,7 +137,7 @@ pub fn write_answer(out: &mut Vec<u8>, handled: u32) {
 /// The client acked more stanzas than were sent (§4), which ends its stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the peer acknowledged {handled} stanzas, of {sent} sent")]
-pub struct TooMany {
+pub struct HandledCountTooHigh {
     /// The client's count, modulo 2³².
     pub handled: u32,
     /// How many stanzas were sent, modulo 2³².
@@ -155,11 +155,11 @@ pub enum Refusal {
         handled: Option<u32>,
     },
     /// The client acked more stanzas than were sent, which ends its new stream.
-    TooMany(TooMany),
+    TooMany(HandledCountTooHigh),
 }
 
-impl From<TooMany> for StreamError {
-    fn from(TooMany { handled, sent }: TooMany) -> Self {
+impl From<HandledCountTooHigh> for StreamError {
+    fn from(HandledCountTooHigh { handled, sent }: HandledCountTooHigh) -> Self {
         let text = format!("You acknowledged {handled} stanzas, but only {sent} were sent.");
         let detail = Element::new(ns::STREAM_MANAGEMENT, "handled-count-too-high")
             .with("h", handled.to_string())
@@ -206,16 +206,16 @@ impl Counters {
     ///
     /// # Errors
     /// The count exceeds the number of stanzas sent.
-    pub fn acknowledge(&mut self, handled: u32, sent: u64) -> Result<bool, TooMany> {
+    pub fn acknowledge(&mut self, handled: u32, sent: u64) -> Result<bool, HandledCountTooHigh> {
         let known = wrap(self.acknowledged - self.sent_before);
-        let news = u64::from(handled.wrapping_sub(known));
-        if news <= sent.saturating_sub(self.acknowledged) {
-            self.acknowledged += news;
-            return Ok(news > 0);
+        let newly_acked = u64::from(handled.wrapping_sub(known));
+        if newly_acked <= sent.saturating_sub(self.acknowledged) {
+            self.acknowledged += newly_acked;
+            return Ok(newly_acked > 0);
         }
         let is_older = known.wrapping_sub(handled) <= u32::MAX / 2
             && u64::from(known.wrapping_sub(handled)) <= self.acknowledged - self.sent_before;
-        if is_older { Ok(false) } else { Err(TooMany { handled, sent: wrap(sent - self.sent_before) }) }
+        if is_older { Ok(false) } else { Err(HandledCountTooHigh { handled, sent: wrap(sent - self.sent_before) }) }
     }
 }
 
@@ -275,13 +275,13 @@ mod tests {
         assert_eq!(counters.acknowledge(3, 4), Ok(true));
         assert_eq!(counters.acknowledge(3, 4), Ok(false));
         assert_eq!(counters.acknowledge(1, 4), Ok(false));
-        assert_eq!(counters.acknowledge(5, 4), Err(TooMany { handled: 5, sent: 4 }));
-        assert_eq!(counters.acknowledge(u32::MAX, 4), Err(TooMany { handled: u32::MAX, sent: 4 }));
+        assert_eq!(counters.acknowledge(5, 4), Err(HandledCountTooHigh { handled: 5, sent: 4 }));
+        assert_eq!(counters.acknowledge(u32::MAX, 4), Err(HandledCountTooHigh { handled: u32::MAX, sent: 4 }));
         assert_eq!(counters.acknowledged(), 3);
     }
 
     #[test]
-    fn counts_go_round() {
+    fn counters_wrap_around() {
         let far = u64::from(u32::MAX) + 2;
         let mut counters = Counters { received_before: 0, sent_before: 0, acknowledged: far - 3 };
         assert_eq!(counters.handled(far), 1);
@@ -293,7 +293,7 @@ mod tests {
     #[test]
     fn handled_count_too_high_error_includes_both_counts() {
         let mut out = Vec::new();
-        StreamError::from(TooMany { handled: 10, sent: 8 }).write(&mut out);
+        StreamError::from(HandledCountTooHigh { handled: 10, sent: 8 }).write(&mut out);
         let written = String::from_utf8(out).expect("UTF-8");
         assert!(written.contains("<handled-count-too-high xmlns='urn:xmpp:sm:3' h='10' send-count='8'/>"), "{written}");
     }

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use vesta_xmpp::{Element, escape_into};
 
 /// The fragments from which hostile input is generated.
-const PIECES: &[&str] = &[
+const FRAGMENTS: &[&str] = &[
     "<",
     ">",
     "</",
@@ -73,9 +73,9 @@ const PIECES: &[&str] = &[
 ];
 
 /// Generates input from [`FRAGMENTS`] and random bytes.
-fn hostile() -> impl Strategy<Value = Vec<u8>> {
+fn hostile_input() -> impl Strategy<Value = Vec<u8>> {
     let piece = prop_oneof![
-        12 => proptest::sample::select(PIECES).prop_map(|piece| piece.as_bytes().to_vec()),
+        12 => proptest::sample::select(FRAGMENTS).prop_map(|piece| piece.as_bytes().to_vec()),
         1 => any::<u8>().prop_map(|byte| vec![byte]),
     ];
     proptest::collection::vec(piece, 0..24).prop_map(|pieces| pieces.concat())
@@ -127,12 +127,12 @@ fn well_formed() -> impl Strategy<Value = Vec<u8>> {
 fn damaged(bytes: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {
     let damage = (any::<prop::sample::Index>(), 0..3u8, any::<u8>());
     (bytes, proptest::collection::vec(damage, 0..4)).prop_map(|(mut bytes, damages)| {
-        for (at, how, byte) in damages {
+        for (at, operation, byte) in damages {
             if bytes.is_empty() {
                 break;
             }
             let at = at.index(bytes.len());
-            match how {
+            match operation {
                 0 => drop(bytes.remove(at)),
                 1 => bytes.insert(at, bytes[at]),
                 _ => bytes[at] = byte,
@@ -150,7 +150,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 512, ..ProptestConfig::default() })]
 
     #[test]
-    fn hostile_input_is_refused_or_matches_reference_parsers(bytes in hostile(), cuts: Vec<usize>) {
+    fn hostile_input_is_refused_or_matches_reference_parsers(bytes in hostile_input(), cuts: Vec<usize>) {
         oracle::check(&in_stream(&bytes), &cuts);
         let within = [b"<message>", bytes.as_slice(), b"</message>"].concat();
         oracle::check(&in_stream(&within), &cuts);
@@ -180,7 +180,7 @@ proptest! {
     #[test]
     fn arbitrary_text_round_trips_with_illegal_characters_replaced(text: String, control in "[\\x00-\\x20\u{FFF0}-\u{FFFF}]{0,8}") {
         let text = text + &control;
-        let carried: String = text
+        let expected: String = text
             .chars()
             .map(|it| match it {
                 '\t' | '\r' | '\n' => it,
@@ -190,8 +190,8 @@ proptest! {
             .collect();
         let written = Element::new("urn:x", "x").with("a", &text).with_text(&text).to_bytes("");
         let read = Element::parse(&written).expect("what we write is XML");
-        prop_assert_eq!(read.attribute("a"), Some(carried.as_str()));
-        prop_assert_eq!(read.text(), carried);
+        prop_assert_eq!(read.attribute("a"), Some(expected.as_str()));
+        prop_assert_eq!(read.text(), expected);
         let mut escaped = Vec::new();
         escape_into(&mut escaped, &text);
         oracle::check(&in_stream(&[b"<message>", escaped.as_slice(), b"</message>"].concat()), &[]);

@@ -289,7 +289,7 @@ mod tests {
 
     fn stanza(xml: &str) -> Envelope {
         let (name, rest) = xml.split_at(xml.find(' ').expect("attributes"));
-        Envelope::read_alone(format!("{name} xmlns='jabber:client'{rest}").as_bytes()).expect("the test's XML")
+        Envelope::read_standalone(format!("{name} xmlns='jabber:client'{rest}").as_bytes()).expect("the test's XML")
     }
 
     fn present(nick: &str, codes: &str) -> Envelope {
@@ -392,7 +392,7 @@ mod tests {
     }
 
     fn live(id: &str) -> Envelope {
-        Envelope::read_alone(said(id).as_bytes()).expect("the test's XML")
+        Envelope::read_standalone(said(id).as_bytes()).expect("the test's XML")
     }
 
     fn archived(id: &str, question: &Envelope) -> ArchiveResult {

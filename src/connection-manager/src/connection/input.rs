@@ -159,7 +159,7 @@ fn handle(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<End> {
             shared.metrics.stanza_read(stanza.kind);
             // A client may add a delay stamp in its own name (XEP-0045 §7.9).
             let is_ours = |entity: &Jid| shared.is_ours(entity) && *entity != *session.jid;
-            if let Err(error) = stanza.take_out_asserted(is_ours) {
+            if let Err(error) = stanza.strip_server_asserted(is_ours) {
                 return Some(End::failed(error));
             }
             // RFC 6120 §8.1.2.1: overwrite any `from` that the client set (T21).

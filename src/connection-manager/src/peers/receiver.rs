@@ -68,7 +68,7 @@ impl Receiver {
             return Err(StreamCondition::HostUnknown.into());
         }
         let is_ours = |entity: &Jid| entity.domain() != from.domain() && domains.is_ours(entity.domain());
-        stanza.take_out_impersonations(is_ours).map_err(|error| Broken::Refused(error.into()))?;
+        stanza.strip_impersonations(is_ours).map_err(|error| Broken::Refused(error.into()))?;
         self.read += 1;
         // The domain is part of the key, so that no peer can suppress another's messages.
         let id = self.next_id.take().filter(|_| matches!(stanza.kind, StanzaType::Message(_)));
@@ -96,7 +96,7 @@ impl Receiver {
             stanzas
                 .iter_mut()
                 .filter(|_| is_repeated)
-                .for_each(|(_, stanza)| Arc::make_mut(stanza).flags.set(Flags::REPEATED));
+                .for_each(|(_, stanza)| Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED));
             PeerCall::Submit { stanzas, authentication: authentication.clone() }
         };
         Some(Box::pin(async move { uplink.call_queue(&queue, NEGOTIATION_TIMEOUT, call).await.map(|_| read) }))

@@ -9,7 +9,7 @@ use vesta_wire::attach::{Announced, EndReason, Inbound, Leader, OLDEST, RouterIn
 use vesta_wire::heard::BroadcastEntry;
 use vesta_wire::{Epoch, NodeId, Sequence, Term};
 use vesta_xmpp::client_state::ClientState;
-use vesta_xmpp::{Envelope, Jid, MessageType, Postmark, StanzaType};
+use vesta_xmpp::{Envelope, Jid, MessageType, DedupKey, StanzaType};
 
 use super::client::{Clear, handshake, tls_config};
 use super::router::{Router, SHARD, chat, leader, session};
@@ -135,7 +135,7 @@ fn p2_new_leader_is_told_which_messages_the_session_received() {
         let witch = Jid::parse("coven@rooms.capulet.example/witch").expect("a JID");
         let said =
             Envelope { logged: 9, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(witch) };
-        let postmark = Postmark { sender: 3, sequence: 4, origin: 0 };
+        let postmark = DedupKey { sender: 3, sequence: 4, origin: 0 };
         router.deliver(7, 1, 1, Arc::new(said.clone())).await;
         router.deliver(7, 1, 2, Arc::new(Envelope { postmark, ..Envelope::clone(&chat("in no log")) })).await;
         router.send(ToManager::Leaders(vec![Leader { shard: SHARD, term: Term(4), node: Some(NodeId(1)) }])).await;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use vesta_wire::Sequence;
 use vesta_xmpp::Envelope;
-use vesta_xmpp::management::{Counters, Resumable, TooMany};
+use vesta_xmpp::management::{Counters, Resumable, HandledCountTooHigh};
 
 /// A resumable client is asked for an ack when this many stanzas are unacked.
 const ASK_STANZAS: u64 = 8;
@@ -172,7 +172,7 @@ impl Management {
     ///
     /// # Errors
     /// The client acknowledged more stanzas than were sent.
-    pub(super) fn answered(&mut self, handled: u32, sent: Sequence) -> Result<(), TooMany> {
+    pub(super) fn answered(&mut self, handled: u32, sent: Sequence) -> Result<(), HandledCountTooHigh> {
         let before = self.counters.acknowledged();
         self.counters.acknowledge(handled, sent.0)?;
         let news = (self.counters.acknowledged() - before) as usize;

@@ -20,7 +20,7 @@ pub enum DeliveryClass {
 impl DeliveryClass {
     /// The class of a stanza that is relayed for a client.
     pub fn of(stanza: &Envelope) -> Self {
-        if stanza.is_fleeting() { Self::StateUpdate } else { Self::Durable }
+        if stanza.is_ephemeral() { Self::StateUpdate } else { Self::Durable }
     }
 
     /// The class of a stanza that an entity sends to its occupants.

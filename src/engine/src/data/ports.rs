@@ -17,7 +17,7 @@ use super::writes::Logged;
 use async_trait::async_trait;
 use bytes::Bytes;
 use smallvec::SmallVec;
-use vesta_xmpp::{BareJid, Element, Envelope, Jid, Postmark, StreamError};
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, DedupKey, StreamError};
 
 /// An account's sessions, usually one or two.
 pub type Sessions = SmallVec<[Arc<Session>; 2]>;
@@ -122,7 +122,7 @@ pub trait RoutingPorts {
     fn await_entry(&self, account: &BareJid, entry: LogId);
 
     /// Like [`RoutingPorts::await_entry`], but for a duplicate of a message that is not stored.
-    fn await_unlogged(&self, account: &BareJid, postmark: Postmark);
+    fn await_unlogged(&self, account: &BareJid, postmark: DedupKey);
 
     /// The start of the [deduplication window](crate::recent).
     fn remembers_since(&self) -> Timestamp;

@@ -11,7 +11,7 @@ use vesta_xmpp::{Envelope, ns};
 /// # Panics
 /// If the test's XML is invalid.
 pub(super) fn stanza(xml: &str) -> Envelope {
-    match Envelope::read_alone(with_namespace(xml).as_bytes()) {
+    match Envelope::read_standalone(with_namespace(xml).as_bytes()) {
         Ok(stanza) => stanza,
         Err(error) => panic!("the transcript's stanza can't be read: {error}\n{xml}"),
     }

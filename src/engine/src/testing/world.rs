@@ -140,7 +140,7 @@ impl World {
     pub fn put_offline_message(&self, account: &str, xml: &str) {
         let (account, stanza) = (self.account(account), stanza(xml));
         let (mut alone, peer) = (Vec::new(), stanza.from.clone().expect("a sender"));
-        stanza.write_alone(&mut alone);
+        stanza.write_standalone(&mut alone);
         let entry = LogEntry {
             id: LogId(1),
             peer,
@@ -398,7 +398,7 @@ impl Actor<'_> {
     #[track_caller]
     pub fn sends_again(&self, xml: &str) {
         let mut stanza = stanza(xml);
-        stanza.flags.set(Flags::REPEATED);
+        stanza.flags.set(Flags::MAYBE_APPLIED);
         self.sends_frame(stanza);
     }
 

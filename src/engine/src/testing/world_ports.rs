@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, Postmark, StreamError};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, DedupKey, StreamError};
 
 use super::memory::MemoryStore;
 use crate::archive_ids::ArchiveIds;
@@ -195,8 +195,8 @@ impl SessionPorts for WorldPorts {
         for target in targets {
             let Some(bound) = state.bound.iter_mut().find(|it| it.session.key == *target) else { continue };
             assert_eq!(bound.session.jid.bare_str(), account.as_str(), "delivered to another account's session");
-            let is_again = stanza.flags.has(Flags::AGAIN);
-            if stanza.logged_by_account() == 0 && stanza.logged > 0 {
+            let is_again = stanza.flags.has(Flags::MAYBE_DELIVERED);
+            if stanza.account_stored_id() == 0 && stanza.logged > 0 {
                 let heard = bound.heard.entry(stanza.from_bare().expect("a room's address")).or_default();
                 if is_again && stanza.logged <= *heard {
                     continue;
@@ -205,7 +205,7 @@ impl SessionPorts for WorldPorts {
             } else if is_again && stanza.logged <= bound.announced {
                 continue;
             }
-            bound.logged = bound.logged.max(stanza.logged_by_account());
+            bound.logged = bound.logged.max(stanza.account_stored_id());
             let mut stanza = (*stanza).clone();
             stanza.to.get_or_insert_with(|| bound.session.jid.clone().into());
             bound.inbox.push_back(stanza);
@@ -289,7 +289,7 @@ impl RoutingPorts for WorldPorts {
 
     fn await_entry(&self, _account: &BareJid, _entry: LogId) {}
 
-    fn await_unlogged(&self, _account: &BareJid, _postmark: Postmark) {}
+    fn await_unlogged(&self, _account: &BareJid, _postmark: DedupKey) {}
 
     fn remembers_since(&self) -> Timestamp {
         before_a_turn(self.now())

@@ -258,7 +258,7 @@ impl Exporter<'_> {
 
 fn offline(owner: &BareJid, message: &LoggedMessage) -> Result<Element> {
     let corrupt = |error| StoreError::Broken(format!("a stored message of {owner} is corrupt: {error}"));
-    let mut stanza = Envelope::read_alone(&message.stanza).map_err(corrupt)?;
+    let mut stanza = Envelope::read_standalone(&message.stanza).map_err(corrupt)?;
     if message.archived {
         stanza.append(
             &Element::new(ns::STANZA_ID, "stanza-id").with("by", owner.as_str()).with("id", message.id.to_string()),

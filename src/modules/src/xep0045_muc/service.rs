@@ -306,7 +306,7 @@ fn of_room_that_went(kind: PresenceType, stanza: &Envelope) -> Option<Envelope> 
     match kind {
         PresenceType::Probe => Some(not_there(occupant, Affiliation::None)),
         // If this stanza is a retransmission, its first copy may have ended the room. See `Room::handle_repeated_leave`.
-        _ => stanza.flags.has(Flags::REPEATED).then(|| has_left(occupant, Affiliation::None)),
+        _ => stanza.flags.has(Flags::MAYBE_APPLIED).then(|| has_left(occupant, Affiliation::None)),
     }
 }
 
@@ -331,7 +331,7 @@ fn present(
         // §7.2.1: joining requires a nick.
         (PresenceType::Available, None) => Err(Condition::JidMalformed.into()),
         (PresenceType::Unavailable, Some(nick))
-            if stanza.flags.has(Flags::REPEATED) && room.occupant(from).is_none() =>
+            if stanza.flags.has(Flags::MAYBE_APPLIED) && room.occupant(from).is_none() =>
         {
             room.leave_again(from, nick)
         }

@@ -143,7 +143,7 @@ impl<'p> Transaction<'p> {
         let pubsub =
             stanza.payload_element().ok().flatten().filter(|it| it.name() == "pubsub").ok_or(Condition::BadRequest)?;
         let verb = verb(&pubsub).ok_or_else(|| bad_request("The request is empty."))?;
-        let request = &Request { from, pubsub: &pubsub, verb, is_repeated: stanza.flags.has(Flags::REPEATED) };
+        let request = &Request { from, pubsub: &pubsub, verb, is_repeated: stanza.flags.has(Flags::MAYBE_APPLIED) };
         let (is_owners, is_set) = (pubsub.namespace() == ns::PUBSUB_OWNER, stanza.kind == StanzaType::Iq(IqType::Set));
         let before = is_set.then(|| self.overhead());
         let answer = match (is_owners, verb.name(), is_set) {

@@ -61,7 +61,7 @@ mod tests {
     fn only_eligible_messages_are_archived() {
         for (kind, content, kept) in CASES {
             let xml = format!("<message xmlns='jabber:client' type='{kind}'>{content}</message>");
-            let stanza = Envelope::read_alone(xml.as_bytes()).expect("the test's XML");
+            let stanza = Envelope::read_standalone(xml.as_bytes()).expect("the test's XML");
             assert_eq!(is_kept(&stanza), *kept, "{xml}");
         }
     }

@@ -694,8 +694,8 @@ fn forged_stanza_id_is_stripped_at_the_edge() {
                   <stanza-id xmlns='urn:xmpp:sid:0' by='juliet@example.com' id='forged'/>\
                   <stanza-id xmlns='urn:xmpp:sid:0' by='room@elsewhere.example' id='theirs'/>\
                   <origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>";
-    let mut stanza = Envelope::read_alone(forged.as_bytes()).expect("XML");
-    assert_eq!(stanza.take_out_asserted(|by| by.domain() == "example.com").ok(), Some(1));
+    let mut stanza = Envelope::read_standalone(forged.as_bytes()).expect("XML");
+    assert_eq!(stanza.strip_server_asserted(|by| by.domain() == "example.com").ok(), Some(1));
     let left = String::from_utf8_lossy(&stanza.content).into_owned();
     assert!(!left.contains("forged") && left.contains("theirs") && left.contains("o1"), "{left}");
 }

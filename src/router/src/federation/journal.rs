@@ -63,7 +63,7 @@ pub(super) async fn queues(leader: &dyn Leadership) -> Result<Vec<BareJid>, Stor
 
 fn parse(entry: &LoggedMessage) -> Option<(u128, Envelope)> {
     let (id, stanza) = entry.stanza.split_at_checked(32)?;
-    Some((u128::from_str_radix(str::from_utf8(id).ok()?, 16).ok()?, Envelope::read_alone(stanza).ok()?))
+    Some((u128::from_str_radix(str::from_utf8(id).ok()?, 16).ok()?, Envelope::read_standalone(stanza).ok()?))
 }
 
 fn owner_of(queue: &str) -> BareJid {
@@ -168,7 +168,7 @@ impl Journal {
             self.remember(id, true);
             self.usage.add(&arrived.stanza);
             let mut content = format!("{id:032x}").into_bytes();
-            arrived.stanza.write_alone(&mut content);
+            arrived.stanza.write_standalone(&mut content);
             let (peer, ingress, stanza) = (self.queue.clone().into(), Some(Mark(id)), content.into());
             changes.push(Change::Log(LogEntry {
                 id: self.last,

@@ -171,7 +171,7 @@ impl Task {
         };
         match stanza.kind {
             StanzaType::Message(MessageType::Groupchat) if is_from_service() => false,
-            StanzaType::Message(kind) => kind != MessageType::Headline && !stanza.is_fleeting(),
+            StanzaType::Message(kind) => kind != MessageType::Headline && !stanza.is_ephemeral(),
             StanzaType::Presence(_) | StanzaType::Iq(_) => false,
         }
     }

@@ -35,7 +35,7 @@ fn count(map: &mut HashMap<Box<str>, u64>, key: &str) {
 
 impl Usage {
     pub(super) fn sent(&self, shard: ShardId, sender: &FullJid, stanza: &Envelope) {
-        if !stanza.flags.has(Flags::BODY) || stanza.flags.has(Flags::REPEATED) {
+        if !stanza.flags.has(Flags::BODY) || stanza.flags.has(Flags::MAYBE_APPLIED) {
             return;
         }
         let mut counts = self.0[shard.0 as usize % STRIPES].lock();

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use vesta_wire::heard::BroadcastEntry;
-use vesta_xmpp::{Envelope, Flags, Postmark};
+use vesta_xmpp::{Envelope, Flags, DedupKey};
 
 #[derive(Clone, Copy, Debug)]
 pub enum MessageId {
     /// The message's id in the recipient's message store.
     Logged(u64),
     /// The deduplication key of a message that is not stored.
-    Unlogged(Postmark),
+    Unlogged(DedupKey),
     /// The message's id in the sending entity's message store.
     Broadcast(BroadcastEntry),
 }
@@ -18,16 +18,16 @@ pub enum MessageId {
 impl MessageId {
     /// The id of a message to an account. `None` for a broadcast, and for a message without an id.
     pub fn to_account(stanza: &Envelope) -> Option<Self> {
-        match stanza.logged_by_account() {
-            0 => stanza.unlogged().map(Self::Unlogged),
+        match stanza.account_stored_id() {
+            0 => stanza.unstored_dedup_key().map(Self::Unlogged),
             entry => Some(Self::Logged(entry)),
         }
     }
 
     pub fn is(self, stanza: &Envelope) -> bool {
         match self {
-            Self::Logged(entry) => stanza.logged_by_account() == entry,
-            Self::Unlogged(postmark) => stanza.unlogged().is_some_and(|it| it.matches(postmark)),
+            Self::Logged(entry) => stanza.account_stored_id() == entry,
+            Self::Unlogged(postmark) => stanza.unstored_dedup_key().is_some_and(|it| it.matches(postmark)),
             // Compare the stored id first, because comparing the source requires computing a hash.
             Self::Broadcast(entry) => stanza.logged == entry.logged && BroadcastEntry::of(stanza) == Some(entry),
         }
@@ -37,8 +37,8 @@ impl MessageId {
 /// Marks a stanza as a possible duplicate.
 pub fn again(mut stanza: Arc<Envelope>) -> Arc<Envelope> {
     // Only stored messages need the flag: the deduplication key of an unstored one is always checked.
-    if stanza.logged > 0 && !stanza.flags.has(Flags::AGAIN) {
-        Arc::make_mut(&mut stanza).flags.set(Flags::AGAIN);
+    if stanza.logged > 0 && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
+        Arc::make_mut(&mut stanza).flags.set(Flags::MAYBE_DELIVERED);
     }
     stanza
 }

@@ -68,7 +68,7 @@ impl Pending {
     /// Records that the stanza is queued again and may have been partly processed. Its timeout resumes.
     pub fn comes_back(&mut self) {
         if let Forward::One(Arrived { stanza, .. }) = &mut self.forward {
-            Arc::make_mut(stanza).flags.set(Flags::REPEATED);
+            Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED);
         }
         self.since = clock::instant();
     }

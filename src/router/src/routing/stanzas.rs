@@ -8,7 +8,7 @@ use vesta_wire::ids::shard_of;
 use vesta_wire::{ShardId, Term};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Flags, Jid, Postmark, PresenceType, StanzaError, StanzaType};
+use vesta_xmpp::{Envelope, Flags, Jid, DedupKey, PresenceType, StanzaError, StanzaType};
 
 use super::{AckGuard, Arrived, Broadcast, Forward, MessageId, RouterCore, again};
 
@@ -76,9 +76,9 @@ impl RouterCore {
     }
 
     /// The deduplication key by which the recipient's session recognises a retransmitted frame. A single process needs none.
-    pub fn postmark(&self, IngressId { session, sequence, .. }: IngressId) -> Option<Postmark> {
+    pub fn postmark(&self, IngressId { session, sequence, .. }: IngressId) -> Option<DedupKey> {
         let sender = || session.number.wrapping_mul(self.shards().into()).wrapping_add(session.shard.0.into());
-        (!self.config.is_alone()).then(|| Postmark { sender: sender(), sequence: sequence.0, origin: 0 })
+        (!self.config.is_alone()).then(|| DedupKey { sender: sender(), sequence: sequence.0, origin: 0 })
     }
 
     /// Sends a presence probe from `from` to `to` (RFC 6121 §4.3), or defers it if the lanes are congested.
@@ -88,7 +88,7 @@ impl RouterCore {
         }
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(from).with_to(to);
         self.route(Arrived {
-            stanza: Arc::new(Envelope { flags: Flags::REPEATED, ..probe }),
+            stanza: Arc::new(Envelope { flags: Flags::MAYBE_APPLIED, ..probe }),
             ingress: None,
             guard: AckGuard::none(),
         });

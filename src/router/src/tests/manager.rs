@@ -572,7 +572,7 @@ const RETRY: Duration = Duration::from_millis(100);
 fn read(xml: &str) -> Envelope {
     let end = xml.find([' ', '/', '>']).expect("an element");
     let alone = format!("{} xmlns='{}'{}", &xml[..end], ns::CLIENT, &xml[end..]);
-    Envelope::read_alone(alone.as_bytes()).unwrap_or_else(|error| panic!("{error}: {xml}"))
+    Envelope::read_standalone(alone.as_bytes()).unwrap_or_else(|error| panic!("{error}: {xml}"))
 }
 
 /// Serializes a stanza for assertion messages.

@@ -54,7 +54,7 @@ impl Scene {
     async fn guest_presence(&mut self, sequence: u64, kind: PresenceType, flags: Flags) {
         let content = if kind == PresenceType::Available { JOIN } else { "" };
         let xml = format!("<presence xmlns='jabber:client'>{content}</presence>");
-        let stanza = Envelope::read_alone(xml.as_bytes()).expect("a stanza");
+        let stanza = Envelope::read_standalone(xml.as_bytes()).expect("a stanza");
         let mut stanza = stanza.with_from(self.manager.jid(self.guest).clone()).with_to(self.guest_in_room());
         stanza.kind = StanzaType::Presence(kind);
         stanza.flags.set(flags);
@@ -85,7 +85,7 @@ impl Scene {
 #[tokio::test(start_paused = true)]
 async fn retransmitted_join_is_answered_again() {
     let mut scene = Scene::new().await;
-    for flags in [Flags::default(), Flags::REPEATED] {
+    for flags in [Flags::default(), Flags::MAYBE_APPLIED] {
         scene.guest_presence(10, PresenceType::Available, flags).await;
 
         let shown: Vec<_> = scene.manager.take_inbox(scene.guest).iter().map(printed).collect();
@@ -97,7 +97,7 @@ async fn retransmitted_join_is_answered_again() {
 #[tokio::test(start_paused = true)]
 async fn retransmitted_leave_of_a_removed_occupant_is_broadcast() {
     let mut scene = Scene::new().await;
-    scene.guest_presence(10, PresenceType::Unavailable, Flags::REPEATED).await;
+    scene.guest_presence(10, PresenceType::Unavailable, Flags::MAYBE_APPLIED).await;
     for observer in [scene.owner, scene.guest] {
         assert_eq!(scene.last_presence_of_guest(observer), Some(StanzaType::Presence(PresenceType::Unavailable)));
     }
@@ -114,7 +114,7 @@ async fn stale_join_after_a_leave_that_waited_for_the_archive_leaves_no_ghost() 
     scene.guest_presence(11, PresenceType::Unavailable, Flags::default()).await;
     scene.world.store.release();
     scene.manager.until(scene.owner, |it| it.kind == StanzaType::Message(MessageType::Groupchat)).await;
-    scene.guest_presence(10, PresenceType::Available, Flags::REPEATED).await;
+    scene.guest_presence(10, PresenceType::Available, Flags::MAYBE_APPLIED).await;
     assert_eq!(scene.last_presence_of_guest(scene.owner), Some(StanzaType::Presence(PresenceType::Unavailable)));
 }
 

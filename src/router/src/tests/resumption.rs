@@ -6,7 +6,7 @@ use std::time::Duration;
 use vesta_engine::SessionKey;
 use vesta_wire::SessionId;
 use vesta_wire::attach::Digest;
-use vesta_xmpp::management::{Refusal, TooMany};
+use vesta_xmpp::management::{Refusal, HandledCountTooHigh};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, PresenceType, StanzaType};
@@ -299,7 +299,7 @@ async fn session_resumes_if_its_manager_dies_during_one_or_two_handovers() {
 async fn resumption_with_too_high_handled_count_is_refused() {
     let mut it = Verona::new().await;
     it.says(&["1", "2"]).await;
-    assert_eq!(it.comes_back(3).await, Err(Refusal::TooMany(TooMany { handled: 3, sent: 2 })));
+    assert_eq!(it.comes_back(3).await, Err(Refusal::TooMany(HandledCountTooHigh { handled: 3, sent: 2 })));
     assert_eq!(it.comes_back(2).await, Ok(0), "the session is still resumable");
 }
 
@@ -308,7 +308,7 @@ async fn resumption_with_too_high_handled_count_is_refused() {
 async fn messages_are_kept_after_a_resumption_with_too_high_handled_count() {
     let mut it = Verona::new().await;
     it.says(&["1"]).await;
-    assert_eq!(it.comes_back(2).await, Err(Refusal::TooMany(TooMany { handled: 2, sent: 1 })));
+    assert_eq!(it.comes_back(2).await, Err(Refusal::TooMany(HandledCountTooHigh { handled: 2, sent: 1 })));
     it.second.says(it.contact, &chat(&it.juliet, "2"));
     it.second.all_accepted(it.contact).await;
     it.first.nothing_more(it.session).await;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 use vesta_telemetry::Trace;
 use vesta_xmpp::client_state::ClientState;
-use vesta_xmpp::management::{Refusal, TooMany};
+use vesta_xmpp::management::{Refusal, HandledCountTooHigh};
 use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Secret};
@@ -602,7 +602,7 @@ impl From<Refusal> for to_manager::resumed::Result {
             Refusal::Failed { condition, handled } => {
                 Self::Failed(resumed::Failed { condition: condition.name().to_owned(), handled })
             }
-            Refusal::TooMany(TooMany { handled, sent }) => Self::TooMany(resumed::TooMany { handled, sent }),
+            Refusal::TooMany(HandledCountTooHigh { handled, sent }) => Self::TooMany(resumed::TooMany { handled, sent }),
         }
     }
 }
@@ -615,7 +615,7 @@ fn resumed_from_proto(result: to_manager::resumed::Result) -> Result<Result<Resu
             condition: Condition::from_name(&failed.condition).unwrap_or(Condition::ItemNotFound),
             handled: failed.handled,
         }),
-        Proto::TooMany(counts) => Err(Refusal::TooMany(TooMany { handled: counts.handled, sent: counts.sent })),
+        Proto::TooMany(counts) => Err(Refusal::TooMany(HandledCountTooHigh { handled: counts.handled, sent: counts.sent })),
     })
 }
 

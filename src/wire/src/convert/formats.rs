@@ -8,12 +8,12 @@ use vesta_telemetry::Trace;
 use prost::Message;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::management::{Refusal, TooMany};
+use vesta_xmpp::management::{Refusal, HandledCountTooHigh};
 use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{
-    BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, Postmark, Secret, StanzaError, StanzaType, StreamError,
+    BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, DedupKey, Secret, StanzaError, StanzaType, StreamError,
 };
 
 use super::Malformed;
@@ -59,7 +59,7 @@ fn message() -> Envelope {
         payload: Some(Name { namespace: "jabber:client".into(), name: "body".into() }),
         flags: Flags(1),
         logged: 9,
-        postmark: Postmark { sender: 3, sequence: 4, origin: 5 },
+        postmark: DedupKey { sender: 3, sequence: 4, origin: 5 },
         attributes: " xmlns:x='urn:x'".into(),
         content: "<body>Art thou not Romeo?</body>".into(),
         ..Envelope::new(StanzaType::Message(MessageType::Chat))
@@ -139,7 +139,7 @@ fn manager_to_router_wire_format_stays_compatible() {
             sent: Sequence(11),
             entries: Entries::new(9, [12])
                 .with_waited([5])
-                .with_unlogged([Postmark { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
+                .with_unlogged([DedupKey { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
             heard: Heard(vec![BroadcastEntry { source: 0x0123_4567, logged: 10 }]),
         },
         ToRouter::Restore { session: SESSION, epoch, last: Sequence(7), stanzas: vec![Arc::new(message())] },
@@ -172,7 +172,7 @@ fn router_to_manager_wire_format_stays_compatible() {
         heard: Heard(vec![BroadcastEntry { source: 0x0123_4567, logged: 10 }]),
         entries: Entries::new(9, [12])
             .with_waited([5])
-            .with_unlogged([Postmark { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
+            .with_unlogged([DedupKey { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
     };
     let refused = StanzaError::new(Condition::ResourceConstraint).with_text("too many");
     let answers = [
@@ -183,7 +183,7 @@ fn router_to_manager_wire_format_stays_compatible() {
     let resumptions = [
         Ok(resumed),
         Err(Refusal::Failed { condition: Condition::ItemNotFound, handled: Some(4) }),
-        Err(Refusal::TooMany(TooMany { handled: 5, sent: 4 })),
+        Err(Refusal::TooMany(HandledCountTooHigh { handled: 5, sent: 4 })),
     ];
     let announced = [
         Announced::Continues { term: Term(3), accepted: Sequence(8), lacks: true },

@@ -11,7 +11,7 @@ use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::{self, DecodeContext, WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 use prost::{DecodeError, Message};
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::{Envelope, Jid, MessageType, Postmark, StanzaType};
+use vesta_xmpp::{Envelope, Jid, MessageType, DedupKey, StanzaType};
 
 use super::Malformed;
 use super::common::{stanza_type_from_proto, stanza_type_to_proto};
@@ -94,7 +94,7 @@ fn payload<'a>(namespace: &'a str, name: &'a str) -> [(u32, &'a [u8]); 2] {
     [(tag::NAMESPACE, namespace.as_bytes()), (tag::NAME, name.as_bytes())]
 }
 
-fn numbers(logged: u64, postmark: Postmark) -> [(u32, u64); 4] {
+fn numbers(logged: u64, postmark: DedupKey) -> [(u32, u64); 4] {
     [
         (tag::LOGGED, logged),
         (tag::SENDER, postmark.sender),

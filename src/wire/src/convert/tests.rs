@@ -11,12 +11,12 @@ use proptest::sample::select;
 use prost::Message;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::management::{Refusal, TooMany};
+use vesta_xmpp::management::{Refusal, HandledCountTooHigh};
 use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{
-    BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, Postmark, PresenceType, Secret, StanzaError,
+    BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, DedupKey, PresenceType, Secret, StanzaError,
     StanzaType, StreamError,
 };
 
@@ -89,7 +89,7 @@ fn envelope() -> impl Strategy<Value = Envelope> {
                 payload,
                 flags: Flags(flags),
                 logged,
-                postmark: Postmark { sender, sequence, origin },
+                postmark: DedupKey { sender, sequence, origin },
                 attributes: attributes.into(),
                 content: content.into(),
             }
@@ -212,7 +212,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
                     sent: Sequence(!accepted),
                     entries: Entries::new(logged / 2, [logged])
                         .with_waited([logged / 3])
-                        .with_unlogged([Postmark { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
+                        .with_unlogged([DedupKey { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
                     heard: Heard(
                         heard.into_iter().map(|(room, logged)| BroadcastEntry { source: room, logged }).collect(),
                     ),
@@ -287,7 +287,7 @@ fn resumed() -> impl Strategy<Value = ResumedSession> {
             heard: Heard(vec![BroadcastEntry { source: 1, logged }]),
             entries: Entries::new(logged / 2, [logged])
                 .with_waited([logged / 3])
-                .with_unlogged([Postmark { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
+                .with_unlogged([DedupKey { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
         },
     )
 }
@@ -296,7 +296,7 @@ fn refusal() -> impl Strategy<Value = Refusal> {
     prop_oneof![
         (select(Condition::ALL), any::<Option<u32>>())
             .prop_map(|(condition, handled)| Refusal::Failed { condition, handled }),
-        any::<(u32, u32)>().prop_map(|(handled, sent)| Refusal::TooMany(TooMany { handled, sent })),
+        any::<(u32, u32)>().prop_map(|(handled, sent)| Refusal::TooMany(HandledCountTooHigh { handled, sent })),
     ]
 }
 

@@ -13,7 +13,7 @@ use super::{Attribute, DEPTH_MAX, Element, ElementError, Namespace, Node};
 use crate::ns;
 
 /// Namespaces of at least this length are interned, so that comparing them is cheap.
-const SHARED_FROM_BYTES: usize = 128;
+const INTERNED_BYTES_MIN: usize = 128;
 
 /// Parses `bytes` as a single element. The parser is iterative, so deep input uses no extra stack.
 pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
@@ -24,9 +24,9 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
     let (mut root, mut scope) = (None, Scope::default());
     loop {
         let event = reader.read_event().map_err(malformed)?;
-        let behind_root = root.is_some();
+        let after_root = root.is_some();
         match event {
-            Event::Start(_) if behind_root => return Err(ElementError::Malformed("a second root".into())),
+            Event::Start(_) if after_root => return Err(ElementError::Malformed("a second root".into())),
             Event::Start(_) if open.len() == DEPTH_MAX => return Err(ElementError::TooDeep),
             Event::Start(start) => open.push(scope.enter(&start, open.len())?),
             Event::End(_) => {
@@ -60,7 +60,7 @@ struct Binding {
 #[derive(Default)]
 struct Scope {
     bindings: SmallVec<[Binding; 4]>,
-    long: BTreeMap<String, Namespace>,
+    interned: BTreeMap<String, Namespace>,
 }
 
 impl Scope {
@@ -96,9 +96,9 @@ impl Scope {
         if prefix == "xmlns" || (!prefix.is_empty() && (text == ns::XMLNS || (prefix == "xml") != (text == ns::XML))) {
             return Err(malformed("a reserved prefix or namespace is declared"));
         }
-        let namespace = match text.len() < SHARED_FROM_BYTES {
+        let namespace = match text.len() < INTERNED_BYTES_MIN {
             true => text.into(),
-            false => self.long.entry(text.into()).or_insert_with(|| text.into()).clone(),
+            false => self.interned.entry(text.into()).or_insert_with(|| text.into()).clone(),
         };
         self.bindings.push(Binding { prefix: prefix.into(), namespace, depth });
         Ok(())

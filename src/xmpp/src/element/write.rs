@@ -15,16 +15,16 @@ const REPEATED_BYTES_MAX: usize = 1024;
 
 pub(super) fn write(element: &Element, out: &mut Vec<u8>, outer: &str) {
     let start = out.len();
-    if (Writer { out, start, repeated: 0, prefixes: None, position: 0 }).element(element, outer).is_none() {
+    if (Writer { out, start, repeated_bytes: 0, prefixes: None, position: 0 }).element(element, outer).is_none() {
         out.truncate(start);
-        let prefixes = Prefixes::of(element, outer);
-        (Writer { out, start, repeated: 0, prefixes: Some(&prefixes), position: 0 }).element(element, outer);
+        let prefixes = Prefixes::for_tree(element, outer);
+        (Writer { out, start, repeated_bytes: 0, prefixes: Some(&prefixes), position: 0 }).element(element, outer);
     }
 }
 
 /// How an element's name gets its namespace.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Naming {
+enum NamespaceForm {
     /// The namespace is the inherited default.
     Default,
     /// The name has the reserved prefix `xml`, which must not be declared.
@@ -36,12 +36,12 @@ enum Naming {
 
 /// Chooses how to write an element's namespace. The root gets no prefix, because a stanza must not have one, and neither does a name
 /// without a namespace.
-fn naming(element: &Element, default: &str, may_have_prefix: bool) -> Naming {
+fn namespace_form(element: &Element, default: &str, may_have_prefix: bool) -> NamespaceForm {
     match &element.namespace {
-        namespace if namespace.is(default) => Naming::Default,
-        namespace if namespace.is(ns::XML) => Naming::Xml,
-        namespace if may_have_prefix && namespace.is_inherited() && !namespace.is_empty() => Naming::Prefixed,
-        _ => Naming::Declared,
+        namespace if namespace.is(default) => NamespaceForm::Default,
+        namespace if namespace.is(ns::XML) => NamespaceForm::Xml,
+        namespace if may_have_prefix && namespace.is_inherited() && !namespace.is_empty() => NamespaceForm::Prefixed,
+        _ => NamespaceForm::Declared,
     }
 }
 
@@ -57,7 +57,7 @@ struct Prefixes<'a> {
 }
 
 impl<'a> Prefixes<'a> {
-    fn of(root: &'a Element, outer: &str) -> Self {
+    fn for_tree(root: &'a Element, outer: &str) -> Self {
         let mut prefixes = Self::default();
         prefixes.visit(root, outer, &mut Vec::new(), &mut 0);
         for (number, (_, element)) in prefixes.scopes.iter().enumerate() {
@@ -67,12 +67,12 @@ impl<'a> Prefixes<'a> {
     }
 
     fn visit(&mut self, element: &'a Element, default: &str, ancestors: &mut Vec<usize>, position: &mut usize) {
-        let naming = naming(element, default, *position > 0);
+        let form = namespace_form(element, default, *position > 0);
         ancestors.push(*position);
         *position += 1;
         let of_attributes =
             element.attributes.iter().map(|it| &it.namespace).filter(|it| !it.is_empty() && !it.is(ns::XML));
-        for namespace in of_attributes.chain((naming == Naming::Prefixed).then_some(&element.namespace)) {
+        for namespace in of_attributes.chain((form == NamespaceForm::Prefixed).then_some(&element.namespace)) {
             let number = *self.numbers.entry(namespace.identity()).or_insert(self.scopes.len());
             if number == self.scopes.len() {
                 self.scopes.push((namespace, usize::MAX));
@@ -82,12 +82,12 @@ impl<'a> Prefixes<'a> {
             let scope = &mut self.scopes[number].1;
             *scope = ancestors.iter().rev().copied().find(|ancestor| ancestor <= scope).unwrap_or(0);
         }
-        let default = if naming == Naming::Declared { &element.namespace } else { default };
+        let default = if form == NamespaceForm::Declared { &element.namespace } else { default };
         element.children().for_each(|child| self.visit(child, default, ancestors, position));
         ancestors.pop();
     }
 
-    fn name(&self, namespace: &Namespace, local: &str) -> String {
+    fn prefixed_name(&self, namespace: &Namespace, local: &str) -> String {
         format!("n{}:{local}", self.numbers[&namespace.identity()])
     }
 }
@@ -96,7 +96,7 @@ struct Writer<'a> {
     out: &'a mut Vec<u8>,
     start: usize,
     /// The bytes of declarations that the input did not have.
-    repeated: usize,
+    repeated_bytes: usize,
     prefixes: Option<&'a Prefixes<'a>>,
     /// The number of the next element.
     position: usize,
@@ -105,16 +105,16 @@ struct Writer<'a> {
 impl Writer<'_> {
     /// Writes an element and its content. Returns `None` if repeated declarations exceed the limit, so the tree needs prefixes.
     fn element(&mut self, element: &Element, default: &str) -> Option<()> {
-        let naming = naming(element, default, self.prefixes.is_some() && self.position > 0);
-        let prefixed = match (naming, self.prefixes) {
-            (Naming::Xml, _) => Some(format!("xml:{}", element.name)),
-            (Naming::Prefixed, Some(prefixes)) => Some(prefixes.name(&element.namespace, &element.name)),
+        let form = namespace_form(element, default, self.prefixes.is_some() && self.position > 0);
+        let prefixed = match (form, self.prefixes) {
+            (NamespaceForm::Xml, _) => Some(format!("xml:{}", element.name)),
+            (NamespaceForm::Prefixed, Some(prefixes)) => Some(prefixes.prefixed_name(&element.namespace, &element.name)),
             _ => None,
         };
         let name = prefixed.as_deref().unwrap_or(&element.name).as_bytes();
         self.out.push(b'<');
         self.out.extend_from_slice(name);
-        if naming == Naming::Declared {
+        if form == NamespaceForm::Declared {
             self.declare("xmlns", &element.namespace)?;
         }
         self.attributes(element)?;
@@ -124,7 +124,7 @@ impl Writer<'_> {
             return Some(());
         }
         self.out.push(b'>');
-        let default = if naming == Naming::Declared { &element.namespace } else { default };
+        let default = if form == NamespaceForm::Declared { &element.namespace } else { default };
         for child in &element.children {
             match child {
                 Node::Element(child) => self.element(child, default)?,
@@ -147,7 +147,7 @@ impl Writer<'_> {
             let prefixed = match (&*attribute.namespace, self.prefixes) {
                 ("", _) => None,
                 (ns::XML, _) => Some(format!("xml:{}", attribute.name)),
-                (_, Some(prefixes)) => Some(prefixes.name(&attribute.namespace, &attribute.name)),
+                (_, Some(prefixes)) => Some(prefixes.prefixed_name(&attribute.namespace, &attribute.name)),
                 (_, None) => {
                     self.declare(&format!("xmlns:a{at}"), &attribute.namespace)?;
                     Some(format!("a{at}:{}", attribute.name))
@@ -163,8 +163,8 @@ impl Writer<'_> {
         write_attribute(name, namespace, self.out);
         // The root's own namespace is declared once in either form.
         if namespace.is_inherited() && self.prefixes.is_none() && (self.position > 0 || name != "xmlns") {
-            self.repeated += self.out.len() - before;
+            self.repeated_bytes += self.out.len() - before;
         }
-        (2 * self.repeated <= REPEATED_BYTES_MAX + self.out.len() - self.start).then_some(())
+        (2 * self.repeated_bytes <= REPEATED_BYTES_MAX + self.out.len() - self.start).then_some(())
     }
 }

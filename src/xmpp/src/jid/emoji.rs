@@ -15,8 +15,8 @@ pub(super) fn split_at_first(text: &str) -> (&str, &str, &str) {
     for (at, _) in text.char_indices() {
         let (plain, rest) = text.split_at(at);
         if let Some(len) = emoji_len(rest) {
-            let (emoji, behind) = rest.split_at(len);
-            return (plain, emoji, behind);
+            let (emoji, after) = rest.split_at(len);
+            return (plain, emoji, after);
         }
     }
     (text, "", "")

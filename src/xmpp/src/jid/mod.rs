@@ -17,7 +17,7 @@ use std::sync::Arc;
 use memchr::memchr;
 
 #[cfg(feature = "sasl")]
-pub(crate) use prepare::is_cheap;
+pub(crate) use prepare::is_cheap_to_prepare;
 pub use prepare::{prepare_domain, prepare_local, prepare_resource};
 
 /// The longest part allowed, in bytes after preparation (RFC 7622 §3.2–3.4).
@@ -69,7 +69,7 @@ impl fmt::Display for Part {
 pub struct Jid {
     text: Arc<str>,
     /// The offset of the domainpart: 0, or just after the `@`.
-    domain_at: u16,
+    domain_start: u16,
     /// Where the bare JID ends: at the `/`, or at the end.
     bare_len: u16,
 }
@@ -110,8 +110,8 @@ impl Jid {
                 _ => {}
             }
         }
-        let domain_at = local.map_or(0, |local| local.len() + 1);
-        Ok(Self { text: text.into(), domain_at: domain_at as u16, bare_len: (domain_at + domain.len()) as u16 })
+        let domain_start = local.map_or(0, |local| local.len() + 1);
+        Ok(Self { text: text.into(), domain_start: domain_start as u16, bare_len: (domain_start + domain.len()) as u16 })
     }
 
     fn join(local: Option<&str>, domain: &str, resource: Option<&str>) -> Self {
@@ -122,14 +122,14 @@ impl Jid {
             text.push_str(local);
             text.push('@');
         }
-        let domain_at = text.len() as u16;
+        let domain_start = text.len() as u16;
         text.push_str(domain);
         let bare_len = text.len() as u16;
         if let Some(resource) = resource {
             text.push('/');
             text.push_str(resource);
         }
-        Self { text: text.into(), domain_at, bare_len }
+        Self { text: text.into(), domain_start, bare_len }
     }
 
     /// The whole JID as text.
@@ -144,12 +144,12 @@ impl Jid {
 
     /// The localpart, if there is one.
     pub fn local(&self) -> Option<&str> {
-        (self.domain_at > 0).then(|| &self.text[..usize::from(self.domain_at) - 1])
+        (self.domain_start > 0).then(|| &self.text[..usize::from(self.domain_start) - 1])
     }
 
     /// The domainpart.
     pub fn domain(&self) -> &str {
-        &self.text[usize::from(self.domain_at)..usize::from(self.bare_len)]
+        &self.text[usize::from(self.domain_start)..usize::from(self.bare_len)]
     }
 
     /// The resourcepart, if there is one.
@@ -169,7 +169,7 @@ impl Jid {
 
     /// Whether this is a bare JID without a localpart: a server or service.
     pub fn is_domain(&self) -> bool {
-        self.domain_at == 0 && !self.is_full()
+        self.domain_start == 0 && !self.is_full()
     }
 
     /// The bare JID. Shares the allocation where there is no resourcepart.
@@ -177,7 +177,7 @@ impl Jid {
         if !self.is_full() {
             return BareJid(self.clone());
         }
-        BareJid(Self { text: self.bare_str().into(), domain_at: self.domain_at, bare_len: self.bare_len })
+        BareJid(Self { text: self.bare_str().into(), domain_start: self.domain_start, bare_len: self.bare_len })
     }
 
     /// Converts to a full JID, or returns `None` if there is no resourcepart.
@@ -295,7 +295,7 @@ impl Ord for Jid {
     }
 }
 
-macro_rules! textual {
+macro_rules! impl_string_traits {
     ($name:ident) => {
         impl fmt::Display for $name {
             fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -321,9 +321,9 @@ macro_rules! textual {
     };
 }
 
-textual!(Jid);
-textual!(BareJid);
-textual!(FullJid);
+impl_string_traits!(Jid);
+impl_string_traits!(BareJid);
+impl_string_traits!(FullJid);
 
 impl std::ops::Deref for BareJid {
     type Target = Jid;

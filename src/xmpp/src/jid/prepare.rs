@@ -33,13 +33,13 @@ use super::{JidError, PART_BYTES_MAX, Part};
 /// # Errors
 /// Empty, too long, or a forbidden character.
 pub fn prepare_local(text: &str) -> Result<Cow<'_, str>, JidError> {
-    if let Some(prepared) = by_table(text, LOCAL) {
-        return checked(prepared, Part::Local);
+    if let Some(prepared) = prepare_ascii(text, LOCAL) {
+        return check_length(prepared, Part::Local);
     }
-    stable(text, Part::Local, |text| {
+    apply_until_stable(text, Part::Local, |text| {
         let prepared = UsernameCaseMapped::enforce(text).ok()?;
         // Check after enforcement, because the width mapping turns U+FF20 into a plain `@`.
-        prepared.bytes().all(|byte| !byte.is_ascii() || has(byte, LOCAL)).then(|| prepared.into_owned())
+        prepared.bytes().all(|byte| !byte.is_ascii() || is_in_class(byte, LOCAL)).then(|| prepared.into_owned())
     })
 }
 
@@ -52,9 +52,9 @@ pub fn prepare_domain(text: &str) -> Result<Cow<'_, str>, JidError> {
         let address: Ipv6Addr = address.parse().map_err(|_| JidError::Forbidden(Part::Domain))?;
         return Ok(format!("[{address}]").into());
     }
-    match by_table(text.strip_suffix('.').unwrap_or(text), DOMAIN) {
-        Some(name) if name.is_empty() || are_plain_labels(&name) => checked(name, Part::Domain),
-        _ => stable(text, Part::Domain, unicode_labels),
+    match prepare_ascii(text.strip_suffix('.').unwrap_or(text), DOMAIN) {
+        Some(name) if name.is_empty() || are_plain_labels(&name) => check_length(name, Part::Domain),
+        _ => apply_until_stable(text, Part::Domain, unicode_labels),
     }
 }
 
@@ -63,33 +63,33 @@ pub fn prepare_domain(text: &str) -> Result<Cow<'_, str>, JidError> {
 /// # Errors
 /// The text is empty, too long, or contains a forbidden character.
 pub fn prepare_resource(text: &str) -> Result<Cow<'_, str>, JidError> {
-    match by_table(text, RESOURCE) {
-        Some(prepared) => checked(prepared, Part::Resource),
-        None => stable(text, Part::Resource, opaque_with_emoji),
+    match prepare_ascii(text, RESOURCE) {
+        Some(prepared) => check_length(prepared, Part::Resource),
+        None => apply_until_stable(text, Part::Resource, opaque_with_emoji),
     }
 }
 
 /// The fast path: returns plain ASCII unchanged or lowercased. Returns `None` if a character is outside `class` in both forms.
-fn by_table(text: &str, class: u8) -> Option<Cow<'_, str>> {
-    if text.bytes().all(|byte| has(byte, class)) {
+fn prepare_ascii(text: &str, class: u8) -> Option<Cow<'_, str>> {
+    if text.bytes().all(|byte| is_in_class(byte, class)) {
         return Some(text.into());
     }
-    text.bytes().all(|byte| has(byte.to_ascii_lowercase(), class)).then(|| text.to_ascii_lowercase().into())
+    text.bytes().all(|byte| is_in_class(byte.to_ascii_lowercase(), class)).then(|| text.to_ascii_lowercase().into())
 }
 
 /// Applies `profile` until it changes nothing: once, and at most three times more (RFC 8264 §7).
-fn stable<'t>(text: &str, part: Part, profile: impl Fn(&str) -> Option<String>) -> Result<Cow<'t, str>, JidError> {
+fn apply_until_stable<'t>(text: &str, part: Part, profile: impl Fn(&str) -> Option<String>) -> Result<Cow<'t, str>, JidError> {
     // Preparation shrinks a character to no less than a third of its bytes (full-width forms), so longer text would still be too long.
     if text.len() > 3 * PART_BYTES_MAX {
         return Err(JidError::TooLong(part));
     }
     // Normalisation can introduce contextual characters, so each round counts them.
-    let apply = |text: &str| is_cheap(text).then(|| profile(text)).flatten().ok_or(JidError::Forbidden(part));
+    let apply = |text: &str| is_cheap_to_prepare(text).then(|| profile(text)).flatten().ok_or(JidError::Forbidden(part));
     let mut prepared = apply(text)?;
     for _ in 0..3 {
         let again = apply(&prepared)?;
         if again == prepared {
-            return checked(prepared.into(), part);
+            return check_length(prepared.into(), part);
         }
         prepared = again;
     }
@@ -97,7 +97,7 @@ fn stable<'t>(text: &str, part: Part, profile: impl Fn(&str) -> Option<String>) 
 }
 
 /// Whether a PRECIS profile can process `text` quickly. A profile rescans the whole text for each contextual character.
-pub(crate) fn is_cheap(text: &str) -> bool {
+pub(crate) fn is_cheap_to_prepare(text: &str) -> bool {
     text.chars().filter(|&character| is_contextual(character)).nth(CONTEXTUAL_MAX).is_none()
 }
 
@@ -115,7 +115,7 @@ fn is_contextual(character: char) -> bool {
     )
 }
 
-fn checked(text: Cow<'_, str>, part: Part) -> Result<Cow<'_, str>, JidError> {
+fn check_length(text: Cow<'_, str>, part: Part) -> Result<Cow<'_, str>, JidError> {
     match text.len() {
         0 => Err(JidError::Empty(part)),
         1..=PART_BYTES_MAX => Ok(text),
@@ -147,12 +147,12 @@ fn opaque_with_emoji(text: &str) -> Option<String> {
     let mut prepared = String::with_capacity(text.len());
     let mut rest = text;
     while !rest.is_empty() {
-        let (plain, emoji, behind) = emoji::split_at_first(rest);
+        let (plain, emoji, after) = emoji::split_at_first(rest);
         if !plain.is_empty() {
             prepared.push_str(&OpaqueString::enforce(plain).ok()?);
         }
         prepared.push_str(emoji);
-        rest = behind;
+        rest = after;
     }
     Some(prepared)
 }
@@ -171,7 +171,7 @@ const RESOURCE: u8 = 4;
 /// For each ASCII byte, the parts of a prepared JID in which it is allowed.
 static CLASSES: [u8; 128] = classes();
 
-fn has(byte: u8, class: u8) -> bool {
+fn is_in_class(byte: u8, class: u8) -> bool {
     CLASSES.get(usize::from(byte)).is_some_and(|classes| classes & class != 0)
 }
 

@@ -49,7 +49,7 @@ pub(super) fn version_is_supported(version: Option<&str>) -> bool {
 }
 
 /// Generates an identifier or nonce: 24 printable characters that encode 144 random bits (T16).
-pub(super) fn token(random: &mut dyn FnMut(&mut [u8])) -> String {
+pub(super) fn random_token(random: &mut dyn FnMut(&mut [u8])) -> String {
     let mut bytes = [0; 18];
     random(&mut bytes);
     URL_SAFE_NO_PAD.encode(bytes)
@@ -85,6 +85,6 @@ mod tests {
 
     #[test]
     fn token_encodes_the_supplied_random_bytes() {
-        assert_eq!(token(&mut |bytes: &mut [u8]| bytes.fill(0xFF)), "_".repeat(24));
+        assert_eq!(random_token(&mut |bytes: &mut [u8]| bytes.fill(0xFF)), "_".repeat(24));
     }
 }

@@ -4,7 +4,7 @@
 use super::data_form::{Field, FieldKind, Form, FormKind};
 use super::date_time::DateTime;
 use super::forwarded::Forwarded;
-use super::{PayloadError, boolean, expect_element, required, rsm};
+use super::{PayloadError, boolean_attribute, expect_element, required_attribute, rsm};
 use crate::{Element, Jid, ns};
 
 /// The `<query/>` of an IQ of type `set`: requests one page of an archive (§4.1).
@@ -129,8 +129,8 @@ impl Query {
             match (field.name.as_deref().unwrap_or_default(), value) {
                 ("FORM_TYPE", _) => {}
                 ("with", Some(with)) => self.with = Some(Jid::parse(with)?),
-                ("start", Some(time)) => self.start = Some(instant(time, "start")?),
-                ("end", Some(time)) => self.end = Some(instant(time, "end")?),
+                ("start", Some(time)) => self.start = Some(parse_timestamp(time, "start")?),
+                ("end", Some(time)) => self.end = Some(parse_timestamp(time, "end")?),
                 ("after-id", Some(id)) => self.after_id = Some(id.clone()),
                 ("before-id", Some(id)) => self.before_id = Some(id.clone()),
                 ("ids", Some(_)) => self.ids.clone_from(&field.values),
@@ -196,7 +196,7 @@ impl ArchiveResult {
         let forwarded = element.child(ns::FORWARD, "forwarded").ok_or(PayloadError::Missing("forwarded"))?;
         Ok(Self {
             query_id: element.attribute("queryid").map(Into::into),
-            id: required(element, "id")?.to_owned(),
+            id: required_attribute(element, "id")?.to_owned(),
             forwarded: Forwarded::parse(forwarded)?,
         })
     }
@@ -226,8 +226,8 @@ impl Fin {
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ARCHIVE, "fin")?;
         let page = element.child(ns::RSM, "set").ok_or(PayloadError::Missing("set"))?;
-        let stable = element.attribute("stable").is_none() || boolean(element, "stable")?;
-        let complete = boolean(element, "complete")?;
+        let stable = element.attribute("stable").is_none() || boolean_attribute(element, "stable")?;
+        let complete = boolean_attribute(element, "complete")?;
         Ok(Self { complete, unstable: !stable, page: rsm::Page::parse(page)? })
     }
 
@@ -242,7 +242,7 @@ impl Fin {
 
 impl Metadata {
     /// The request payload, for an IQ of type `get`.
-    pub fn question() -> Element {
+    pub fn request() -> Element {
         Element::new(ns::ARCHIVE, "metadata")
     }
 
@@ -259,14 +259,14 @@ impl Metadata {
     /// Writes the `<metadata/>`.
     pub fn to_element(&self) -> Element {
         let bound = |name, bound: &Option<Bound>| bound.as_ref().map(|bound| bound.to_element(name));
-        Self::question().with_children(bound("start", &self.start)).with_children(bound("end", &self.end))
+        Self::request().with_children(bound("start", &self.start)).with_children(bound("end", &self.end))
     }
 }
 
 impl Bound {
     fn parse(element: &Element) -> Result<Self, PayloadError> {
-        let timestamp = instant(required(element, "timestamp")?, "timestamp")?;
-        Ok(Self { id: required(element, "id")?.to_owned(), timestamp })
+        let timestamp = parse_timestamp(required_attribute(element, "timestamp")?, "timestamp")?;
+        Ok(Self { id: required_attribute(element, "id")?.to_owned(), timestamp })
     }
 
     fn to_element(&self, name: &str) -> Element {
@@ -276,7 +276,7 @@ impl Bound {
 
 impl Preferences {
     /// The request payload, for an IQ of type `get`.
-    pub fn question() -> Element {
+    pub fn request() -> Element {
         Element::new(ns::ARCHIVE, "prefs")
     }
 
@@ -287,9 +287,9 @@ impl Preferences {
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ARCHIVE, "prefs")?;
         Ok(Self {
-            default: Policy::from_name(required(element, "default")?).ok_or(PayloadError::Invalid("default"))?,
-            always: addresses(element, "always")?,
-            never: addresses(element, "never")?,
+            default: Policy::from_name(required_attribute(element, "default")?).ok_or(PayloadError::Invalid("default"))?,
+            always: parse_jid_list(element, "always")?,
+            never: parse_jid_list(element, "never")?,
         })
     }
 
@@ -299,7 +299,7 @@ impl Preferences {
             let jid = |jid: &Jid| Element::new(ns::ARCHIVE, "jid").with_text(jid.as_str());
             Element::new(ns::ARCHIVE, name).with_children(jids.iter().map(jid))
         };
-        Self::question()
+        Self::request()
             .with("default", self.default.name())
             .with_child(list("always", &self.always))
             .with_child(list("never", &self.never))
@@ -322,11 +322,11 @@ impl Policy {
     }
 }
 
-fn instant(text: &str, name: &'static str) -> Result<DateTime, PayloadError> {
+fn parse_timestamp(text: &str, name: &'static str) -> Result<DateTime, PayloadError> {
     DateTime::parse(text).ok_or(PayloadError::Invalid(name))
 }
 
-fn addresses(prefs: &Element, name: &str) -> Result<Vec<Jid>, PayloadError> {
+fn parse_jid_list(prefs: &Element, name: &str) -> Result<Vec<Jid>, PayloadError> {
     let Some(list) = prefs.child(ns::ARCHIVE, name) else { return Ok(Vec::new()) };
     let jids = list.children().filter(|child| child.is(ns::ARCHIVE, "jid"));
     jids.map(|jid| Ok(Jid::parse(jid.text().trim())?)).collect()
@@ -412,8 +412,8 @@ mod tests {
             let preferences = Preferences { default, always, never: vec![jid("montague.lit"), jid("a@b/c")] };
             assert_eq!(Preferences::parse(&preferences.to_element()), Ok(preferences));
         }
-        let unknown = Preferences::question().with("default", "sometimes");
+        let unknown = Preferences::request().with("default", "sometimes");
         assert_eq!(Preferences::parse(&unknown), Err(PayloadError::Invalid("default")));
-        assert_eq!(Preferences::parse(&Preferences::question()), Err(PayloadError::Missing("default")));
+        assert_eq!(Preferences::parse(&Preferences::request()), Err(PayloadError::Missing("default")));
     }
 }

@@ -1,7 +1,7 @@
 //! XEP-0050: Ad-Hoc Commands (version 1.3.0).
 
 use super::data_form::Form;
-use super::{PayloadError, expect_element, required};
+use super::{PayloadError, expect_element, required_attribute};
 use crate::{Element, ns};
 
 /// A `<command/>`, as a request or a response.
@@ -57,7 +57,7 @@ impl Command {
         let status =
             element.attribute("status").map(|name| Status::from_name(name).ok_or(PayloadError::Invalid("status")));
         Ok(Self {
-            node: required(element, "node")?.to_owned(),
+            node: required_attribute(element, "node")?.to_owned(),
             session: element.attribute("sessionid").map(str::to_owned),
             action: action.transpose()?,
             status: status.transpose()?,
@@ -136,7 +136,7 @@ mod tests {
             };
             assert_eq!(Command::parse(&command.to_element()), Ok(command));
         }
-        let unheard_of = Element::new(ns::COMMANDS, "command").with("node", "config").with("action", "destroy");
-        assert_eq!(Command::parse(&unheard_of), Err(PayloadError::Invalid("action")));
+        let unknown_action = Element::new(ns::COMMANDS, "command").with("node", "config").with("action", "destroy");
+        assert_eq!(Command::parse(&unknown_action), Err(PayloadError::Invalid("action")));
     }
 }

@@ -1,6 +1,6 @@
 //! XEP-0004: Data Forms (version 2.13.1), with the `FORM_TYPE` of XEP-0068.
 
-use super::{PayloadError, child_text, expect_element, required};
+use super::{PayloadError, child_text, expect_element, required_attribute};
 use crate::{Element, ns};
 
 /// `<x xmlns='jabber:x:data'/>`.
@@ -136,12 +136,12 @@ impl Form {
         expect_element(element, ns::DATA_FORMS, "x")?;
         let items = element.children().filter(|child| child.is(ns::DATA_FORMS, "item"));
         Ok(Self {
-            kind: FormKind::from_name(required(element, "type")?).ok_or(PayloadError::Invalid("type"))?,
+            kind: FormKind::from_name(required_attribute(element, "type")?).ok_or(PayloadError::Invalid("type"))?,
             title: child_text(element, "title"),
-            instructions: texts(element, "instructions"),
-            fields: fields(element)?,
-            reported: element.child(ns::DATA_FORMS, "reported").map(fields).transpose()?.unwrap_or_default(),
-            items: items.map(fields).collect::<Result<_, _>>()?,
+            instructions: child_texts(element, "instructions"),
+            fields: parse_fields(element)?,
+            reported: element.child(ns::DATA_FORMS, "reported").map(parse_fields).transpose()?.unwrap_or_default(),
+            items: items.map(parse_fields).collect::<Result<_, _>>()?,
         })
     }
 
@@ -151,9 +151,9 @@ impl Form {
         push_texts(&mut form, "title", &self.title);
         push_texts(&mut form, "instructions", &self.instructions);
         if !self.reported.is_empty() {
-            form.push(group("reported", &self.reported));
+            form.push(field_group("reported", &self.reported));
         }
-        form.with_children(self.items.iter().map(|item| group("item", item)))
+        form.with_children(self.items.iter().map(|item| field_group("item", item)))
             .with_children(self.fields.iter().map(Field::to_element))
     }
 }
@@ -172,9 +172,9 @@ impl Field {
             label: element.attribute("label").map(Into::into),
             description: child_text(element, "desc"),
             required: element.child(ns::DATA_FORMS, "required").is_some(),
-            values: texts(element, "value"),
+            values: child_texts(element, "value"),
             options: options.map(FieldOption::parse).collect::<Result<_, _>>()?,
-            is_count: element.child(ns::DATA_VALIDATION, "validate").is_some_and(|it| *it == count()),
+            is_count: element.child(ns::DATA_VALIDATION, "validate").is_some_and(|it| *it == count_validation()),
         })
     }
 
@@ -188,7 +188,7 @@ impl Field {
             field.push(Element::new(ns::DATA_FORMS, "required"));
         }
         if self.is_count {
-            field.push(count());
+            field.push(count_validation());
         }
         push_texts(&mut field, "value", &self.values);
         field.with_children(self.options.iter().map(FieldOption::to_element))
@@ -259,20 +259,20 @@ impl FieldKind {
 }
 
 /// XEP-0122 §3: the `<validate/>` element for a non-negative integer.
-fn count() -> Element {
+fn count_validation() -> Element {
     let range = Element::new(ns::DATA_VALIDATION, "range").with("min", "0");
     Element::new(ns::DATA_VALIDATION, "validate").with("datatype", "xs:integer").with_child(range)
 }
 
-fn fields(element: &Element) -> Result<Vec<Field>, PayloadError> {
+fn parse_fields(element: &Element) -> Result<Vec<Field>, PayloadError> {
     element.children().filter(|child| child.is(ns::DATA_FORMS, "field")).map(Field::parse).collect()
 }
 
-fn group(name: &str, fields: &[Field]) -> Element {
+fn field_group(name: &str, fields: &[Field]) -> Element {
     Element::new(ns::DATA_FORMS, name).with_children(fields.iter().map(Field::to_element))
 }
 
-fn texts(element: &Element, name: &str) -> Vec<String> {
+fn child_texts(element: &Element, name: &str) -> Vec<String> {
     element.children().filter(|child| child.is(ns::DATA_FORMS, name)).map(Element::text).collect()
 }
 
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn a_form_of_no_type_is_refused() {
+    fn form_without_a_valid_type_is_rejected() {
         let form = Element::new(ns::DATA_FORMS, "x");
         assert_eq!(Form::parse(&form), Err(PayloadError::Missing("type")));
         assert_eq!(Form::parse(&form.with("type", "poll")), Err(PayloadError::Invalid("type")));

@@ -29,7 +29,7 @@ impl DateTime {
         let (date, rest) = text.split_once('T')?;
         let zone_at = rest.find(['Z', '+', '-'])?;
         let (time, zone) = rest.split_at(zone_at);
-        let utc = date_ms(date)? + time_ms(time)? - i64::from(parse_offset(zone)?) * MINUTE_MS;
+        let utc = parse_date_ms(date)? + parse_time_ms(time)? - i64::from(parse_offset(zone)?) * MINUTE_MS;
         Some(Self(utc))
     }
 }
@@ -39,9 +39,9 @@ impl fmt::Display for DateTime {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let instant = self.0.clamp(FIRST_MS, LAST_MS);
         let (year, month, day) = civil_from_days(instant.div_euclid(DAY_MS));
-        let of_day = instant.rem_euclid(DAY_MS);
-        let (hour, minute) = (of_day / HOUR_MS, of_day / MINUTE_MS % 60);
-        let (second, millisecond) = (of_day / SECOND_MS % 60, of_day % SECOND_MS);
+        let ms_of_day = instant.rem_euclid(DAY_MS);
+        let (hour, minute) = (ms_of_day / HOUR_MS, ms_of_day / MINUTE_MS % 60);
+        let (second, millisecond) = (ms_of_day / SECOND_MS % 60, ms_of_day % SECOND_MS);
         write!(formatter, "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}")?;
         if millisecond != 0 {
             write!(formatter, ".{millisecond:03}")?;
@@ -61,7 +61,7 @@ pub fn parse_offset(text: &str) -> Option<i16> {
         _ => return None,
     };
     let (hours, minutes) = rest.split_once(':')?;
-    let (hours, minutes) = (digits(hours, 2)?, digits(minutes, 2)?);
+    let (hours, minutes) = (parse_digits(hours, 2)?, parse_digits(minutes, 2)?);
     (hours <= 14 && minutes < 60).then_some(sign * (hours * 60 + minutes) as i16)
 }
 
@@ -73,27 +73,27 @@ pub fn format_offset(minutes: i16) -> String {
 }
 
 /// `CCYY-MM-DD` as milliseconds since 1970.
-fn date_ms(text: &str) -> Option<i64> {
+fn parse_date_ms(text: &str) -> Option<i64> {
     let mut parts = text.splitn(3, '-');
-    let (year, month, day) = (digits(parts.next()?, 4)?, digits(parts.next()?, 2)?, digits(parts.next()?, 2)?);
+    let (year, month, day) = (parse_digits(parts.next()?, 4)?, parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?);
     let days = days_from_civil(year, month, day);
     // A date that does not exist does not survive the round trip.
     (civil_from_days(days) == (year, month, day)).then_some(days * DAY_MS)
 }
 
 /// `hh:mm:ss[.s…]` as milliseconds of the day.
-fn time_ms(text: &str) -> Option<i64> {
+fn parse_time_ms(text: &str) -> Option<i64> {
     let (whole, fraction) = match text.split_once('.') {
-        Some((whole, fraction)) => (whole, fraction_ms(fraction)?),
+        Some((whole, fraction)) => (whole, parse_fraction_ms(fraction)?),
         None => (text, 0),
     };
     let mut parts = whole.splitn(3, ':');
-    let (hour, minute, second) = (digits(parts.next()?, 2)?, digits(parts.next()?, 2)?, digits(parts.next()?, 2)?);
+    let (hour, minute, second) = (parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?);
     let exists = hour < 24 && minute < 60 && second < 60;
     exists.then_some(hour * HOUR_MS + minute * MINUTE_MS + second * SECOND_MS + fraction)
 }
 
-fn fraction_ms(text: &str) -> Option<i64> {
+fn parse_fraction_ms(text: &str) -> Option<i64> {
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
@@ -101,9 +101,9 @@ fn fraction_ms(text: &str) -> Option<i64> {
 }
 
 /// Exactly `count` ASCII digits as a number.
-fn digits(text: &str, count: usize) -> Option<i64> {
-    let all = text.len() == count && text.bytes().all(|byte| byte.is_ascii_digit());
-    all.then(|| text.parse().ok()).flatten()
+fn parse_digits(text: &str, count: usize) -> Option<i64> {
+    let is_valid = text.len() == count && text.bytes().all(|byte| byte.is_ascii_digit());
+    is_valid.then(|| text.parse().ok()).flatten()
 }
 
 /// Days since 1970-01-01. Years are counted from March, so that the leap day ends them; an era is 400 years, 146,097 days.

@@ -1,7 +1,7 @@
 //! XEP-0203: Delayed Delivery (version 2.0).
 
 use super::date_time::DateTime;
-use super::{PayloadError, expect_element, required};
+use super::{PayloadError, expect_element, required_attribute};
 use crate::{Element, Jid, ns};
 
 /// `<delay/>`: when a stanza was originally sent, and which entity delayed it (§2).
@@ -24,7 +24,7 @@ impl Delay {
         expect_element(element, ns::DELAY, "delay")?;
         Ok(Self {
             from: element.attribute("from").map(Jid::parse).transpose()?,
-            stamp: DateTime::parse(required(element, "stamp")?).ok_or(PayloadError::Invalid("stamp"))?,
+            stamp: DateTime::parse(required_attribute(element, "stamp")?).ok_or(PayloadError::Invalid("stamp"))?,
             reason: Some(element.text()).filter(|reason| !reason.is_empty()),
         })
     }

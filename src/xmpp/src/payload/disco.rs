@@ -1,7 +1,7 @@
 //! XEP-0030: Service Discovery (version 2.5.0), with the extended information of XEP-0128.
 
 use super::data_form::Form;
-use super::{PayloadError, expect_element, required, required_jid};
+use super::{PayloadError, expect_element, required_attribute, required_jid};
 use crate::{Element, Jid, ns};
 
 /// `<query xmlns='http://jabber.org/protocol/disco#info'/>` (§3): an entity's identities and features. A request has at most the node.
@@ -60,9 +60,9 @@ impl Info {
         let named = |name| element.children().filter(move |child| child.is(ns::DISCO_INFO, name));
         let forms = element.children().filter(|child| child.is(ns::DATA_FORMS, "x"));
         Ok(Self {
-            node: node(element),
+            node: node_attribute(element),
             identities: named("identity").map(Identity::parse).collect::<Result<_, _>>()?,
-            features: named("feature").map(|it| required(it, "var").map(Into::into)).collect::<Result<_, _>>()?,
+            features: named("feature").map(|it| required_attribute(it, "var").map(Into::into)).collect::<Result<_, _>>()?,
             forms: forms.map(Form::parse).collect::<Result<_, _>>()?,
         })
     }
@@ -98,8 +98,8 @@ impl Identity {
 
     fn parse(element: &Element) -> Result<Self, PayloadError> {
         Ok(Self {
-            category: required(element, "category")?.into(),
-            kind: required(element, "type")?.into(),
+            category: required_attribute(element, "category")?.into(),
+            kind: required_attribute(element, "type")?.into(),
             name: element.attribute("name").map(Into::into),
             lang: element.attribute_namespaced(ns::XML, "lang").map(Into::into),
         })
@@ -125,7 +125,7 @@ impl Items {
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::DISCO_ITEMS, "query")?;
         let items = element.children().filter(|child| child.is(ns::DISCO_ITEMS, "item"));
-        Ok(Self { node: node(element), items: items.map(Item::parse).collect::<Result<_, _>>()? })
+        Ok(Self { node: node_attribute(element), items: items.map(Item::parse).collect::<Result<_, _>>()? })
     }
 
     /// Writes the `<query/>`.
@@ -145,7 +145,7 @@ impl Item {
     fn parse(element: &Element) -> Result<Self, PayloadError> {
         Ok(Self {
             jid: required_jid(element, "jid")?,
-            node: node(element),
+            node: node_attribute(element),
             name: element.attribute("name").map(Into::into),
         })
     }
@@ -158,7 +158,7 @@ impl Item {
     }
 }
 
-fn node(element: &Element) -> Option<String> {
+fn node_attribute(element: &Element) -> Option<String> {
     element.attribute("node").map(Into::into)
 }
 

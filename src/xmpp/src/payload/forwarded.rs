@@ -22,7 +22,7 @@ impl Forwarded {
         expect_element(element, ns::FORWARD, "forwarded")?;
         let is_stanza = |child: &&Element| child.namespace() == ns::CLIENT;
         let stanza = element.children().find(is_stanza).ok_or(PayloadError::Missing("a stanza"))?;
-        let stanza = Envelope::read_alone(&stanza.to_bytes("")).map_err(|_| PayloadError::Invalid("forwarded"))?;
+        let stanza = Envelope::read_standalone(&stanza.to_bytes("")).map_err(|_| PayloadError::Invalid("forwarded"))?;
         let delay = element.child(ns::DELAY, "delay").map(Delay::parse).transpose()?;
         Ok(Self { delay, stanza })
     }
@@ -35,7 +35,7 @@ impl Forwarded {
         if let Some(delay) = &self.delay {
             delay.to_element().write(out, ns::FORWARD);
         }
-        self.stanza.write_alone(out);
+        self.stanza.write_standalone(out);
         out.extend_from_slice(b"</forwarded>");
     }
 }
@@ -52,9 +52,9 @@ mod tests {
             .with_from(Jid::parse("romeo@montague.lit/orchard").expect("a JID"));
         stanza.append(&Element::new(ns::RECEIPTS, "request"));
         let stanza = {
-            let mut alone = Vec::new();
-            stanza.write_alone(&mut alone);
-            Envelope::read_alone(&alone).expect("just written")
+            let mut standalone = Vec::new();
+            stanza.write_standalone(&mut standalone);
+            Envelope::read_standalone(&standalone).expect("just written")
         };
         let delay = Delay { from: None, stamp: DateTime(1_031_699_305_000), reason: None };
         for delay in [None, Some(delay)] {

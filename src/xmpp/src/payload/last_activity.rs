@@ -1,6 +1,6 @@
 //! XEP-0012: Last Activity (version 2.0).
 
-use super::{PayloadError, expect_element, required};
+use super::{PayloadError, expect_element, required_attribute};
 use crate::{Element, ns};
 
 /// The response to `<query xmlns='jabber:iq:last'/>`. The request is the empty element, [`LastActivity::query`].
@@ -24,7 +24,7 @@ impl LastActivity {
     /// The element is not a last activity query, or `seconds` is missing or not a number.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::LAST_ACTIVITY, "query")?;
-        let seconds = required(element, "seconds")?.parse().map_err(|_| PayloadError::Invalid("seconds"))?;
+        let seconds = required_attribute(element, "seconds")?.parse().map_err(|_| PayloadError::Invalid("seconds"))?;
         Ok(Self { seconds, status: Some(element.text()).filter(|status| !status.is_empty()) })
     }
 

@@ -90,13 +90,13 @@ fn expect_element(element: &Element, namespace: &str, name: &'static str) -> Res
 }
 
 /// Reads a required attribute.
-fn required<'a>(element: &'a Element, name: &'static str) -> Result<&'a str, PayloadError> {
+fn required_attribute<'a>(element: &'a Element, name: &'static str) -> Result<&'a str, PayloadError> {
     element.attribute(name).ok_or(PayloadError::Missing(name))
 }
 
 /// Reads a required attribute as a JID.
 fn required_jid(element: &Element, name: &'static str) -> Result<Jid, PayloadError> {
-    Ok(Jid::parse(required(element, name)?)?)
+    Ok(Jid::parse(required_attribute(element, name)?)?)
 }
 
 /// The text of the first child of this name in the element's own namespace.
@@ -105,7 +105,7 @@ fn child_text(element: &Element, name: &str) -> Option<String> {
 }
 
 /// Reads an XML Schema boolean attribute (`true`, `1`, `false`, `0`). An absent attribute is `false`.
-fn boolean(element: &Element, name: &'static str) -> Result<bool, PayloadError> {
+fn boolean_attribute(element: &Element, name: &'static str) -> Result<bool, PayloadError> {
     match element.attribute(name) {
         None | Some("false" | "0") => Ok(false),
         Some("true" | "1") => Ok(true),

@@ -4,7 +4,7 @@
 
 use std::collections::HashSet;
 
-use super::{PayloadError, boolean, expect_element, required_jid};
+use super::{PayloadError, boolean_attribute, expect_element, required_jid};
 use crate::{Element, Jid, ns};
 
 /// The payload of a roster get, its result, a roster set and a roster push (RFC 6121 §2.1.1).
@@ -98,10 +98,10 @@ impl Item {
         Ok(Self {
             jid: required_jid(element, "jid")?,
             name: element.attribute("name").filter(|name| !name.is_empty()).map(Into::into),
-            groups: groups(element)?,
+            groups: parse_groups(element)?,
             subscription: element.attribute("subscription").and_then(Subscription::from_name).unwrap_or_default(),
             ask: element.attribute("ask") == Some("subscribe"),
-            approved: boolean(element, "approved")?,
+            approved: boolean_attribute(element, "approved")?,
         })
     }
 
@@ -143,7 +143,7 @@ impl Subscription {
     }
 }
 
-fn groups(item: &Element) -> Result<Vec<String>, PayloadError> {
+fn parse_groups(item: &Element) -> Result<Vec<String>, PayloadError> {
     let groups: Vec<String> =
         item.children().filter(|child| child.is(ns::ROSTER, "group")).map(|child| child.text()).collect();
     // A hash set keeps the check linear, because an item may have thousands of groups.

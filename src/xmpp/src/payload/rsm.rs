@@ -65,13 +65,13 @@ impl Request {
     /// Writes the `<set/>`.
     pub fn to_element(&self) -> Element {
         let mut set = Element::new(ns::RSM, "set");
-        push(&mut set, "max", self.max.map(|max| max.to_string()));
+        push_text(&mut set, "max", self.max.map(|max| max.to_string()));
         match &self.position {
             Position::First => {}
-            Position::After(id) => push(&mut set, "after", Some(id.clone())),
-            Position::Before(id) => push(&mut set, "before", Some(id.clone())),
+            Position::After(id) => push_text(&mut set, "after", Some(id.clone())),
+            Position::Before(id) => push_text(&mut set, "before", Some(id.clone())),
             Position::Last => set.push(Element::new(ns::RSM, "before")),
-            Position::Index(index) => push(&mut set, "index", Some(index.to_string())),
+            Position::Index(index) => push_text(&mut set, "index", Some(index.to_string())),
         }
         set
     }
@@ -87,7 +87,7 @@ impl Page {
         let index = element.child(ns::RSM, "first").and_then(|first| first.attribute("index"));
         Ok(Self {
             first: child_text(element, "first"),
-            first_index: index.map(|text| number(text, "index")).transpose()?,
+            first_index: index.map(|text| parse_number(text, "index")).transpose()?,
             last: child_text(element, "last"),
             count: child_number(element, "count")?,
         })
@@ -100,23 +100,23 @@ impl Page {
             let index = self.first_index.map(|index| index.to_string());
             set.push(Element::new(ns::RSM, "first").with_optional("index", index).with_text(first));
         }
-        push(&mut set, "last", self.last.clone());
-        push(&mut set, "count", self.count.map(|count| count.to_string()));
+        push_text(&mut set, "last", self.last.clone());
+        push_text(&mut set, "count", self.count.map(|count| count.to_string()));
         set
     }
 }
 
-fn push(set: &mut Element, name: &str, text: Option<String>) {
+fn push_text(set: &mut Element, name: &str, text: Option<String>) {
     if let Some(text) = text {
         set.push(Element::new(ns::RSM, name).with_text(text));
     }
 }
 
 fn child_number(element: &Element, name: &'static str) -> Result<Option<u32>, PayloadError> {
-    child_text(element, name).map(|text| number(&text, name)).transpose()
+    child_text(element, name).map(|text| parse_number(&text, name)).transpose()
 }
 
-fn number(text: &str, name: &'static str) -> Result<u32, PayloadError> {
+fn parse_number(text: &str, name: &'static str) -> Result<u32, PayloadError> {
     text.parse().map_err(|_| PayloadError::Invalid(name))
 }
 

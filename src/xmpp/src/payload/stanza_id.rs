@@ -1,6 +1,6 @@
 //! XEP-0359: Unique and Stable Stanza IDs (version 0.7.0).
 
-use super::{PayloadError, expect_element, required, required_jid};
+use super::{PayloadError, expect_element, required_attribute, required_jid};
 use crate::{Element, Envelope, Flags, Jid, ns};
 
 /// `<stanza-id/>`: the id that `by` assigned to the stanza. Trust it only if that entity strips forged ids (§5).
@@ -26,7 +26,7 @@ impl StanzaId {
     /// The element is not a `<stanza-id/>`, `id` is missing, or `by` is missing or not a valid JID.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::STANZA_ID, "stanza-id")?;
-        Ok(Self { id: required(element, "id")?.to_owned(), by: required_jid(element, "by")? })
+        Ok(Self { id: required_attribute(element, "id")?.to_owned(), by: required_jid(element, "by")? })
     }
 
     /// Writes the `<stanza-id/>`.
@@ -47,7 +47,7 @@ impl OriginId {
     /// The element is not an `<origin-id/>`, or `id` is missing.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::STANZA_ID, "origin-id")?;
-        Ok(Self { id: required(element, "id")?.to_owned() })
+        Ok(Self { id: required_attribute(element, "id")?.to_owned() })
     }
 
     /// Writes the `<origin-id/>`.
@@ -91,7 +91,7 @@ mod tests {
     #[test]
     fn an_origin_id_is_found_in_a_scanned_stanza() {
         let with = |content: &str| {
-            Envelope::read_alone(format!("<message xmlns='jabber:client'>{content}</message>").as_bytes()).expect("XML")
+            Envelope::read_standalone(format!("<message xmlns='jabber:client'>{content}</message>").as_bytes()).expect("XML")
         };
         let found = OriginId::of(&with("<body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='a'/>"));
         assert_eq!(found, Some(OriginId { id: "a".into() }));

@@ -13,7 +13,7 @@ pub const ITERATIONS_MAX: u32 = 10_000_000;
 
 /// The server's offer and the client's constraints, from which a mechanism is chosen.
 #[derive(Clone, Copy, Debug)]
-pub struct Terms<'a> {
+pub struct SelectionInput<'a> {
     /// The names of the mechanisms offered.
     pub mechanisms: &'a [String],
     /// The channel binding types offered (XEP-0440), or `None` if the server does not advertise them.
@@ -64,7 +64,7 @@ pub struct Choice {
 ///
 /// The GS2 flag is `y` if the client supports channel binding but saw no `-PLUS` mechanism. A server that did offer one then detects the
 /// downgrade attack (RFC 5802 §6, T13).
-pub fn choose(terms: &Terms<'_>) -> Option<Choice> {
+pub fn choose(terms: &SelectionInput<'_>) -> Option<Choice> {
     let offered = |mechanism: Mechanism| terms.mechanisms.iter().any(|name| name == mechanism.name());
     let kind = binding_type(terms);
     let plus_offered = terms.mechanisms.iter().any(|name| name.ends_with("-PLUS"));
@@ -81,7 +81,7 @@ pub fn choose(terms: &Terms<'_>) -> Option<Choice> {
 }
 
 /// The strongest channel binding type that both sides support.
-fn binding_type(terms: &Terms<'_>) -> Option<ChannelBindingType> {
+fn binding_type(terms: &SelectionInput<'_>) -> Option<ChannelBindingType> {
     terms.bindings.types().find(|kind| match terms.binding_types {
         Some(offered) => offered.iter().any(|name| name == kind.name()),
         None => true,
@@ -101,9 +101,9 @@ enum State {
     /// PLAIN: the only message has been sent.
     Plain,
     /// SCRAM: waits for the server's salt and iteration count.
-    First { hash: Hash, binding: Vec<u8>, bare: String, nonce: String, offered: String, password: Secret },
+    AwaitingServerFirst { hash: Hash, binding: Vec<u8>, bare: String, nonce: String, offered: String, password: Secret },
     /// SCRAM: waits for the server's signature.
-    Final { hash: Hash, salted_password: Secret, auth_message: Vec<u8> },
+    AwaitingServerFinal { hash: Hash, salted_password: Secret, auth_message: Vec<u8> },
     /// SCRAM: the server's signature arrived in a separate challenge and is valid.
     Verified,
     /// The exchange has failed.
@@ -134,7 +134,7 @@ impl Exchange {
                 let binding = [header.as_bytes(), data].concat();
                 let password = credentials.password.clone();
                 let offered = choice.offered.clone();
-                let state = State::First { hash, binding, bare, nonce, offered, password };
+                let state = State::AwaitingServerFirst { hash, binding, bare, nonce, offered, password };
                 (Self { state, salted: None }, response)
             }
         }
@@ -142,7 +142,7 @@ impl Exchange {
 
     /// Reuses the salted password that an earlier exchange derived from the same password.
     #[must_use]
-    pub fn knowing(self, salted: Option<Salted>) -> Self {
+    pub fn with_cached_password(self, salted: Option<Salted>) -> Self {
         Self { salted, ..self }
     }
 
@@ -158,22 +158,22 @@ impl Exchange {
     /// See [`ClientError`]. Close the stream.
     pub fn challenge(&mut self, challenge: &[u8]) -> Result<Vec<u8>, ClientError> {
         match std::mem::replace(&mut self.state, State::Failed) {
-            State::First { hash, binding, bare, nonce, offered, password } => {
+            State::AwaitingServerFirst { hash, binding, bare, nonce, offered, password } => {
                 let first = ServerFirst::parse(challenge, &nonce)?;
                 if first.offer_hash.is_some_and(|it| it != encode_base64(&hash.of(offered.as_bytes()))) {
                     return Err(ClientError::Downgrade);
                 }
-                let known = self.salted.take().filter(|known| known.is_for(hash, &first.salt, first.iterations));
-                let salted = known.unwrap_or_else(|| Salted::derive(hash, &password, first.salt, first.iterations));
+                let cached = self.salted.take().filter(|cached| cached.is_for(hash, &first.salt, first.iterations));
+                let salted = cached.unwrap_or_else(|| Salted::derive(hash, &password, first.salt, first.iterations));
                 let without_proof = format!("c={},r={}", encode_base64(&binding), first.nonce);
                 let auth_message = format!("{bare},{},{without_proof}", first.message).into_bytes();
                 let proof = encode_base64(&scram::client_proof(hash, &salted.password, &auth_message));
-                self.state = State::Final { hash, salted_password: salted.password.clone(), auth_message };
+                self.state = State::AwaitingServerFinal { hash, salted_password: salted.password.clone(), auth_message };
                 self.salted = Some(salted);
                 Ok(format!("{without_proof},p={proof}").into_bytes())
             }
             // Servers that don't use additional data with success send the signature as a last challenge.
-            State::Final { hash, salted_password, auth_message } => {
+            State::AwaitingServerFinal { hash, salted_password, auth_message } => {
                 verify(hash, &salted_password, &auth_message, challenge)?;
                 self.state = State::Verified;
                 Ok(Vec::new())
@@ -190,9 +190,9 @@ impl Exchange {
     pub fn success(&mut self, data: &[u8]) -> Result<(), ClientError> {
         match std::mem::replace(&mut self.state, State::Failed) {
             State::Plain | State::Verified if data.is_empty() => Ok(()),
-            State::Final { hash, salted_password, auth_message } => verify(hash, &salted_password, &auth_message, data),
+            State::AwaitingServerFinal { hash, salted_password, auth_message } => verify(hash, &salted_password, &auth_message, data),
             State::Plain | State::Verified => Err(ClientError::Malformed("data with a success that needs none")),
-            State::First { .. } | State::Failed => Err(ClientError::NotAuthentic),
+            State::AwaitingServerFirst { .. } | State::Failed => Err(ClientError::NotAuthentic),
         }
     }
 }

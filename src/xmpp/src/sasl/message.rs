@@ -7,7 +7,7 @@ use precis_profiles::precis_core::profile::PrecisFastInvocation as _;
 
 use super::{ChannelBindingType, SaslCondition};
 use crate::Secret;
-use crate::jid::is_cheap;
+use crate::jid::is_cheap_to_prepare;
 
 /// Decodes the text of `<auth/>`, `<challenge/>`, `<response/>` or `<success/>`. A single `=` is empty data (RFC 6120 §6.4.2). Decoding is
 /// strict, as RFC 6120 §13.9.1 requires: no whitespace, and only canonical padding.
@@ -32,7 +32,7 @@ pub fn encode_base64(data: &[u8]) -> String {
 /// [`PASSWORD_BYTES_MAX`], or has so many contextual characters that preparing it would be expensive for a server.
 pub fn prepare_password(password: &Secret) -> Option<Secret> {
     let text = std::str::from_utf8(password.expose()).ok()?;
-    if text.len() > PASSWORD_BYTES_MAX || !is_cheap(text) {
+    if text.len() > PASSWORD_BYTES_MAX || !is_cheap_to_prepare(text) {
         return None;
     }
     let prepared = OpaqueString::enforce(text).ok()?;

@@ -48,9 +48,9 @@ impl Keys {
         let client_signature = sign(hash, self.stored_key.expose(), auth_message);
         let client_key = xor(proof.expose(), client_signature.as_ref());
         let stored_key = digest::digest(hash.digest(), client_key.expose());
-        let right = self.stored_key.matches(stored_key.as_ref()) && proof.expose().len() == hash.output_len();
+        let is_valid = self.stored_key.matches(stored_key.as_ref()) && proof.expose().len() == hash.output_len();
         let server_signature = server_signature(hash, &self.server_key, auth_message);
-        right.then_some(server_signature)
+        is_valid.then_some(server_signature)
     }
 
     /// Verifies a prepared password that arrived through PLAIN.
@@ -224,11 +224,11 @@ mod tests {
         for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
             let salted = salted_password(hash, &Secret::from("secret"), b"salt", 1);
             let keys = Keys::from_salted_password(hash, &salted);
-            let right = client_proof(hash, &salted, b"message");
-            assert!(keys.verify_proof(hash, b"message", &Secret::new(right.clone())).is_some());
-            assert!(keys.verify_proof(hash, b"another", &Secret::new(right.clone())).is_none());
-            assert!(keys.verify_proof(hash, b"message", &Secret::new(&right[1..])).is_none());
-            assert!(keys.verify_proof(hash, b"message", &Secret::new([&right[..], b"x"].concat())).is_none());
+            let valid_proof = client_proof(hash, &salted, b"message");
+            assert!(keys.verify_proof(hash, b"message", &Secret::new(valid_proof.clone())).is_some());
+            assert!(keys.verify_proof(hash, b"another", &Secret::new(valid_proof.clone())).is_none());
+            assert!(keys.verify_proof(hash, b"message", &Secret::new(&valid_proof[1..])).is_none());
+            assert!(keys.verify_proof(hash, b"message", &Secret::new([&valid_proof[..], b"x"].concat())).is_none());
             assert!(keys.verify_proof(hash, b"message", &Secret::default()).is_none());
         }
     }

@@ -54,24 +54,24 @@ pub struct Exchange {
     mechanism: Mechanism,
     context: Context,
     /// Offered mechanisms that [`Mechanism`] has no variant for.
-    others: Vec<&'static str>,
+    other_mechanisms: Vec<&'static str>,
     state: State,
 }
 
 #[derive(Debug)]
 enum State {
     /// Waits for the client's first message.
-    First,
+    AwaitingFirst,
     /// PLAIN: waits for the result of the password check.
-    Password { account: BareJid },
+    CheckingPassword { account: BareJid },
     /// SCRAM: waits for the salt.
-    Salt(ClientFirst),
+    AwaitingSalt(ClientFirst),
     /// SCRAM: waits for the client's final message.
-    Final(Box<Challenged>),
+    AwaitingFinal(Box<SentChallenge>),
     /// SCRAM: waits for the result of the proof check.
-    Proof { account: BareJid },
+    CheckingProof { account: BareJid },
     /// Success or failure has been reported.
-    Over,
+    Finished,
 }
 
 /// The parsed first message of the client.
@@ -87,7 +87,7 @@ struct ClientFirst {
 }
 
 #[derive(Debug)]
-struct Challenged {
+struct SentChallenge {
     first: ClientFirst,
     /// The client's nonce followed by the server's.
     nonce: String,
@@ -98,29 +98,29 @@ struct Challenged {
 impl Exchange {
     /// Starts an exchange. `mechanism` must be one that was offered.
     pub fn new(mechanism: Mechanism, context: Context) -> Self {
-        Self { mechanism, context, others: Vec::new(), state: State::First }
+        Self { mechanism, context, other_mechanisms: Vec::new(), state: State::AwaitingFirst }
     }
 
     /// Names the offered mechanisms that are not in [`Context::offered`]. XEP-0474 covers them too.
     #[must_use]
-    pub fn with_other_mechanisms(self, others: Vec<&'static str>) -> Self {
-        Self { others, ..self }
+    pub fn with_other_mechanisms(self, other_mechanisms: Vec<&'static str>) -> Self {
+        Self { other_mechanisms, ..self }
     }
 
     /// Takes a decoded client message. `None` is an `<auth/>` without initial response. It is answered with an empty challenge, because
     /// both mechanisms are client-first (RFC 4422 §5).
     pub fn respond(&mut self, message: Option<&[u8]>) -> Step {
-        let state = std::mem::replace(&mut self.state, State::Over);
+        let state = std::mem::replace(&mut self.state, State::Finished);
         let outcome = match (state, message) {
-            (State::First, None) => {
-                self.state = State::First;
+            (State::AwaitingFirst, None) => {
+                self.state = State::AwaitingFirst;
                 Ok(Step::Challenge(Vec::new()))
             }
-            (State::First, Some(message)) => match self.mechanism {
-                Mechanism::Plain => self.plain(message),
-                Mechanism::Scram { hash, plus } => self.scram_first(hash, plus, message),
+            (State::AwaitingFirst, Some(message)) => match self.mechanism {
+                Mechanism::Plain => self.handle_plain(message),
+                Mechanism::Scram { hash, plus } => self.handle_client_first(hash, plus, message),
             },
-            (State::Final(challenged), Some(message)) => self.scram_final(*challenged, message),
+            (State::AwaitingFinal(challenged), Some(message)) => self.handle_client_final(*challenged, message),
             _ => Err(SaslCondition::MalformedRequest.into()),
         };
         outcome.unwrap_or_else(Step::Failure)
@@ -128,17 +128,17 @@ impl Exchange {
 
     /// Takes the answer to [`Step::Ask`].
     pub fn answer(&mut self, answer: Answer) -> Step {
-        match (std::mem::replace(&mut self.state, State::Over), answer) {
+        match (std::mem::replace(&mut self.state, State::Finished), answer) {
             (_, Answer::Denied(condition)) => Step::Failure(condition.into()),
-            (State::Password { account }, Answer::Accepted { .. }) => Step::Success { account, data: Vec::new() },
-            (State::Salt(first), Answer::Salt { salt, iterations }) => {
+            (State::CheckingPassword { account }, Answer::Accepted { .. }) => Step::Success { account, data: Vec::new() },
+            (State::AwaitingSalt(first), Answer::Salt { salt, iterations }) => {
                 let nonce = format!("{}{}", first.nonce, self.context.nonce);
                 let challenge = format!("r={nonce},s={},i={iterations},h={}", encode_base64(&salt), self.offer_hash());
                 let step = Step::Challenge(challenge.clone().into_bytes());
-                self.state = State::Final(Box::new(Challenged { first, nonce, challenge }));
+                self.state = State::AwaitingFinal(Box::new(SentChallenge { first, nonce, challenge }));
                 step
             }
-            (State::Proof { account }, Answer::Accepted { server_signature }) => {
+            (State::CheckingProof { account }, Answer::Accepted { server_signature }) => {
                 Step::Success { account, data: format!("v={}", encode_base64(&server_signature)).into_bytes() }
             }
             // The answer belongs to another question, which is a server bug.
@@ -146,7 +146,7 @@ impl Exchange {
         }
     }
 
-    fn plain(&mut self, message: &[u8]) -> Result<Step, SaslFailure> {
+    fn handle_plain(&mut self, message: &[u8]) -> Result<Step, SaslFailure> {
         let message = std::str::from_utf8(message).map_err(|_| malformed("the message is not UTF-8"))?;
         let mut fields = message.split('\0');
         let (Some(authzid), Some(authcid), Some(password), None) =
@@ -154,13 +154,13 @@ impl Exchange {
         else {
             return Err(malformed("the message does not have three fields"));
         };
-        let account = self.account(authcid, Some(authzid).filter(|authzid| !authzid.is_empty()))?;
+        let account = self.resolve_account(authcid, Some(authzid).filter(|authzid| !authzid.is_empty()))?;
         let password = prepare_password(&Secret::from(password)).ok_or(SaslCondition::NotAuthorized)?;
-        self.state = State::Password { account: account.clone() };
+        self.state = State::CheckingPassword { account: account.clone() };
         Ok(Step::Ask(Question::Password { account, password }))
     }
 
-    fn scram_first(&mut self, hash: Hash, plus: bool, message: &[u8]) -> Result<Step, SaslFailure> {
+    fn handle_client_first(&mut self, hash: Hash, plus: bool, message: &[u8]) -> Result<Step, SaslFailure> {
         let message = std::str::from_utf8(message).map_err(|_| malformed("the message is not UTF-8"))?;
         let mut fields = message.splitn(3, ',');
         let (Some(flag), Some(authzid), Some(bare)) = (fields.next(), fields.next(), fields.next()) else {
@@ -183,13 +183,13 @@ impl Exchange {
         if !are_extensions(rest) {
             return Err(malformed("an extension is malformed"));
         }
-        let account = self.account(&name, authzid.as_deref())?;
+        let account = self.resolve_account(&name, authzid.as_deref())?;
         let question = Question::Salt { account: account.clone(), hash };
-        self.state = State::Salt(ClientFirst { account, binding, bare: bare.into(), nonce: nonce.into() });
+        self.state = State::AwaitingSalt(ClientFirst { account, binding, bare: bare.into(), nonce: nonce.into() });
         Ok(Step::Ask(question))
     }
 
-    fn scram_final(&mut self, challenged: Challenged, message: &[u8]) -> Result<Step, SaslFailure> {
+    fn handle_client_final(&mut self, challenged: SentChallenge, message: &[u8]) -> Result<Step, SaslFailure> {
         let Mechanism::Scram { hash, .. } = self.mechanism else { return Err(SaslCondition::MalformedRequest.into()) };
         let message = std::str::from_utf8(message).map_err(|_| malformed("the message is not UTF-8"))?;
         let (without_proof, proof) = message.rsplit_once(",p=").ok_or(malformed("p= is missing"))?;
@@ -212,14 +212,14 @@ impl Exchange {
         }
         let auth_message = format!("{},{},{without_proof}", challenged.first.bare, challenged.challenge).into_bytes();
         let account = challenged.first.account;
-        self.state = State::Proof { account: account.clone() };
+        self.state = State::CheckingProof { account: account.clone() };
         Ok(Step::Ask(Question::Proof { account, hash, auth_message, proof: Secret::new(proof) }))
     }
 
     /// XEP-0474: the hash of this stream's offer, for the client to compare.
     fn offer_hash(&self) -> String {
         let Mechanism::Scram { hash, .. } = self.mechanism else { return String::new() };
-        let mechanisms = self.context.offered.iter().map(|it| it.name()).chain(self.others.iter().copied());
+        let mechanisms = self.context.offered.iter().map(|it| it.name()).chain(self.other_mechanisms.iter().copied());
         let binding_types = self.context.bindings.types().map(|it| it.name());
         encode_base64(&hash.of(offered_text(mechanisms, binding_types).as_bytes()))
     }
@@ -242,19 +242,19 @@ impl Exchange {
     }
 
     /// Resolves a username to its account. `authzid`, if given, must name the same account (T12, RFC 6120 §6.3.8).
-    fn account(&self, authcid: &str, authzid: Option<&str>) -> Result<BareJid, SaslFailure> {
+    fn resolve_account(&self, authcid: &str, authzid: Option<&str>) -> Result<BareJid, SaslFailure> {
         let domain = self.context.host.domain();
-        let account = with_local(authcid, domain).map_err(|_| SaslCondition::NotAuthorized)?;
-        let own = match authzid {
+        let account = account_jid(authcid, domain).map_err(|_| SaslCondition::NotAuthorized)?;
+        let is_own_account = match authzid {
             None => true,
             Some(authzid) if authzid.contains('@') => BareJid::parse(authzid).is_ok_and(|jid| jid == account),
-            Some(authzid) => with_local(authzid, domain).is_ok_and(|jid| jid == account),
+            Some(authzid) => account_jid(authzid, domain).is_ok_and(|jid| jid == account),
         };
-        if own { Ok(account) } else { Err(SaslCondition::InvalidAuthzid.into()) }
+        if is_own_account { Ok(account) } else { Err(SaslCondition::InvalidAuthzid.into()) }
     }
 }
 
-pub(crate) fn with_local(local: &str, domain: &str) -> Result<BareJid, JidError> {
+pub(crate) fn account_jid(local: &str, domain: &str) -> Result<BareJid, JidError> {
     Jid::from_parts(Some(local), domain, None).map(|jid| jid.to_bare())
 }
 

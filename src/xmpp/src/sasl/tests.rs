@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::client::{self, Choice, ClientError, Credentials, Terms, choose};
+use super::client::{self, Choice, ClientError, Credentials, SelectionInput, choose};
 use super::scram::{Keys, Salted};
 use super::server::{self, Context, Step};
 use super::*;
@@ -11,7 +11,7 @@ const SALT: &[u8] = b"sixteen bytes ok";
 const ITERATIONS: u32 = 4096;
 
 /// Answers a question like a credential store with the single account `juliet`, password "r0m30myr0m30".
-pub(crate) fn directory(question: &Question) -> Answer {
+pub(crate) fn stub_answer(question: &Question) -> Answer {
     let password = Secret::from("r0m30myr0m30");
     let denied = Answer::Denied(SaslCondition::NotAuthorized);
     let known = question.account().as_str() == "juliet@im.example.com";
@@ -31,7 +31,7 @@ pub(crate) fn directory(question: &Question) -> Answer {
     }
 }
 
-fn both() -> ChannelBindings {
+fn both_bindings() -> ChannelBindings {
     ChannelBindings { tls_exporter: Some(vec![7; 32]), tls_server_end_point: Some(vec![9; 32]) }
 }
 
@@ -49,38 +49,38 @@ fn juliet(password: &str) -> Credentials {
 }
 
 /// The context of a server that offers `mechanism` alone.
-fn offering(mechanism: Mechanism, bindings: ChannelBindings) -> Context {
+fn context_offering(mechanism: Mechanism, bindings: ChannelBindings) -> Context {
     Context { offered: vec![mechanism], ..context(bindings) }
 }
 
 /// The mechanism that a client with `client_bindings` chooses from this server's offer.
-fn choice(ours: &ChannelBindings, server: &Context) -> Choice {
+fn choice(client_bindings: &ChannelBindings, server: &Context) -> Choice {
     let mechanisms: Vec<String> = server.offered.iter().map(|it| it.name().to_owned()).collect();
     let types: Vec<String> = server.bindings.types().map(|it| it.name().to_owned()).collect();
     let binding_types = (!types.is_empty()).then_some(&types[..]);
-    choose(&Terms { mechanisms: &mechanisms, binding_types, bindings: ours, allowed: Mechanism::ALL }).expect("usable")
+    choose(&SelectionInput { mechanisms: &mechanisms, binding_types, bindings: client_bindings, allowed: Mechanism::ALL }).expect("usable")
 }
 
 /// Runs both sides to the end.
-fn run(choice: &Choice, credentials: &Credentials, ours: &ChannelBindings, context: Context) -> Outcome {
-    run_knowing(None, choice, credentials, ours, context)
+fn run(choice: &Choice, credentials: &Credentials, client_bindings: &ChannelBindings, context: Context) -> Outcome {
+    run_with_cached_password(None, choice, credentials, client_bindings, context)
 }
 
 /// Runs both sides to the end, with a client that may have a cached salted password.
-fn run_knowing(
+fn run_with_cached_password(
     salted: Option<Salted>,
     choice: &Choice,
     credentials: &Credentials,
-    ours: &ChannelBindings,
+    client_bindings: &ChannelBindings,
     context: Context,
 ) -> Outcome {
     let mut server = server::Exchange::new(choice.mechanism, context);
-    let (client, response) = client::Exchange::start(choice, credentials, ours, "fyko+d2lbbFgONRv9qkxdawL".into());
-    let mut client = client.knowing(salted);
+    let (client, response) = client::Exchange::start(choice, credentials, client_bindings, "fyko+d2lbbFgONRv9qkxdawL".into());
+    let mut client = client.with_cached_password(salted);
     let mut step = server.respond(Some(&response));
     loop {
         step = match step {
-            Step::Ask(question) => server.answer(directory(&question)),
+            Step::Ask(question) => server.answer(stub_answer(&question)),
             Step::Challenge(challenge) => {
                 server.respond(Some(&client.challenge(&challenge).expect("a valid challenge")))
             }
@@ -98,14 +98,14 @@ fn feed(mechanism: Mechanism, context: Context, messages: &[&[u8]]) -> Step {
     let mut last = server.respond(Some(messages[0]));
     for message in &messages[1..] {
         if let Step::Ask(question) = &last {
-            last = server.answer(directory(question));
+            last = server.answer(stub_answer(question));
         }
         if let Step::Challenge(_) = last {
             last = server.respond(Some(message));
         }
     }
     if let Step::Ask(question) = &last {
-        last = server.answer(directory(question));
+        last = server.answer(stub_answer(question));
     }
     last
 }
@@ -131,12 +131,12 @@ fn each_mechanism_is_found_by_its_name() {
 
 #[test]
 fn client_and_server_agree_for_every_mechanism_and_binding() {
-    let ChannelBindings { tls_exporter, tls_server_end_point } = both();
+    let ChannelBindings { tls_exporter, tls_server_end_point } = both_bindings();
     let exporter = ChannelBindings { tls_exporter, tls_server_end_point: None };
     let end_point = ChannelBindings { tls_exporter: None, tls_server_end_point };
     for &mechanism in Mechanism::ALL {
-        for bindings in [both(), exporter.clone(), end_point.clone()] {
-            let server = offering(mechanism, bindings.clone());
+        for bindings in [both_bindings(), exporter.clone(), end_point.clone()] {
+            let server = context_offering(mechanism, bindings.clone());
             let choice = choice(&bindings, &server);
             let (account, authentic) = run(&choice, &juliet("r0m30myr0m30"), &bindings, server).expect("success");
             assert_eq!((account.as_str(), authentic), ("juliet@im.example.com", Ok(())), "{mechanism:?} {bindings:?}");
@@ -147,7 +147,7 @@ fn client_and_server_agree_for_every_mechanism_and_binding() {
 #[test]
 fn scram_exchange_matches_rfc_6120_section_9_1() {
     let unbound = ChannelBindings::default();
-    let choice = choice(&unbound, &offering(Mechanism::Scram { hash: Hash::Sha1, plus: false }, unbound.clone()));
+    let choice = choice(&unbound, &context_offering(Mechanism::Scram { hash: Hash::Sha1, plus: false }, unbound.clone()));
     let nonce = "oMsTAAwAAAAMAAAANP0TAAAAAABPU0AA".to_owned();
     let (mut client, response) = client::Exchange::start(&choice, &juliet("r0m30myr0m30"), &unbound, nonce);
     assert_eq!(encode_base64(&response), "biwsbj1qdWxpZXQscj1vTXNUQUF3QUFBQU1BQUFBTlAwVEFBQUFBQUJQVTBBQQ==");
@@ -168,8 +168,8 @@ fn a_wrong_password_and_an_unknown_account_fail_alike() {
         let wrong = juliet("wrong");
         let unknown = Credentials { username: "nobody".into(), ..juliet("r0m30myr0m30") };
         for credentials in [wrong, unknown] {
-            let server = offering(mechanism, both());
-            let failure = run(&choice(&both(), &server), &credentials, &both(), server).expect_err("refused");
+            let server = context_offering(mechanism, both_bindings());
+            let failure = run(&choice(&both_bindings(), &server), &credentials, &both_bindings(), server).expect_err("refused");
             assert_eq!(failure, SaslFailure::new(SaslCondition::NotAuthorized));
         }
     }
@@ -178,8 +178,8 @@ fn a_wrong_password_and_an_unknown_account_fail_alike() {
 #[test]
 fn scram_proof_with_wrong_channel_binding_is_refused() {
     // A man in the middle relays between two TLS connections, so each side sees different keying material.
-    let theirs = ChannelBindings { tls_exporter: Some(vec![8; 32]), ..both() };
-    let server = offering(SHA256_PLUS, both());
+    let theirs = ChannelBindings { tls_exporter: Some(vec![8; 32]), ..both_bindings() };
+    let server = context_offering(SHA256_PLUS, both_bindings());
     let failure = run(&choice(&theirs, &server), &juliet("r0m30myr0m30"), &theirs, server);
     assert_eq!(failure, Err(SaslCondition::NotAuthorized.into()));
 }
@@ -187,28 +187,28 @@ fn scram_proof_with_wrong_channel_binding_is_refused() {
 #[test]
 fn server_refuses_downgrade_from_scram_plus() {
     // T13: the list of mechanisms was tampered with in transit.
-    let seen = choice(&both(), &offering(SHA256, both()));
-    let failure = run(&seen, &juliet("r0m30myr0m30"), &both(), context(both()));
+    let seen = choice(&both_bindings(), &context_offering(SHA256, both_bindings()));
+    let failure = run(&seen, &juliet("r0m30myr0m30"), &both_bindings(), context(both_bindings()));
     assert_eq!(failure.expect_err("refused").condition, SaslCondition::NotAuthorized);
 }
 
 #[test]
 fn client_without_channel_binding_may_use_non_plus_scram() {
     let none = ChannelBindings::default();
-    let server = context(both());
+    let server = context(both_bindings());
     assert!(run(&choice(&none, &server), &juliet("r0m30myr0m30"), &none, server).is_ok());
 }
 
 #[test]
 fn client_detects_mechanism_or_channel_binding_downgrade() {
     // XEP-0474: fewer mechanisms, or fewer types of channel binding, than the server has offered.
-    let end_point = ChannelBindings { tls_exporter: None, ..both() };
-    for seen in [offering(SHA256_PLUS, both()), context(end_point)] {
-        let choice = choice(&both(), &seen);
-        let mut server = server::Exchange::new(choice.mechanism, context(both()));
-        let (mut client, response) = client::Exchange::start(&choice, &juliet("x"), &both(), "abc".into());
+    let end_point = ChannelBindings { tls_exporter: None, ..both_bindings() };
+    for seen in [context_offering(SHA256_PLUS, both_bindings()), context(end_point)] {
+        let choice = choice(&both_bindings(), &seen);
+        let mut server = server::Exchange::new(choice.mechanism, context(both_bindings()));
+        let (mut client, response) = client::Exchange::start(&choice, &juliet("x"), &both_bindings(), "abc".into());
         let Step::Ask(question) = server.respond(Some(&response)) else { panic!("expected a question") };
-        let Step::Challenge(challenge) = server.answer(directory(&question)) else { panic!("expected a challenge") };
+        let Step::Challenge(challenge) = server.answer(stub_answer(&question)) else { panic!("expected a challenge") };
         assert_eq!(client.challenge(&challenge), Err(ClientError::Downgrade));
     }
 }
@@ -229,13 +229,13 @@ fn the_authorization_identity_must_be_the_account_itself() {
         ("im.example.com", false),
     ] {
         let plain = format!("{authzid}\0juliet\0r0m30myr0m30");
-        let step = feed(Mechanism::Plain, context(both()), &[plain.as_bytes()]);
+        let step = feed(Mechanism::Plain, context(both_bindings()), &[plain.as_bytes()]);
         let expected = (!allowed).then_some(SaslCondition::InvalidAuthzid);
         assert_eq!(condition(&step), expected, "PLAIN {authzid:?}");
 
         let authzid = if authzid.is_empty() { String::new() } else { format!("a={authzid}") };
         let scram = format!("n,{authzid},n=juliet,r=abc");
-        let step = feed(SHA256, context(both()), &[scram.as_bytes()]);
+        let step = feed(SHA256, context(both_bindings()), &[scram.as_bytes()]);
         assert_eq!(condition(&step), expected, "SCRAM {authzid:?}");
     }
 }
@@ -252,7 +252,7 @@ fn malformed_plain_messages_are_refused() {
         (b"\0juliet\0", SaslCondition::NotAuthorized),
         (b"\0jul iet\0r0m30myr0m30", SaslCondition::NotAuthorized),
     ] {
-        assert_eq!(condition(&feed(Mechanism::Plain, context(both()), &[message])), Some(expected), "{message:?}");
+        assert_eq!(condition(&feed(Mechanism::Plain, context(both_bindings()), &[message])), Some(expected), "{message:?}");
     }
 }
 
@@ -276,11 +276,11 @@ fn malformed_first_messages_of_scram_are_refused() {
         "p=tls-unique,,n=juliet,r=abc",
         "F,n,,n=juliet,r=abc",
     ] {
-        let step = feed(SHA256, context(both()), &[message.as_bytes()]);
+        let step = feed(SHA256, context(both_bindings()), &[message.as_bytes()]);
         assert_eq!(condition(&step), Some(SaslCondition::MalformedRequest), "{message:?}");
     }
     for message in ["n,,n=juliet,r=abc", "y,,n=juliet,r=abc", "p=tls-unique,,n=juliet,r=abc", "p=,,n=juliet,r=abc"] {
-        let step = feed(SHA256_PLUS, context(both()), &[message.as_bytes()]);
+        let step = feed(SHA256_PLUS, context(both_bindings()), &[message.as_bytes()]);
         assert_eq!(condition(&step), Some(SaslCondition::MalformedRequest), "{message:?}");
     }
 }
@@ -300,27 +300,27 @@ fn malformed_final_messages_of_scram_are_refused() {
         (format!("c=biws,r={nonce}"), SaslCondition::MalformedRequest),
         (String::new(), SaslCondition::MalformedRequest),
     ] {
-        let step = feed(SHA256, context(both()), &[b"n,,n=juliet,r=abc", message.as_bytes()]);
+        let step = feed(SHA256, context(both_bindings()), &[b"n,,n=juliet,r=abc", message.as_bytes()]);
         assert_eq!(condition(&step), Some(expected), "{message:?}");
     }
 }
 
 #[test]
 fn scram_username_with_comma_and_equals_sign_is_unescaped() {
-    let step = server::Exchange::new(SHA256, context(both())).respond(Some(b"n,,n=ju=2Cli=3Det,r=abc"));
+    let step = server::Exchange::new(SHA256, context(both_bindings())).respond(Some(b"n,,n=ju=2Cli=3Det,r=abc"));
     assert!(matches!(step, Step::Ask(question) if question.account().local() == Some("ju,li=et")));
 }
 
 #[test]
 fn without_initial_response_an_empty_challenge_comes_first() {
-    let mut server = server::Exchange::new(Mechanism::Plain, context(both()));
+    let mut server = server::Exchange::new(Mechanism::Plain, context(both_bindings()));
     assert!(matches!(server.respond(None), Step::Challenge(challenge) if challenge.is_empty()));
     assert!(matches!(server.respond(Some(b"\0juliet\0x")), Step::Ask(_)));
 }
 
 #[test]
 fn finished_exchange_rejects_further_input() {
-    let mut server = server::Exchange::new(Mechanism::Plain, context(both()));
+    let mut server = server::Exchange::new(Mechanism::Plain, context(both_bindings()));
     assert_eq!(condition(&server.respond(Some(b"nonsense"))), Some(SaslCondition::MalformedRequest));
     assert_eq!(condition(&server.respond(Some(b"\0juliet\0r0m30myr0m30"))), Some(SaslCondition::MalformedRequest));
     let accepted = Answer::Accepted { server_signature: Vec::new() };
@@ -331,12 +331,12 @@ fn finished_exchange_rejects_further_input() {
 fn client_chooses_the_strongest_usable_mechanism() {
     let all: Vec<String> = Mechanism::ALL.iter().map(|mechanism| mechanism.name().to_owned()).collect();
     let unbound = ChannelBindings::default();
-    let bound = both();
-    let strange = ["X-OTHER".to_owned()];
+    let bound = both_bindings();
+    let unknown = ["X-OTHER".to_owned()];
     let end_point = ["tls-server-end-point".to_owned()];
     let other = ["tls-unique".to_owned()];
     let choose = |mechanisms: &[String], types: Option<&[String]>, bindings, allowed| {
-        let choice = choose(&Terms { mechanisms, binding_types: types, bindings, allowed })?;
+        let choice = choose(&SelectionInput { mechanisms, binding_types: types, bindings, allowed })?;
         let (_, response) = client::Exchange::start(&choice, &juliet("x"), bindings, "abc".into());
         let header = String::from_utf8(response).expect("UTF-8").split(',').next().map(str::to_owned);
         Some((choice.mechanism.name(), header.unwrap_or_default()))
@@ -359,19 +359,19 @@ fn client_chooses_the_strongest_usable_mechanism() {
     // The client may pin the mechanisms that it negotiated earlier.
     assert_eq!(choose(&all, None, &bound, &all_sha_256), chosen("SCRAM-SHA-256-PLUS", "p=tls-exporter"));
     assert_eq!(choose(&all[6..], None, &bound, &all_sha_256), None);
-    assert_eq!(choose(&strange, None, &bound, Mechanism::ALL), None);
+    assert_eq!(choose(&unknown, None, &bound, Mechanism::ALL), None);
 }
 
 /// RFC 5802 §5.1 lets a client cache the salted password.
 #[test]
 fn cached_salted_password_is_reused_only_with_the_same_salt() {
     let unbound = ChannelBindings::default();
-    let server = || offering(SHA256, unbound.clone());
+    let server = || context_offering(SHA256, unbound.clone());
     let choice = choice(&unbound, &server());
     // A cached salted password replaces the password, but is ignored if its salt differs.
     for (password, salt) in [("forgotten", SALT), ("r0m30myr0m30", &b"another salt"[..])] {
         let salted = Salted::derive(Hash::Sha256, &Secret::from("r0m30myr0m30"), salt.into(), ITERATIONS);
-        let outcome = run_knowing(Some(salted), &choice, &juliet(password), &unbound, server());
+        let outcome = run_with_cached_password(Some(salted), &choice, &juliet(password), &unbound, server());
         assert_eq!(outcome.expect("success").1, Ok(()), "{password}");
     }
 }
@@ -389,7 +389,7 @@ fn client_refuses_an_invalid_scram_challenge() {
     ] {
         let unbound = ChannelBindings::default();
         let (mut client, _) =
-            client::Exchange::start(&choice(&unbound, &offering(SHA256, both())), &juliet("x"), &unbound, "abc".into());
+            client::Exchange::start(&choice(&unbound, &context_offering(SHA256, both_bindings())), &juliet("x"), &unbound, "abc".into());
         assert_eq!(client.challenge(challenge.as_bytes()), Err(expected), "{challenge:?}");
     }
 }
@@ -398,7 +398,7 @@ fn client_refuses_an_invalid_scram_challenge() {
 fn client_rejects_success_without_a_valid_server_signature() {
     let unbound = ChannelBindings::default();
     let start = || {
-        client::Exchange::start(&choice(&unbound, &offering(SHA256, both())), &juliet("x"), &unbound, "abc".into()).0
+        client::Exchange::start(&choice(&unbound, &context_offering(SHA256, both_bindings())), &juliet("x"), &unbound, "abc".into()).0
     };
     assert_eq!(start().success(b""), Err(ClientError::NotAuthentic));
     assert_eq!(start().success(b"v=AAAA"), Err(ClientError::NotAuthentic));
@@ -414,11 +414,11 @@ proptest! {
     fn random_input_never_panics_or_authenticates(messages in prop::collection::vec(message(), 1..4), at in 0..Mechanism::ALL.len()) {
         let mechanism = Mechanism::ALL[at];
         let messages: Vec<&[u8]> = messages.iter().map(Vec::as_slice).collect();
-        let step = feed(mechanism, context(both()), &messages);
+        let step = feed(mechanism, context(both_bindings()), &messages);
         let succeeded = matches!(step, Step::Success { .. });
         prop_assert!(!succeeded);
-        let choice = choice(&both(), &offering(mechanism, both()));
-        let (mut client, _) = client::Exchange::start(&choice, &juliet("x"), &both(), "abc".into());
+        let choice = choice(&both_bindings(), &context_offering(mechanism, both_bindings()));
+        let (mut client, _) = client::Exchange::start(&choice, &juliet("x"), &both_bindings(), "abc".into());
         let refused = client.challenge(messages[0]).is_err() || mechanism != Mechanism::Plain;
         prop_assert!(refused);
         if mechanism != Mechanism::Plain {

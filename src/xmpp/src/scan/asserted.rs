@@ -11,7 +11,7 @@ use crate::{Envelope, Jid, ns};
 
 /// Whether the child with this namespace and start tag is one that only a server may add. If the child names the asserting entity,
 /// `is_ours` decides, given that address as written.
-pub(super) fn asserts(namespace: &str, tag: &Tag, bytes: &[u8], is_ours: impl Fn(&[u8]) -> bool) -> bool {
+pub(super) fn is_server_asserted(namespace: &str, tag: &Tag, bytes: &[u8], is_ours: impl Fn(&[u8]) -> bool) -> bool {
     let address = |name: &[u8]| {
         let attribute = tag.attributes.iter().find(|it| it.name.whole.of(bytes) == name);
         attribute.map(|attribute| attribute.value.of(bytes))
@@ -34,8 +34,8 @@ impl Envelope {
     ///
     /// # Errors
     /// Fails only for content that no scan has accepted. The envelope is then unchanged and should not be routed.
-    pub fn take_out_asserted(&mut self, is_ours: impl Fn(&Jid) -> bool) -> Result<usize, ScanError> {
-        self.take_out(is_ours, &[])
+    pub fn strip_server_asserted(&mut self, is_ours: impl Fn(&Jid) -> bool) -> Result<usize, ScanError> {
+        self.strip_except(is_ours, &[])
     }
 
     /// As [`Envelope::strip_server_asserted`], for a stanza from another server or a component. Occupant ids and archive results stay,
@@ -43,11 +43,11 @@ impl Envelope {
     ///
     /// # Errors
     /// As [`Envelope::strip_server_asserted`].
-    pub fn take_out_impersonations(&mut self, is_ours: impl Fn(&Jid) -> bool) -> Result<usize, ScanError> {
-        self.take_out(is_ours, &[ns::OCCUPANT_ID, ns::ARCHIVE])
+    pub fn strip_impersonations(&mut self, is_ours: impl Fn(&Jid) -> bool) -> Result<usize, ScanError> {
+        self.strip_except(is_ours, &[ns::OCCUPANT_ID, ns::ARCHIVE])
     }
 
-    fn take_out(&mut self, is_ours: impl Fn(&Jid) -> bool, kept: &[&str]) -> Result<usize, ScanError> {
+    fn strip_except(&mut self, is_ours: impl Fn(&Jid) -> bool, kept_namespaces: &[&str]) -> Result<usize, ScanError> {
         if !self.flags.has(Flags::ASSERTED) {
             return Ok(0);
         }
@@ -55,6 +55,6 @@ impl Envelope {
             Ok(Ok(address)) => is_ours(&address),
             _ => true,
         };
-        self.remove_tags(|namespace, tag, bytes| !kept.contains(&namespace) && asserts(namespace, tag, bytes, is_ours))
+        self.remove_tags(|namespace, tag, bytes| !kept_namespaces.contains(&namespace) && is_server_asserted(namespace, tag, bytes, is_ours))
     }
 }

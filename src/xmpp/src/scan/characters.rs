@@ -11,32 +11,32 @@ pub(super) fn is_space(byte: u8) -> bool {
 }
 
 /// How many bytes of white space `bytes` begins with.
-pub(super) fn spaces(bytes: &[u8]) -> usize {
+pub(super) fn leading_whitespace(bytes: &[u8]) -> usize {
     bytes.iter().position(|&byte| !is_space(byte)).unwrap_or(bytes.len())
 }
 
 /// Whether a byte may be part of a name. All non-ASCII bytes pass here, and [`check_name`] validates them.
 pub(super) fn is_name_byte(byte: u8) -> bool {
-    CLASSES[usize::from(byte)] & NAME != 0
+    BYTE_CLASSES[usize::from(byte)] & NAME != 0
 }
 
 /// Whether a byte of an attribute value needs no further check: ASCII, and not a quote, markup or a control character.
 pub(super) fn is_plain_value_byte(byte: u8) -> bool {
-    CLASSES[usize::from(byte)] & VALUE != 0
+    BYTE_CLASSES[usize::from(byte)] & VALUE != 0
 }
 
 /// Reads the name without a colon (`NCName`) at `start` and returns its end offset, or `Ok(None)` if `bytes` ends first.
 pub(super) fn read_name(bytes: &[u8], start: usize) -> Result<Option<usize>, ScanError> {
     let mut at = start;
-    let mut all = 0;
+    let mut ored_bytes = 0;
     loop {
         match bytes.get(at) {
             None => return Ok(None),
             Some(&byte) if is_name_byte(byte) => {
-                all |= byte;
+                ored_bytes |= byte;
                 at += 1;
             }
-            Some(_) if all < 0x80 && CLASSES[usize::from(bytes[start])] & NAME_START != 0 => return Ok(Some(at)),
+            Some(_) if ored_bytes < 0x80 && BYTE_CLASSES[usize::from(bytes[start])] & NAME_START != 0 => return Ok(Some(at)),
             Some(_) => return check_name(&bytes[start..at]).map(|()| Some(at)),
         }
     }
@@ -49,7 +49,7 @@ pub(super) fn check_name(name: &[u8]) -> Result<(), ScanError> {
     const INSIDE: ScanError = ScanError::NotWellFormed("a name holds a character that no name holds");
     let &first = name.first().ok_or(EMPTY)?;
     if name.is_ascii() {
-        return if CLASSES[usize::from(first)] & NAME_START != 0 { Ok(()) } else { Err(START) };
+        return if BYTE_CLASSES[usize::from(first)] & NAME_START != 0 { Ok(()) } else { Err(START) };
     }
     let mut characters = as_text(name)?.chars();
     if !characters.next().is_some_and(is_name_start) {
@@ -66,13 +66,13 @@ pub(super) fn as_text(bytes: &[u8]) -> Result<&str, ScanError> {
 /// Checks character data: the text between two tags, outside CDATA sections.
 pub(super) fn check_text(text: &[u8]) -> Result<(), ScanError> {
     // The loop has no early exit, so that the compiler vectorizes it.
-    let (mut odd, mut references, mut bracket) = (false, false, false);
+    let (mut has_special, mut references, mut bracket) = (false, false, false);
     for &byte in text {
-        odd |= !(b' '..0x80).contains(&byte);
+        has_special |= !(b' '..0x80).contains(&byte);
         references |= byte == b'&';
         bracket |= byte == b']';
     }
-    if odd {
+    if has_special {
         check_characters(text)?;
     }
     if bracket && memchr::memmem::find(text, b"]]>").is_some() {
@@ -128,9 +128,9 @@ const NAME_START: u8 = 1;
 const NAME: u8 = 1 << 1;
 const VALUE: u8 = 1 << 2;
 
-static CLASSES: [u8; 256] = classes();
+static BYTE_CLASSES: [u8; 256] = build_byte_classes();
 
-const fn classes() -> [u8; 256] {
+const fn build_byte_classes() -> [u8; 256] {
     let mut classes = [0; 256];
     let mut byte = 0;
     while byte < 256 {

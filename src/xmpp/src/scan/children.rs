@@ -27,15 +27,15 @@ impl Envelope {
         &mut self,
         is_removed: impl FnMut(&str, &Tag, &[u8]) -> bool,
     ) -> Result<usize, ScanError> {
-        let mut alone = Vec::with_capacity(self.weight());
-        self.write_alone(&mut alone);
-        let (content, removed) = content_without(&alone, is_removed)?;
+        let mut standalone = Vec::with_capacity(self.weight());
+        self.write_standalone(&mut standalone);
+        let (content, removed) = content_without(&standalone, is_removed)?;
         if removed > 0 {
             let mut stripped = Self { content: content.into(), ..self.clone() };
-            alone.clear();
-            stripped.write_alone(&mut alone);
-            let seen = Self::read_alone(&alone)?;
-            (stripped.flags, stripped.payload) = (seen.flags, seen.payload);
+            standalone.clear();
+            stripped.write_standalone(&mut standalone);
+            let rescanned = Self::read_standalone(&standalone)?;
+            (stripped.flags, stripped.payload) = (rescanned.flags, rescanned.payload);
             *self = stripped;
         }
         Ok(removed)
@@ -44,28 +44,28 @@ impl Envelope {
 
 /// Returns the stanza's content without the children that `is_removed` selects, and the number of removed children.
 fn content_without(
-    alone: &[u8],
+    standalone: &[u8],
     mut is_removed: impl FnMut(&str, &Tag, &[u8]) -> bool,
 ) -> Result<(Vec<u8>, usize), ScanError> {
-    let (stream, mut walk, mut content) = (Stream::default(), Walk::default(), Vec::with_capacity(alone.len()));
+    let (stream, mut walk, mut content) = (Stream::default(), Walk::default(), Vec::with_capacity(standalone.len()));
     let (mut removed, mut kept_from, mut removed_at) = (0, 0, None);
     loop {
-        match walk.step(alone, &stream, &Limits::PASSED_ON)? {
-            Step::Starved => return Err(ScanError::NotWellFormed("the stanza has no end")),
-            Step::Root => kept_from = walk.at(),
+        match walk.step(standalone, &stream, &Limits::REPARSE)? {
+            Step::NeedMore => return Err(ScanError::NotWellFormed("the stanza has no end")),
+            Step::Root => kept_from = walk.offset(),
             Step::Child => {
-                let namespace = walk.namespace(alone, &stream);
-                let goes = namespace.len() <= NAMESPACE_BYTES_MAX && is_removed(as_text(namespace)?, walk.tag(), alone);
-                removed_at = goes.then(|| walk.token_at());
+                let namespace = walk.namespace(standalone, &stream);
+                let should_remove = namespace.len() <= NAMESPACE_BYTES_MAX && is_removed(as_text(namespace)?, walk.tag(), standalone);
+                removed_at = should_remove.then(|| walk.token_start());
             }
             Step::ChildEnd => {
                 if let Some(start) = removed_at.take() {
-                    content.extend_from_slice(&alone[kept_from..start]);
-                    (kept_from, removed) = (walk.at(), removed + 1);
+                    content.extend_from_slice(&standalone[kept_from..start]);
+                    (kept_from, removed) = (walk.offset(), removed + 1);
                 }
             }
             Step::End => {
-                content.extend_from_slice(&alone[kept_from..walk.token_at()]);
+                content.extend_from_slice(&standalone[kept_from..walk.token_start()]);
                 return Ok((content, removed));
             }
         }

@@ -69,7 +69,7 @@ impl Limits {
     pub const AUTHENTICATED: Limits = Limits { stanza_bytes: 256 * 1024, ..Self::BEFORE_AUTHENTICATION };
     /// Limits for rereading a stanza that a server has accepted and may have extended with addresses, a language, the stream header's
     /// declarations, or a wrapping stanza. The owner of the bytes is responsible for limiting their size.
-    pub const PASSED_ON: Limits = Limits {
+    pub const REPARSE: Limits = Limits {
         stanza_bytes: u32::MAX as usize,
         depth: DEPTH_MAX,
         attributes: 256,

@@ -21,9 +21,9 @@ pub(super) fn check(text: &[u8]) -> Result<(), ScanError> {
 
 /// Returns an attribute's value with line endings normalized (§2.11), then white space normalized (XML 1.0 §3.3.3) and references
 /// resolved. `raw` is the text between the quotes.
-pub(super) fn unescape(written: &[u8]) -> Result<Cow<'_, str>, ScanError> {
-    let text = as_text(written)?;
-    if !written.iter().any(|byte| matches!(byte, b'&' | b'\t' | b'\r' | b'\n')) {
+pub(super) fn unescape(raw: &[u8]) -> Result<Cow<'_, str>, ScanError> {
+    let text = as_text(raw)?;
+    if !raw.iter().any(|byte| matches!(byte, b'&' | b'\t' | b'\r' | b'\n')) {
         return Ok(Cow::Borrowed(text));
     }
     let mut value = String::with_capacity(text.len());
@@ -54,8 +54,8 @@ fn resolve(text: &[u8]) -> Result<(char, usize), ScanError> {
         b"amp" => '&',
         b"apos" => '\'',
         b"quot" => '"',
-        [b'#', b'x', digits @ ..] => numbered(digits, 16)?,
-        [b'#', digits @ ..] => numbered(digits, 10)?,
+        [b'#', b'x', digits @ ..] => parse_character_code(digits, 16)?,
+        [b'#', digits @ ..] => parse_character_code(digits, 10)?,
         _ if name.iter().all(|&byte| is_name_byte(byte) || byte == b':') => {
             name.split(|&byte| byte == b':').try_for_each(check_name)?;
             return Err(ScanError::Restricted("an entity that is not predefined"));
@@ -65,7 +65,7 @@ fn resolve(text: &[u8]) -> Result<(char, usize), ScanError> {
     Ok((character, end + 1))
 }
 
-fn numbered(digits: &[u8], radix: u32) -> Result<char, ScanError> {
+fn parse_character_code(digits: &[u8], radix: u32) -> Result<char, ScanError> {
     const MALFORMED: ScanError = ScanError::NotWellFormed("a character reference without a number");
     const ILLEGAL: ScanError = ScanError::NotWellFormed("a reference to a character that XML cannot carry");
     if digits.is_empty() {

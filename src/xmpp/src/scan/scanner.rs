@@ -3,11 +3,11 @@
 //! An item that is complete in the input is read in place, and only the result is copied. An incomplete item is buffered with the position
 //! of its [`Walk`], so that no byte is scanned twice.
 
-use super::characters::spaces;
-use super::stanza::{Kind, Summary, declare_used};
-use super::stream::{Content, Stream, read_declaration};
+use super::characters::leading_whitespace;
+use super::stanza::{Kind, Summary, declare_used_prefixes};
+use super::stream::{ContentNamespace, Stream, read_declaration};
 use super::tag::{Span, Tag};
-use super::token::Search;
+use super::token::EndSearch;
 use super::walk::{Step, Walk};
 use super::{Item, Limits, ScanError};
 use crate::Element;
@@ -20,7 +20,7 @@ pub struct Scanner {
     limits: Limits,
     stage: Stage,
     stream: Stream,
-    gathering: Option<Box<Gathering>>,
+    buffered: Option<Box<BufferedItem>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,35 +37,35 @@ enum Stage {
 
 /// The scan state of an incomplete item.
 #[derive(Debug)]
-struct UnderWay {
+struct ItemState {
     /// The limits in force when the item began.
     limits: Limits,
     walk: Walk,
-    element: Option<FirstLevel>,
-    end_tag: Search,
+    element: Option<FirstLevelElement>,
+    end_tag: EndSearch,
 }
 
 /// A first-level element whose start tag has been read.
 #[derive(Debug)]
-struct FirstLevel {
+struct FirstLevelElement {
     tag: Tag,
-    content_at: usize,
+    content_start: usize,
     /// `None` if the element is not a stanza.
     summary: Option<Summary>,
 }
 
 /// The buffered bytes of an incomplete item.
 #[derive(Debug)]
-struct Gathering {
-    under_way: UnderWay,
+struct BufferedItem {
+    state: ItemState,
     bytes: Vec<u8>,
 }
 
 /// The result of a read, with the number of bytes consumed.
 #[allow(clippy::large_enum_variant, reason = "most are items; a box would be an allocation for each stanza")]
-enum Read {
+enum ReadOutcome {
     /// More input is needed.
-    Starved,
+    NeedMore,
     /// Bytes that yield no item.
     Skip(usize),
     Item(Item, usize),
@@ -74,7 +74,7 @@ enum Read {
 impl Scanner {
     /// A scanner at the start of a stream, before its header.
     pub fn new(limits: Limits) -> Self {
-        Self { limits, stage: Stage::Start, stream: Stream::default(), gathering: None }
+        Self { limits, stage: Stage::Start, stream: Stream::default(), buffered: None }
     }
 
     /// Sets new limits, which apply from the next first-level element on.
@@ -83,8 +83,8 @@ impl Scanner {
     }
 
     /// Whether the scanner is buffering an incomplete item.
-    pub fn is_gathering(&self) -> bool {
-        self.gathering.is_some()
+    pub fn is_buffering(&self) -> bool {
+        self.buffered.is_some()
     }
 
     /// Reads the next item and advances `input` past the consumed bytes. Call it repeatedly with the same slice until it returns
@@ -94,14 +94,14 @@ impl Scanner {
     /// The stream's bytes are invalid. The scanner must not be used afterwards.
     pub fn next(&mut self, input: &mut &[u8]) -> Result<Option<Item>, ScanError> {
         loop {
-            let read = match self.gathering.take() {
-                Some(gathering) => self.resume(gathering, input)?,
+            let read = match self.buffered.take() {
+                Some(buffered) => self.resume(buffered, input)?,
                 None => self.begin(input)?,
             };
             match read {
-                Read::Starved => return Ok(None),
-                Read::Skip(length) => *input = &input[length..],
-                Read::Item(item, length) => {
+                ReadOutcome::NeedMore => return Ok(None),
+                ReadOutcome::Skip(length) => *input = &input[length..],
+                ReadOutcome::Item(item, length) => {
                     *input = &input[length..];
                     return Ok(Some(item));
                 }
@@ -110,8 +110,8 @@ impl Scanner {
     }
 
     /// Begins the item at the front of `input`, or skips white space between items (RFC 6120 §4.6.1).
-    fn begin(&mut self, input: &mut &[u8]) -> Result<Read, ScanError> {
-        let space = spaces(input);
+    fn begin(&mut self, input: &mut &[u8]) -> Result<ReadOutcome, ScanError> {
+        let space = leading_whitespace(input);
         if space > 0 {
             *input = &input[space..];
             if self.stage == Stage::Start {
@@ -119,118 +119,118 @@ impl Scanner {
             }
         }
         match (input.first(), self.stage) {
-            (None, _) => return Ok(Read::Starved),
+            (None, _) => return Ok(ReadOutcome::NeedMore),
             (Some(_), Stage::Closed) => return Err(ScanError::NotWellFormed("bytes behind the stream's end")),
             (Some(b'<'), _) => {}
             (Some(b'&'), Stage::Open) => return Err(ScanError::Restricted("a reference outside of any stanza")),
             (Some(_), Stage::Open) => return Err(ScanError::BadFormat("character data outside of any stanza")),
             (Some(_), _) => return Err(ScanError::NotWellFormed("character data before the stream's header")),
         }
-        let mut under_way =
-            UnderWay { limits: self.limits, walk: Walk::default(), element: None, end_tag: Search::default() };
-        let limit = under_way.bytes_max();
+        let mut state =
+            ItemState { limits: self.limits, walk: Walk::default(), element: None, end_tag: EndSearch::default() };
+        let limit = state.bytes_max();
         let view = &input[..input.len().min(limit)];
-        let read = self.read(&mut under_way, view);
-        if matches!(read, Ok(Read::Starved)) {
+        let read = self.read(&mut state, view);
+        if matches!(read, Ok(ReadOutcome::NeedMore)) {
             check_size(view, limit)?;
-            self.gathering = Some(Box::new(Gathering { under_way, bytes: view.to_vec() }));
+            self.buffered = Some(Box::new(BufferedItem { state, bytes: view.to_vec() }));
             *input = &[];
         }
         read
     }
 
     /// Continues a buffered item with more input.
-    fn resume(&mut self, mut gathering: Box<Gathering>, input: &mut &[u8]) -> Result<Read, ScanError> {
-        let Gathering { under_way, bytes } = &mut *gathering;
-        let held = bytes.len();
-        let limit = under_way.bytes_max();
-        bytes.extend_from_slice(&input[..input.len().min(limit - held)]);
-        match self.read(under_way, bytes)? {
-            Read::Skip(length) => Ok(Read::Skip(length - held)),
-            Read::Item(item, length) => Ok(Read::Item(item, length - held)),
-            Read::Starved => {
+    fn resume(&mut self, mut buffered: Box<BufferedItem>, input: &mut &[u8]) -> Result<ReadOutcome, ScanError> {
+        let BufferedItem { state, bytes } = &mut *buffered;
+        let buffered_len = bytes.len();
+        let limit = state.bytes_max();
+        bytes.extend_from_slice(&input[..input.len().min(limit - buffered_len)]);
+        match self.read(state, bytes)? {
+            ReadOutcome::Skip(length) => Ok(ReadOutcome::Skip(length - buffered_len)),
+            ReadOutcome::Item(item, length) => Ok(ReadOutcome::Item(item, length - buffered_len)),
+            ReadOutcome::NeedMore => {
                 check_size(bytes, limit)?;
-                self.gathering = Some(gathering);
+                self.buffered = Some(buffered);
                 *input = &[];
-                Ok(Read::Starved)
+                Ok(ReadOutcome::NeedMore)
             }
         }
     }
 
     /// Reads the item whose first byte is the first of `bytes`, a `<`.
-    fn read(&mut self, under_way: &mut UnderWay, bytes: &[u8]) -> Result<Read, ScanError> {
+    fn read(&mut self, state: &mut ItemState, bytes: &[u8]) -> Result<ReadOutcome, ScanError> {
         match (self.stage, bytes) {
-            (Stage::Start, [b'<']) => Ok(Read::Starved),
+            (Stage::Start, [b'<']) => Ok(ReadOutcome::NeedMore),
             (Stage::Start, [b'<', b'?', ..]) => Ok(match read_declaration(bytes)? {
-                None => Read::Starved,
+                None => ReadOutcome::NeedMore,
                 Some(length) => {
                     self.stage = Stage::Prolog;
-                    Read::Skip(length)
+                    ReadOutcome::Skip(length)
                 }
             }),
-            (Stage::Open, [b'<', b'/', ..]) => self.read_close(under_way, bytes),
-            (Stage::Open, _) => match under_way.advance(bytes, &self.stream)? {
-                None => Ok(Read::Starved),
-                Some(length) => under_way.finish(bytes, length, &self.stream).map(|item| Read::Item(item, length)),
+            (Stage::Open, [b'<', b'/', ..]) => self.read_close(state, bytes),
+            (Stage::Open, _) => match state.advance_walk(bytes, &self.stream)? {
+                None => Ok(ReadOutcome::NeedMore),
+                Some(length) => state.finish(bytes, length, &self.stream).map(|item| ReadOutcome::Item(item, length)),
             },
-            _ => self.read_header(under_way, bytes),
+            _ => self.read_header(state, bytes),
         }
     }
 
-    fn read_header(&mut self, under_way: &mut UnderWay, bytes: &[u8]) -> Result<Read, ScanError> {
-        let UnderWay { walk, limits, .. } = under_way;
-        if walk.step(bytes, &self.stream, limits)? == Step::Starved {
-            return Ok(Read::Starved);
+    fn read_header(&mut self, state: &mut ItemState, bytes: &[u8]) -> Result<ReadOutcome, ScanError> {
+        let ItemState { walk, limits, .. } = state;
+        if walk.step(bytes, &self.stream, limits)? == Step::NeedMore {
+            return Ok(ReadOutcome::NeedMore);
         }
         let namespace = walk.namespace(bytes, &self.stream);
         let (stream, header) = Stream::open(walk.tag(), namespace, walk.scope(), bytes)?;
         self.stream = stream;
         self.stage = Stage::Open;
-        Ok(Read::Item(Item::Open(header), walk.at()))
+        Ok(ReadOutcome::Item(Item::Open(header), walk.offset()))
     }
 
-    fn read_close(&mut self, under_way: &mut UnderWay, bytes: &[u8]) -> Result<Read, ScanError> {
-        let Some(length) = under_way.end_tag.end_tag(bytes)? else { return Ok(Read::Starved) };
+    fn read_close(&mut self, state: &mut ItemState, bytes: &[u8]) -> Result<ReadOutcome, ScanError> {
+        let Some(length) = state.end_tag.end_tag(bytes)? else { return Ok(ReadOutcome::NeedMore) };
         if !self.stream.is_ended_by(&bytes[..length]) {
             return Err(ScanError::NotWellFormed("an end tag that is not the stream's"));
         }
         self.stage = Stage::Closed;
-        Ok(Read::Item(Item::Close, length))
+        Ok(ReadOutcome::Item(Item::Close, length))
     }
 }
 
-impl UnderWay {
+impl ItemState {
     /// [`Limits::stanza_bytes`], capped at the largest offset that a [`Span`] can hold.
     fn bytes_max(&self) -> usize {
         self.limits.stanza_bytes.min(u32::MAX as usize)
     }
 
     /// Continues the walk through a first-level element. Returns the element's length once it is complete.
-    fn advance(&mut self, bytes: &[u8], stream: &Stream) -> Result<Option<usize>, ScanError> {
+    fn advance_walk(&mut self, bytes: &[u8], stream: &Stream) -> Result<Option<usize>, ScanError> {
         loop {
             match self.walk.step(bytes, stream, &self.limits)? {
-                Step::Starved => return Ok(None),
-                Step::Root => self.enter(bytes, stream)?,
+                Step::NeedMore => return Ok(None),
+                Step::Root => self.classify_element(bytes, stream)?,
                 Step::Child => {
-                    if let Some(FirstLevel { summary: Some(summary), .. }) = &mut self.element {
-                        summary.see(self.walk.namespace(bytes, stream), self.walk.tag(), bytes)?;
+                    if let Some(FirstLevelElement { summary: Some(summary), .. }) = &mut self.element {
+                        summary.record_child(self.walk.namespace(bytes, stream), self.walk.tag(), bytes)?;
                     }
                 }
                 Step::ChildEnd => {}
-                Step::End => return Ok(Some(self.walk.at())),
+                Step::End => return Ok(Some(self.walk.offset())),
             }
         }
     }
 
     /// Classifies the element by its start tag.
-    fn enter(&mut self, bytes: &[u8], stream: &Stream) -> Result<(), ScanError> {
+    fn classify_element(&mut self, bytes: &[u8], stream: &Stream) -> Result<(), ScanError> {
         let namespace = self.walk.namespace(bytes, stream);
-        let content = Content::from_namespace(namespace)
-            .filter(|&content| stream.content == content || stream.content == Content::None);
+        let content = ContentNamespace::from_namespace(namespace)
+            .filter(|&content| stream.content == content || stream.content == ContentNamespace::None);
         let summary = match content {
             None => None,
             // XEP-0114's one element in the content namespace that is not a stanza.
-            Some(Content::Component) if self.walk.tag().name.local(bytes) == b"handshake" => None,
+            Some(ContentNamespace::Component) if self.walk.tag().name.local(bytes) == b"handshake" => None,
             Some(content) => {
                 let kind =
                     Kind::from_name(self.walk.tag().name.local(bytes)).ok_or(ScanError::UnsupportedStanzaType)?;
@@ -242,18 +242,18 @@ impl UnderWay {
                 Some(Summary::new(kind, content))
             }
         };
-        self.element = Some(FirstLevel { tag: self.walk.take_tag(), content_at: self.walk.at(), summary });
+        self.element = Some(FirstLevelElement { tag: self.walk.take_tag(), content_start: self.walk.offset(), summary });
         Ok(())
     }
 
     /// Builds the item from the complete element of `length` bytes.
     fn finish(&mut self, bytes: &[u8], length: usize, stream: &Stream) -> Result<Item, ScanError> {
-        let Some(FirstLevel { tag, content_at, summary }) = self.element.take() else {
+        let Some(FirstLevelElement { tag, content_start, summary }) = self.element.take() else {
             return Err(ScanError::NotWellFormed("an element that has no start"));
         };
         match summary {
             Some(summary) => {
-                let content = Span::new(content_at, self.walk.token_at());
+                let content = Span::new(content_start, self.walk.token_start());
                 summary.finish(&tag, content, bytes, self.walk.scope(), stream)
             }
             None => self.finish_element(&tag, &bytes[..length], stream).map(Item::Element),
@@ -263,17 +263,17 @@ impl UnderWay {
     /// Parses a non-stanza element into a tree, after adding the namespace declarations that it inherits from the stream header.
     fn finish_element(&self, tag: &Tag, bytes: &[u8], stream: &Stream) -> Result<Element, ScanError> {
         let name_end = tag.name.whole.end as usize;
-        let mut alone = Vec::with_capacity(bytes.len() + 128);
-        alone.extend_from_slice(&bytes[..name_end]);
+        let mut standalone = Vec::with_capacity(bytes.len() + 128);
+        standalone.extend_from_slice(&bytes[..name_end]);
         let has_default = tag.attributes.iter().any(|it| it.name.whole.of(bytes) == b"xmlns");
         if !has_default && !stream.default_namespace().is_empty() {
-            alone.extend_from_slice(b" xmlns='");
-            alone.extend_from_slice(stream.default_namespace().as_bytes());
-            alone.push(b'\'');
+            standalone.extend_from_slice(b" xmlns='");
+            standalone.extend_from_slice(stream.default_namespace().as_bytes());
+            standalone.push(b'\'');
         }
-        declare_used(&mut alone, self.walk.scope(), stream);
-        alone.extend_from_slice(&bytes[name_end..]);
-        Element::parse(&alone).map_err(|_| ScanError::NotWellFormed("an element that cannot be read"))
+        declare_used_prefixes(&mut standalone, self.walk.scope(), stream);
+        standalone.extend_from_slice(&bytes[name_end..]);
+        Element::parse(&standalone).map_err(|_| ScanError::NotWellFormed("an element that cannot be read"))
     }
 }
 
@@ -283,21 +283,21 @@ impl Envelope {
     ///
     /// # Errors
     /// The scanner's errors, and [`ScanError::BadFormat`] if the input is not a stanza, would be [`Item::Rejected`], or has trailing data.
-    pub fn read_alone(bytes: &[u8]) -> Result<Self, ScanError> {
+    pub fn read_standalone(bytes: &[u8]) -> Result<Self, ScanError> {
         const NO_STANZA: ScanError = ScanError::BadFormat("not one stanza");
-        const LIMITS: Limits = Limits::PASSED_ON;
-        let bytes = &bytes[spaces(bytes)..];
+        const LIMITS: Limits = Limits::REPARSE;
+        let bytes = &bytes[leading_whitespace(bytes)..];
         if bytes.first() != Some(&b'<') || bytes.len() > LIMITS.stanza_bytes {
             return Err(NO_STANZA);
         }
         let stream = Stream::default();
-        let mut under_way =
-            UnderWay { limits: LIMITS, walk: Walk::default(), element: None, end_tag: Search::default() };
-        let length = under_way.advance(bytes, &stream)?.ok_or(ScanError::NotWellFormed("the stanza has no end"))?;
-        if spaces(&bytes[length..]) < bytes.len() - length {
+        let mut state =
+            ItemState { limits: LIMITS, walk: Walk::default(), element: None, end_tag: EndSearch::default() };
+        let length = state.advance_walk(bytes, &stream)?.ok_or(ScanError::NotWellFormed("the stanza has no end"))?;
+        if leading_whitespace(&bytes[length..]) < bytes.len() - length {
             return Err(NO_STANZA);
         }
-        match under_way.finish(bytes, length, &stream)? {
+        match state.finish(bytes, length, &stream)? {
             Item::Stanza(envelope) => Ok(envelope),
             _ => Err(NO_STANZA),
         }

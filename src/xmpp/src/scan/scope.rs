@@ -11,7 +11,7 @@ use crate::ns;
 
 /// Identifies the declaration of a namespace. Valid while the declaring element is open.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum NamespaceRef {
     /// In no namespace.
     #[default]
     None,
@@ -22,7 +22,7 @@ pub(super) enum Place {
     /// A prefix declared in the stream header, by index.
     Stream(usize),
     /// A declaration in the item itself, by index.
-    Own(usize),
+    Local(usize),
 }
 
 #[derive(Debug)]
@@ -35,7 +35,7 @@ struct Binding {
 #[derive(Debug)]
 enum Namespace {
     /// The raw bytes in the item.
-    Written(Span),
+    Raw(Span),
     /// A copy with references resolved.
     Unescaped(Box<[u8]>),
 }
@@ -43,7 +43,7 @@ enum Namespace {
 impl Namespace {
     fn of<'a>(&'a self, bytes: &'a [u8]) -> &'a [u8] {
         match self {
-            Namespace::Written(span) => span.of(bytes),
+            Namespace::Raw(span) => span.of(bytes),
             Namespace::Unescaped(namespace) => namespace,
         }
     }
@@ -53,7 +53,7 @@ impl Namespace {
 pub(super) struct Scope {
     bindings: SmallVec<[Binding; 4]>,
     /// A bit for each prefix of the stream's header that the item uses.
-    stream_used: u64,
+    used_stream_prefixes: u64,
 }
 
 impl Scope {
@@ -75,14 +75,14 @@ impl Scope {
         bytes: &[u8],
         stream: &Stream,
         limits: &Limits,
-    ) -> Result<Place, ScanError> {
-        if tag.declares {
+    ) -> Result<NamespaceRef, ScanError> {
+        if tag.has_declarations {
             self.declare(tag, bytes, stream, limits)?;
         }
-        if tag.has_prefixed {
+        if tag.has_prefixed_attribute {
             self.check_attributes(tag, bytes, stream)?;
         }
-        self.find(tag.name, bytes, stream)
+        self.resolve(tag.name, bytes, stream)
     }
 
     fn declare(&mut self, tag: &Tag, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<(), ScanError> {
@@ -96,7 +96,7 @@ impl Scope {
                 return Err(ScanError::Limit("namespace declarations"));
             }
             let namespace = if attribute.plain {
-                Namespace::Written(attribute.value)
+                Namespace::Raw(attribute.value)
             } else {
                 Namespace::Unescaped(attribute.unescaped(bytes)?.as_bytes().into())
             };
@@ -107,62 +107,62 @@ impl Scope {
     }
 
     /// The namespace of the element with this name. Without a prefix, the default namespace.
-    fn find(&mut self, name: QName, bytes: &[u8], stream: &Stream) -> Result<Place, ScanError> {
+    fn resolve(&mut self, name: QName, bytes: &[u8], stream: &Stream) -> Result<NamespaceRef, ScanError> {
         let prefix = name.prefix(bytes);
-        let place = self.locate(prefix, bytes, stream).ok_or(ScanError::NotWellFormed("a prefix is not declared"))?;
-        if let Place::Stream(number) = place {
-            self.stream_used |= 1 << number;
+        let namespace_ref = self.find_declaration(prefix, bytes, stream).ok_or(ScanError::NotWellFormed("a prefix is not declared"))?;
+        if let NamespaceRef::Stream(index) = namespace_ref {
+            self.used_stream_prefixes |= 1 << index;
         }
-        Ok(place)
+        Ok(namespace_ref)
     }
 
-    fn locate(&self, prefix: &[u8], bytes: &[u8], stream: &Stream) -> Option<Place> {
-        if let Some(number) = self.bindings.iter().rposition(|binding| binding.prefix.of(bytes) == prefix) {
-            return Some(Place::Own(number));
+    fn find_declaration(&self, prefix: &[u8], bytes: &[u8], stream: &Stream) -> Option<NamespaceRef> {
+        if let Some(index) = self.bindings.iter().rposition(|binding| binding.prefix.of(bytes) == prefix) {
+            return Some(NamespaceRef::Local(index));
         }
         match prefix {
-            b"" => Some(Place::StreamDefault),
-            b"xml" => Some(Place::Xml),
-            _ => stream.prefixes().position(|declared| declared.0.as_bytes() == prefix).map(Place::Stream),
+            b"" => Some(NamespaceRef::StreamDefault),
+            b"xml" => Some(NamespaceRef::Xml),
+            _ => stream.prefixes().position(|declared| declared.0.as_bytes() == prefix).map(NamespaceRef::Stream),
         }
     }
 
     /// The default namespace at the current position.
     pub(super) fn default_namespace<'a>(&'a self, bytes: &'a [u8], stream: &'a Stream) -> &'a [u8] {
-        self.namespace(self.locate(b"", bytes, stream).unwrap_or_default(), bytes, stream)
+        self.namespace(self.find_declaration(b"", bytes, stream).unwrap_or_default(), bytes, stream)
     }
 
     /// The namespace that `namespace_ref` refers to, or an empty slice for no namespace.
-    pub(super) fn namespace<'a>(&'a self, place: Place, bytes: &'a [u8], stream: &'a Stream) -> &'a [u8] {
-        match place {
-            Place::None => b"",
-            Place::Xml => ns::XML.as_bytes(),
-            Place::StreamDefault => stream.default_namespace().as_bytes(),
-            Place::Stream(number) => stream.prefixes().nth(number).map_or(b"", |declared| declared.1.as_bytes()),
-            Place::Own(number) => self.bindings[number].namespace.of(bytes),
+    pub(super) fn namespace<'a>(&'a self, namespace_ref: NamespaceRef, bytes: &'a [u8], stream: &'a Stream) -> &'a [u8] {
+        match namespace_ref {
+            NamespaceRef::None => b"",
+            NamespaceRef::Xml => ns::XML.as_bytes(),
+            NamespaceRef::StreamDefault => stream.default_namespace().as_bytes(),
+            NamespaceRef::Stream(index) => stream.prefixes().nth(index).map_or(b"", |declared| declared.1.as_bytes()),
+            NamespaceRef::Local(index) => self.bindings[index].namespace.of(bytes),
         }
     }
 
     /// The prefixes of the stream's header that the item has used, with their namespaces.
-    pub(super) fn used_of<'a>(&self, stream: &'a Stream) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
-        let used = self.stream_used;
-        stream.prefixes().enumerate().filter(move |(number, _)| used & (1 << number) != 0).map(|(_, declared)| declared)
+    pub(super) fn used_header_prefixes<'a>(&self, stream: &'a Stream) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
+        let used = self.used_stream_prefixes;
+        stream.prefixes().enumerate().filter(move |(index, _)| used & (1 << index) != 0).map(|(_, declared)| declared)
     }
 
     /// Rejects duplicate expanded attribute names. The check is quadratic in the prefixed attributes, which [`Limits::attributes`] bounds.
     fn check_attributes(&mut self, tag: &Tag, bytes: &[u8], stream: &Stream) -> Result<(), ScanError> {
-        let mut seen = SmallVec::<[(Place, &[u8]); 8]>::new();
+        let mut seen = SmallVec::<[(NamespaceRef, &[u8]); 8]>::new();
         for attribute in &tag.attributes {
             if attribute.role != Role::Attribute || !attribute.name.has_prefix() {
                 continue;
             }
-            let place = self.find(attribute.name, bytes, stream)?;
-            let namespace = self.namespace(place, bytes, stream);
+            let namespace_ref = self.resolve(attribute.name, bytes, stream)?;
+            let namespace = self.namespace(namespace_ref, bytes, stream);
             let local = attribute.name.local(bytes);
             if seen.iter().any(|&(other, name)| name == local && self.namespace(other, bytes, stream) == namespace) {
                 return Err(ScanError::NotWellFormed("an attribute stands twice, by two prefixes"));
             }
-            seen.push((place, local));
+            seen.push((namespace_ref, local));
         }
         Ok(())
     }

@@ -4,10 +4,10 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 
-use super::asserted::asserts;
+use super::asserted::is_server_asserted;
 use super::characters::as_text;
 use super::scope::Scope;
-use super::stream::{Content, Stream};
+use super::stream::{ContentNamespace, Stream};
 use super::tag::{Span, Tag};
 use super::{Item, Rejected, ScanError};
 use crate::envelope::{Flags, IqType, Name, PresenceType, StanzaType};
@@ -43,7 +43,7 @@ impl Kind {
     }
 
     /// The type to assume for the error reply when the stanza's own type is invalid.
-    fn answerable(self) -> StanzaType {
+    fn fallback_type(self) -> StanzaType {
         match self {
             Kind::Message => StanzaType::Message(crate::MessageType::Normal),
             Kind::Presence => StanzaType::Presence(PresenceType::Available),
@@ -56,25 +56,25 @@ impl Kind {
 #[derive(Debug)]
 pub(super) struct Summary {
     kind: Kind,
-    content: Content,
+    content: ContentNamespace,
     flags: Flags,
     payload: Option<Name>,
     children: usize,
 }
 
 impl Summary {
-    pub(super) fn new(kind: Kind, content: Content) -> Self {
+    pub(super) fn new(kind: Kind, content: ContentNamespace) -> Self {
         Self { kind, content, flags: Flags::default(), payload: None, children: 0 }
     }
 
     /// Records a child of the stanza.
-    pub(super) fn see(&mut self, namespace: &[u8], tag: &Tag, bytes: &[u8]) -> Result<(), ScanError> {
+    pub(super) fn record_child(&mut self, namespace: &[u8], tag: &Tag, bytes: &[u8]) -> Result<(), ScanError> {
         let name = tag.name.local(bytes);
-        let own = namespace == self.content.namespace().as_bytes();
+        let is_content_namespace = namespace == self.content.namespace().as_bytes();
         self.children += 1;
         // A child in the stanza's own namespace, such as a message's body.
-        if own && self.kind != Kind::Iq {
-            self.flags.set(own_flags(name));
+        if is_content_namespace && self.kind != Kind::Iq {
+            self.flags.set(core_child_flags(name));
             return Ok(());
         }
         // Many children can share one long namespace, so avoid validating it for each. No known namespace is this long.
@@ -84,12 +84,12 @@ impl Summary {
         }
         let namespace = as_text(namespace)?;
         // An IQ's payload, in any namespace, selects its handler: RFC 6120 §8.2.3.
-        let is_payload = !(own && name == b"error");
+        let is_payload = !(is_content_namespace && name == b"error");
         if is_payload && self.payload.is_none() {
             self.payload = Some(Name::new(namespace, as_text(name)?));
         }
-        self.flags.set(if own { own_flags(name) } else { foreign_flags(namespace, name) });
-        if self.kind != Kind::Iq && asserts(namespace, tag, bytes, |_| true) {
+        self.flags.set(if is_content_namespace { core_child_flags(name) } else { extension_child_flags(namespace, name) });
+        if self.kind != Kind::Iq && is_server_asserted(namespace, tag, bytes, |_| true) {
             self.flags.set(Flags::ASSERTED);
         }
         Ok(())
@@ -110,7 +110,7 @@ impl Summary {
         let kind = StanzaType::from_names(self.kind.name(), fields.kind.as_deref());
         let id: Option<Box<str>> = fields.id.map(Into::into);
         let reject = |condition, text: &str, to: Option<Jid>, id| {
-            let kind = kind.unwrap_or(self.kind.answerable());
+            let kind = kind.unwrap_or(self.kind.fallback_type());
             Ok(Item::Rejected(Rejected { kind, id, to, error: StanzaError::new(condition).with_text(text) }))
         };
         let (to, from) = match (to.transpose(), from.transpose()) {
@@ -184,13 +184,13 @@ fn other_attributes(tag: &Tag, bytes: &[u8], scope: &Scope, stream: &Stream) -> 
             others.extend_from_slice(attribute.whole().of(bytes));
         }
     }
-    declare_used(&mut others, scope, stream);
+    declare_used_prefixes(&mut others, scope, stream);
     others.into()
 }
 
 /// Appends a declaration, with a space before it, for each prefix of the stream's header that an item has used.
-pub(super) fn declare_used(out: &mut Vec<u8>, scope: &Scope, stream: &Stream) {
-    for (prefix, namespace) in scope.used_of(stream) {
+pub(super) fn declare_used_prefixes(out: &mut Vec<u8>, scope: &Scope, stream: &Stream) {
+    for (prefix, namespace) in scope.used_header_prefixes(stream) {
         out.extend_from_slice(b" xmlns:");
         out.extend_from_slice(prefix.as_bytes());
         out.extend_from_slice(b"='");
@@ -199,7 +199,7 @@ pub(super) fn declare_used(out: &mut Vec<u8>, scope: &Scope, stream: &Stream) {
     }
 }
 
-fn own_flags(name: &[u8]) -> Flags {
+fn core_child_flags(name: &[u8]) -> Flags {
     match name {
         b"body" => Flags::BODY,
         b"thread" => Flags::THREAD,
@@ -208,7 +208,7 @@ fn own_flags(name: &[u8]) -> Flags {
     }
 }
 
-fn foreign_flags(namespace: &str, name: &[u8]) -> Flags {
+fn extension_child_flags(namespace: &str, name: &[u8]) -> Flags {
     match (namespace, name) {
         (ns::HINTS, b"store") => Flags::STORE,
         (ns::HINTS, b"no-store") => Flags::NO_STORE,
@@ -222,13 +222,13 @@ fn foreign_flags(namespace: &str, name: &[u8]) -> Flags {
         (ns::DELAY, _) => Flags::DELAY,
         (ns::STANZA_ID, b"origin-id") => Flags::ORIGIN_ID,
         (ns::MUC_USER, b"x") => Flags::MUC_USER | Flags::OTHER,
-        _ if is_content(namespace) => Flags::CONTENT | Flags::OTHER,
+        _ if is_message_content(namespace) => Flags::CONTENT | Flags::OTHER,
         _ => Flags::OTHER,
     }
 }
 
 /// Whether a child in this namespace sets [`Flags::CONTENT`].
-fn is_content(namespace: &str) -> bool {
+fn is_message_content(namespace: &str) -> bool {
     const CONTENT: [&str; 10] = [
         "urn:xmpp:fasten:0",
         ns::CORRECTION,

@@ -1,6 +1,6 @@
 //! Reads a stream's XML declaration and header, and keeps the state that its stanzas inherit (RFC 6120 §4.7, §4.8).
 
-use super::characters::{as_text, is_space, spaces};
+use super::characters::{as_text, is_space, leading_whitespace};
 use super::scope::Scope;
 use super::tag::{Role, Tag};
 use super::{ScanError, StreamHeader};
@@ -8,7 +8,7 @@ use crate::ns;
 
 /// The content namespace of a stream (RFC 6120 §4.8.2).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Content {
+pub(super) enum ContentNamespace {
     /// There is no enclosing stream: the header has not arrived yet, or the stanza is standalone.
     #[default]
     None,
@@ -17,19 +17,19 @@ pub(super) enum Content {
     Component,
 }
 
-impl Content {
+impl ContentNamespace {
     pub(super) fn from_namespace(namespace: &[u8]) -> Option<Self> {
-        [Content::Client, Content::Server, Content::Component]
+        [ContentNamespace::Client, ContentNamespace::Server, ContentNamespace::Component]
             .into_iter()
             .find(|content| content.namespace().as_bytes() == namespace)
     }
 
     pub(super) fn namespace(self) -> &'static str {
         match self {
-            Content::None => "",
-            Content::Client => ns::CLIENT,
-            Content::Server => ns::SERVER,
-            Content::Component => ns::COMPONENT,
+            ContentNamespace::None => "",
+            ContentNamespace::Client => ns::CLIENT,
+            ContentNamespace::Server => ns::SERVER,
+            ContentNamespace::Component => ns::COMPONENT,
         }
     }
 }
@@ -37,17 +37,17 @@ impl Content {
 /// The state that stanzas inherit from the stream header. A typical header needs no heap allocation.
 #[derive(Debug, Default)]
 pub(super) struct Stream {
-    pub(super) content: Content,
+    pub(super) content: ContentNamespace,
     /// The stream's `xml:lang` (RFC 6120 §4.7.4).
     pub(super) lang: Option<Box<str>>,
     /// Whether the stream namespace is the default, so that each stanza declares its own (the prefix-free style of RFC 6120 §4.8.5).
     prefix_free: bool,
     /// The prefix `stream` is bound to the stream's namespace.
-    usual_prefix: bool,
+    has_stream_prefix: bool,
     /// The other prefixes, with their namespaces.
     other_prefixes: Box<[(Box<str>, Box<str>)]>,
     /// The name of the stream's element, unless it is `stream:stream`.
-    unusual_name: Option<Box<str>>,
+    custom_name: Option<Box<str>>,
 }
 
 impl Stream {
@@ -59,7 +59,7 @@ impl Stream {
     /// The prefixes bound on the header, with their namespaces.
     pub(super) fn prefixes(&self) -> impl ExactSizeIterator<Item = (&str, &str)> {
         let others = self.other_prefixes.len();
-        (0..others + usize::from(self.usual_prefix)).map(move |number| match self.other_prefixes.get(number) {
+        (0..others + usize::from(self.has_stream_prefix)).map(move |number| match self.other_prefixes.get(number) {
             Some((prefix, namespace)) => (&**prefix, &**namespace),
             None => ("stream", ns::STREAM),
         })
@@ -67,9 +67,9 @@ impl Stream {
 
     /// Whether the complete tag `tag` is the end tag of the stream element.
     pub(super) fn is_ended_by(&self, tag: &[u8]) -> bool {
-        let name = self.unusual_name.as_deref().unwrap_or("stream:stream");
-        let behind = tag.strip_prefix(b"</").and_then(|tag| tag.strip_prefix(name.as_bytes()));
-        behind.is_some_and(|behind| behind[spaces(behind)..] == *b">")
+        let name = self.custom_name.as_deref().unwrap_or("stream:stream");
+        let after = tag.strip_prefix(b"</").and_then(|tag| tag.strip_prefix(name.as_bytes()));
+        after.is_some_and(|after| after[leading_whitespace(after)..] == *b">")
     }
 
     /// Reads a stream's start tag. `namespace` is the element's namespace, and `scope` holds its declarations.
@@ -81,19 +81,19 @@ impl Stream {
     ) -> Result<(Self, StreamHeader), ScanError> {
         let is_named_stream = tag.name.local(bytes) == b"stream";
         if namespace != ns::STREAM.as_bytes() {
-            let lacks_prefix = is_named_stream && Content::from_namespace(namespace).is_some();
+            let lacks_prefix = is_named_stream && ContentNamespace::from_namespace(namespace).is_some();
             return Err(if lacks_prefix { ScanError::BadNamespacePrefix } else { ScanError::InvalidNamespace });
         }
         if !is_named_stream || tag.empty {
             return Err(ScanError::BadFormat("the first element is not <stream:stream>"));
         }
-        let around = Stream::default();
-        let default = scope.default_namespace(bytes, &around);
+        let no_parent = Stream::default();
+        let default = scope.default_namespace(bytes, &no_parent);
         let prefix_free = default == ns::STREAM.as_bytes();
-        let content = match Content::from_namespace(default) {
+        let content = match ContentNamespace::from_namespace(default) {
             Some(content) => content,
             // The stanzas' namespace is not known yet. Assume a client, because servers always declare it in the header.
-            None if prefix_free => Content::Client,
+            None if prefix_free => ContentNamespace::Client,
             None => return Err(ScanError::InvalidNamespace),
         };
         let mut stream = Self { content, prefix_free, ..Self::default() };
@@ -102,7 +102,7 @@ impl Stream {
         for attribute in &tag.attributes {
             let value = attribute.unescaped(bytes)?.into_owned();
             match (attribute.role, attribute.name.whole.of(bytes)) {
-                (Role::DeclaresPrefix, b"xmlns:stream") if value == ns::STREAM => stream.usual_prefix = true,
+                (Role::DeclaresPrefix, b"xmlns:stream") if value == ns::STREAM => stream.has_stream_prefix = true,
                 (Role::DeclaresPrefix, _) => {
                     others.push((as_text(attribute.name.local(bytes))?.into(), value.into()));
                 }
@@ -124,7 +124,7 @@ impl Stream {
         }
         stream.lang = header.lang.as_deref().map(Into::into);
         let name = as_text(tag.name.whole.of(bytes))?;
-        stream.unusual_name = (name != "stream:stream").then(|| name.into());
+        stream.custom_name = (name != "stream:stream").then(|| name.into());
         Ok((stream, header))
     }
 }
@@ -152,34 +152,34 @@ fn check_declaration(inside: &[u8]) -> Result<(), ScanError> {
         return Err(ScanError::NotWellFormed("the version of XML is not 1.0"));
     }
     let mut rest = rest;
-    if let Some((encoding, behind)) = pseudo_attribute(rest, b"encoding") {
+    if let Some((encoding, after)) = pseudo_attribute(rest, b"encoding") {
         if !encoding.eq_ignore_ascii_case(b"UTF-8") {
             return Err(ScanError::Encoding);
         }
-        rest = behind;
+        rest = after;
     }
-    if let Some((standalone, behind)) = pseudo_attribute(rest, b"standalone") {
+    if let Some((standalone, after)) = pseudo_attribute(rest, b"standalone") {
         if standalone != b"yes" && standalone != b"no" {
             return Err(MALFORMED);
         }
-        rest = behind;
+        rest = after;
     }
-    if spaces(rest) == rest.len() { Ok(()) } else { Err(MALFORMED) }
+    if leading_whitespace(rest) == rest.len() { Ok(()) } else { Err(MALFORMED) }
 }
 
 /// Splits ` name = "value"` off the front.
 fn pseudo_attribute<'a>(bytes: &'a [u8], name: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
-    let trim = |bytes: &'a [u8]| &bytes[spaces(bytes)..];
-    if spaces(bytes) == 0 {
+    let trim = |bytes: &'a [u8]| &bytes[leading_whitespace(bytes)..];
+    if leading_whitespace(bytes) == 0 {
         return None;
     }
-    let behind = trim(trim(bytes).strip_prefix(name)?).strip_prefix(b"=")?;
-    let (&quote, behind) = trim(behind).split_first()?;
+    let after = trim(trim(bytes).strip_prefix(name)?).strip_prefix(b"=")?;
+    let (&quote, after) = trim(after).split_first()?;
     if quote != b'\'' && quote != b'"' {
         return None;
     }
-    let end = memchr::memchr(quote, behind)?;
-    Some((&behind[..end], &behind[end + 1..]))
+    let end = memchr::memchr(quote, after)?;
+    Some((&after[..end], &after[end + 1..]))
 }
 
 /// The size limit for the header's language and prefix declarations, because they are copied into stanzas.

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use smallvec::SmallVec;
 
-use super::characters::{as_text, check_characters, is_plain_value_byte, read_name, spaces};
+use super::characters::{as_text, check_characters, is_plain_value_byte, read_name, leading_whitespace};
 use super::{Limits, ScanError, reference};
 
 /// A range of an item's bytes. Items are shorter than 4 GiB: see [`super::scanner`].
@@ -29,17 +29,17 @@ impl Span {
 pub(super) struct QName {
     pub(super) whole: Span,
     /// The offset of the local name: the start of the name, or the byte after the colon.
-    local_at: u32,
+    local_start: u32,
 }
 
 impl QName {
     pub(super) fn has_prefix(self) -> bool {
-        self.local_at > self.whole.start
+        self.local_start > self.whole.start
     }
 
     /// The prefix, or an empty slice if the name has none.
     pub(super) fn prefix(self, bytes: &[u8]) -> &[u8] {
-        &bytes[self.whole.start as usize..(self.local_at.max(self.whole.start + 1) - 1) as usize]
+        &bytes[self.whole.start as usize..(self.local_start.max(self.whole.start + 1) - 1) as usize]
     }
 
     pub(super) fn local(self, bytes: &[u8]) -> &[u8] {
@@ -47,7 +47,7 @@ impl QName {
     }
 
     pub(super) fn local_span(self) -> Span {
-        Span { start: self.local_at, end: self.whole.end }
+        Span { start: self.local_start, end: self.whole.end }
     }
 }
 
@@ -80,8 +80,8 @@ impl Attribute {
 
     /// The value, unescaped and normalized.
     pub(super) fn unescaped(self, bytes: &[u8]) -> Result<Cow<'_, str>, ScanError> {
-        let written = self.value.of(bytes);
-        if self.plain { as_text(written).map(Cow::Borrowed) } else { reference::unescape(written) }
+        let raw = self.value.of(bytes);
+        if self.plain { as_text(raw).map(Cow::Borrowed) } else { reference::unescape(raw) }
     }
 }
 
@@ -90,9 +90,9 @@ pub(super) struct Tag {
     pub(super) name: QName,
     pub(super) attributes: SmallVec<[Attribute; 8]>,
     /// Whether any attribute declares a namespace.
-    pub(super) declares: bool,
+    pub(super) has_declarations: bool,
     /// Whether any attribute other than a declaration has a prefix.
-    pub(super) has_prefixed: bool,
+    pub(super) has_prefixed_attribute: bool,
     /// Whether this is an empty-element tag, `<name/>`.
     pub(super) empty: bool,
 }
@@ -101,12 +101,12 @@ impl Tag {
     /// Reads the tag whose `<` is at `at`. Returns its end offset, or `Ok(None)` if `bytes` ends first.
     pub(super) fn read(&mut self, bytes: &[u8], at: usize, limits: &Limits) -> Result<Option<usize>, ScanError> {
         self.attributes.clear();
-        (self.declares, self.has_prefixed) = (false, false);
+        (self.has_declarations, self.has_prefixed_attribute) = (false, false);
         let Some(name) = read_qname(bytes, at + 1, limits)? else { return Ok(None) };
         self.name = name;
         let mut at = name.whole.end as usize;
         loop {
-            let space = spaces(&bytes[at..]);
+            let space = leading_whitespace(&bytes[at..]);
             at += space;
             match bytes[at..] {
                 [] | [b'/'] => return Ok(None),
@@ -120,18 +120,18 @@ impl Tag {
             let Some(attribute) = read_attribute(bytes, at, limits)? else { return Ok(None) };
             at = attribute.value.end as usize + 1;
             match attribute.role {
-                Role::Attribute => self.has_prefixed |= attribute.name.has_prefix(),
-                Role::DeclaresDefault | Role::DeclaresPrefix => self.declares = true,
+                Role::Attribute => self.has_prefixed_attribute |= attribute.name.has_prefix(),
+                Role::DeclaresDefault | Role::DeclaresPrefix => self.has_declarations = true,
             }
             self.attributes.push(attribute);
         }
-        self.check_names_differ(bytes)?;
+        self.check_unique_names(bytes)?;
         Ok(Some(at + 1 + usize::from(self.empty)))
     }
 
     /// Rejects duplicate attribute names. The check is quadratic, bounded by [`Limits::attributes`]. [`super::scope`] detects the same
     /// expanded name under two prefixes.
-    fn check_names_differ(&self, bytes: &[u8]) -> Result<(), ScanError> {
+    fn check_unique_names(&self, bytes: &[u8]) -> Result<(), ScanError> {
         for (at, attribute) in self.attributes.iter().enumerate() {
             let name = attribute.name.whole.of(bytes);
             if self.attributes[..at].iter().any(|other| other.name.whole.of(bytes) == name) {
@@ -156,19 +156,19 @@ fn read_qname(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<QNam
     if end - start > limits.name_bytes {
         return Err(ScanError::Limit("bytes of a name"));
     }
-    Ok(Some(QName { whole: Span::new(start, end), local_at: local_at as u32 }))
+    Ok(Some(QName { whole: Span::new(start, end), local_start: local_at as u32 }))
 }
 
 fn read_attribute(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<Attribute>, ScanError> {
     let Some(name) = read_qname(bytes, start, limits)? else { return Ok(None) };
     let mut at = name.whole.end as usize;
-    at += spaces(&bytes[at..]);
+    at += leading_whitespace(&bytes[at..]);
     match bytes.get(at) {
         None => return Ok(None),
         Some(b'=') => at += 1,
         Some(_) => return Err(ScanError::NotWellFormed("an attribute without a value")),
     }
-    at += spaces(&bytes[at..]);
+    at += leading_whitespace(&bytes[at..]);
     let quote = match bytes.get(at) {
         None => return Ok(None),
         Some(&quote @ (b'\'' | b'"')) => quote,

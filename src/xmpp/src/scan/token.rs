@@ -9,14 +9,14 @@ use super::ScanError;
 
 /// The progress of the search for the current token's end.
 #[derive(Debug, Default)]
-pub(super) struct Search {
+pub(super) struct EndSearch {
     /// The number of bytes from the token's start that are already searched.
     seen: usize,
     /// Within a start tag: the quote that is open.
     quote: Option<u8>,
 }
 
-impl Search {
+impl EndSearch {
     /// Whether the current token has not been searched yet.
     pub(super) fn is_fresh(&self) -> bool {
         self.seen == 0
@@ -25,7 +25,7 @@ impl Search {
     /// The end of the character data at the front of `bytes`: the next `<`.
     pub(super) fn text(&mut self, bytes: &[u8]) -> Option<usize> {
         let found = memchr(b'<', &bytes[self.seen..]).map(|at| self.seen + at);
-        self.settle(found, bytes.len())
+        self.record_progress(found, bytes.len())
     }
 
     /// The end of the CDATA section at the front of `bytes`, after its `]]>`.
@@ -33,7 +33,7 @@ impl Search {
         let from = self.seen.max(CDATA_START.len());
         let found = bytes.get(from..).and_then(|rest| memchr::memmem::find(rest, b"]]>")).map(|at| from + at + 3);
         // The last two bytes may be the start of `]]>`.
-        self.settle(found, bytes.len().saturating_sub(2))
+        self.record_progress(found, bytes.len().saturating_sub(2))
     }
 
     /// The end of the end tag at the front of `bytes`, after its `>`.
@@ -41,7 +41,7 @@ impl Search {
         let from = self.seen.max(2);
         match memchr2(b'<', b'>', &bytes[from..]).map(|at| from + at) {
             Some(at) if bytes[at] == b'<' => Err(MARKUP_IN_TAG),
-            found => Ok(self.settle(found.map(|at| at + 1), bytes.len())),
+            found => Ok(self.record_progress(found.map(|at| at + 1), bytes.len())),
         }
     }
 
@@ -53,18 +53,18 @@ impl Search {
                 Some(quote) => memchr2(quote, b'<', &bytes[at..]),
                 None => bytes[at..].iter().position(|byte| matches!(byte, b'<' | b'>' | b'\'' | b'"')),
             };
-            let Some(found) = found else { return Ok(self.settle(None, bytes.len())) };
+            let Some(found) = found else { return Ok(self.record_progress(None, bytes.len())) };
             at += found + 1;
             match (bytes[at - 1], self.quote) {
                 (b'<', _) => return Err(MARKUP_IN_TAG),
                 (_, Some(_)) => self.quote = None,
-                (b'>', None) => return Ok(self.settle(Some(at), 0)),
+                (b'>', None) => return Ok(self.record_progress(Some(at), 0)),
                 (quote, None) => self.quote = Some(quote),
             }
         }
     }
 
-    fn settle(&mut self, found: Option<usize>, seen: usize) -> Option<usize> {
+    fn record_progress(&mut self, found: Option<usize>, seen: usize) -> Option<usize> {
         match found {
             Some(_) => *self = Self::default(),
             None => self.seen = seen,

@@ -5,18 +5,18 @@
 
 use smallvec::SmallVec;
 
-use super::characters::{check_characters, check_text, spaces};
-use super::scope::{Place, Scope};
+use super::characters::{check_characters, check_text, leading_whitespace};
+use super::scope::{NamespaceRef, Scope};
 use super::stream::Stream;
 use super::tag::{Span, Tag};
-use super::token::{CDATA_START, Search, begins_cdata};
+use super::token::{CDATA_START, EndSearch, begins_cdata};
 use super::{Limits, ScanError};
 
 /// The point at which [`Walk::step`] has paused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     /// The input ended before the element did.
-    Starved,
+    NeedMore,
     /// After the element's start tag, which is now [`Walk::tag`].
     Root,
     /// After the start tag of one of its children, which is now [`Walk::tag`].
@@ -32,36 +32,36 @@ enum Token {
     /// The token is incomplete.
     Incomplete,
     /// The token was read, and the walk continues.
-    Passed,
+    Consumed,
     /// The token was read, and the walk reports this step.
     Reached(Step),
 }
 
 impl From<Option<Step>> for Token {
     fn from(step: Option<Step>) -> Self {
-        step.map_or(Token::Passed, Token::Reached)
+        step.map_or(Token::Consumed, Token::Reached)
     }
 }
 
 /// An element whose end tag has not been read yet.
 #[derive(Debug)]
-struct Open {
+struct OpenElement {
     name: Span,
     /// The number of namespace declarations in scope outside the element.
-    outside: usize,
+    outer_declarations: usize,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Walk {
     /// Where the next token begins.
-    at: usize,
+    offset: usize,
     /// Where the last token read begins.
-    token_at: usize,
-    search: Search,
-    open: SmallVec<[Open; 8]>,
+    token_start: usize,
+    search: EndSearch,
+    open: SmallVec<[OpenElement; 8]>,
     scope: Scope,
     tag: Tag,
-    place: Place,
+    namespace_ref: NamespaceRef,
 }
 
 impl Walk {
@@ -70,13 +70,13 @@ impl Walk {
     pub(super) fn step(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<Step, ScanError> {
         if self.tag.empty {
             self.tag.empty = false;
-            self.token_at = self.at;
+            self.token_start = self.offset;
             if let Some(step) = self.close() {
                 return Ok(step);
             }
         }
         loop {
-            let rest = &bytes[self.at..];
+            let rest = &bytes[self.offset..];
             let token = match rest {
                 [b'<', b'/', ..] => self.end_tag(bytes)?,
                 [b'<', b'!', ..] => self.cdata(rest)?,
@@ -86,21 +86,21 @@ impl Walk {
                 _ => self.text(rest)?,
             };
             match token {
-                Token::Incomplete => return Ok(Step::Starved),
-                Token::Passed => {}
+                Token::Incomplete => return Ok(Step::NeedMore),
+                Token::Consumed => {}
                 Token::Reached(step) => return Ok(step),
             }
         }
     }
 
     /// The offset after the last token.
-    pub(super) fn at(&self) -> usize {
-        self.at
+    pub(super) fn offset(&self) -> usize {
+        self.offset
     }
 
     /// Where the last token began.
-    pub(super) fn token_at(&self) -> usize {
-        self.token_at
+    pub(super) fn token_start(&self) -> usize {
+        self.token_start
     }
 
     /// The last start tag.
@@ -116,7 +116,7 @@ impl Walk {
 
     /// The namespace of the element that the last start tag began.
     pub(super) fn namespace<'a>(&'a self, bytes: &'a [u8], stream: &'a Stream) -> &'a [u8] {
-        self.scope.namespace(self.place, bytes, stream)
+        self.scope.namespace(self.namespace_ref, bytes, stream)
     }
 
     /// The namespaces in scope at the current position.
@@ -127,8 +127,8 @@ impl Walk {
     fn text(&mut self, rest: &[u8]) -> Result<Token, ScanError> {
         let Some(length) = self.search.text(rest) else { return Ok(Token::Incomplete) };
         check_text(&rest[..length])?;
-        self.pass(length);
-        Ok(Token::Passed)
+        self.consume(length);
+        Ok(Token::Consumed)
     }
 
     fn cdata(&mut self, rest: &[u8]) -> Result<Token, ScanError> {
@@ -140,30 +140,30 @@ impl Walk {
         }
         let Some(length) = self.search.cdata(rest) else { return Ok(Token::Incomplete) };
         check_characters(&rest[CDATA_START.len()..length])?;
-        self.pass(length);
-        Ok(Token::Passed)
+        self.consume(length);
+        Ok(Token::Consumed)
     }
 
     fn start_tag(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<Token, ScanError> {
         let mut read = Ok(None);
         if self.search.is_fresh() {
-            read = self.tag.read(bytes, self.at, limits);
+            read = self.tag.read(bytes, self.offset, limits);
         }
         let end = match read {
             Ok(Some(end)) => end,
             // The tag is incomplete or malformed. Find its end first, so that the error does not depend on how the input is split.
             _ => {
-                let Some(length) = self.search.start_tag(&bytes[self.at..])? else { return Ok(Token::Incomplete) };
-                let ends = ScanError::NotWellFormed("a tag ends too early");
-                self.tag.read(&bytes[..self.at + length], self.at, limits)?.ok_or(ends)?
+                let Some(length) = self.search.start_tag(&bytes[self.offset..])? else { return Ok(Token::Incomplete) };
+                let truncated = ScanError::NotWellFormed("a tag ends too early");
+                self.tag.read(&bytes[..self.offset + length], self.offset, limits)?.ok_or(truncated)?
             }
         };
         if self.open.len() >= limits.depth {
             return Err(ScanError::Limit("depth"));
         }
-        self.open.push(Open { name: self.tag.name.whole, outside: self.scope.len() });
-        self.place = self.scope.enter(&self.tag, bytes, stream, limits)?;
-        self.pass(end - self.at);
+        self.open.push(OpenElement { name: self.tag.name.whole, outer_declarations: self.scope.len() });
+        self.namespace_ref = self.scope.enter(&self.tag, bytes, stream, limits)?;
+        self.consume(end - self.offset);
         Ok(match self.open.len() {
             1 => Token::Reached(Step::Root),
             2 => Token::Reached(Step::Child),
@@ -171,26 +171,26 @@ impl Walk {
                 self.tag.empty = false;
                 self.close().into()
             }
-            _ => Token::Passed,
+            _ => Token::Consumed,
         })
     }
 
     fn end_tag(&mut self, bytes: &[u8]) -> Result<Token, ScanError> {
         const UNMATCHED: ScanError = ScanError::NotWellFormed("an end tag that does not match its start tag");
-        let Some(length) = self.search.end_tag(&bytes[self.at..])? else { return Ok(Token::Incomplete) };
+        let Some(length) = self.search.end_tag(&bytes[self.offset..])? else { return Ok(Token::Incomplete) };
         let name = self.open.last().ok_or(UNMATCHED)?.name.of(bytes);
-        let behind = bytes[self.at + 2..self.at + length].strip_prefix(name).ok_or(UNMATCHED)?;
-        if behind[spaces(behind)..] != *b">" {
+        let after_name = bytes[self.offset + 2..self.offset + length].strip_prefix(name).ok_or(UNMATCHED)?;
+        if after_name[leading_whitespace(after_name)..] != *b">" {
             return Err(UNMATCHED);
         }
-        self.pass(length);
+        self.consume(length);
         Ok(self.close().into())
     }
 
     /// Leaves the innermost element.
     fn close(&mut self) -> Option<Step> {
         if let Some(open) = self.open.pop() {
-            self.scope.leave(open.outside);
+            self.scope.leave(open.outer_declarations);
         }
         match self.open.len() {
             0 => Some(Step::End),
@@ -199,8 +199,8 @@ impl Walk {
         }
     }
 
-    fn pass(&mut self, length: usize) {
-        self.token_at = self.at;
-        self.at += length;
+    fn consume(&mut self, length: usize) {
+        self.token_start = self.offset;
+        self.offset += length;
     }
 }

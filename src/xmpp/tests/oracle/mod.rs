@@ -19,12 +19,12 @@ pub const HEADER: &str = "<?xml version='1.0'?><stream:stream xmlns='jabber:clie
 pub fn check(bytes: &[u8], cuts: &[usize]) {
     let limits = Limits { stanza_bytes: 2048, ..Limits::AUTHENTICATED };
     let whole = scan(limits, [bytes]);
-    assert_eq!(whole.items, scan(limits, pieces(bytes, cuts)).items);
-    assert_eq!(whole.error, scan(limits, pieces(bytes, cuts)).error);
+    assert_eq!(whole.items, scan(limits, split_into_chunks(bytes, cuts)).items);
+    assert_eq!(whole.error, scan(limits, split_into_chunks(bytes, cuts)).error);
     assert_eq!(whole.error, scan(limits, bytes.chunks(1)).error);
     for item in &whole.items {
         if let Item::Stanza(envelope) = item {
-            check_alone(envelope);
+            check_standalone(envelope);
         }
     }
     check_trees(&whole, bytes);
@@ -51,8 +51,8 @@ fn check_trees(scan: &Scan, bytes: &[u8]) {
     let shown = String::from_utf8_lossy(&accepted);
     let by_quick_xml = Element::parse(&accepted).unwrap_or_else(|error| panic!("quick-xml: {error}: {shown}"));
     assert_items(&scan.items, &by_quick_xml, "quick-xml");
-    if rxml_reads(&accepted) {
-        let by_rxml = parse_by_rxml(&accepted).unwrap_or_else(|error| panic!("rxml: {error}: {shown}"));
+    if rxml_can_parse(&accepted) {
+        let by_rxml = parse_with_rxml(&accepted).unwrap_or_else(|error| panic!("rxml: {error}: {shown}"));
         assert_items(&scan.items, &by_rxml, "rxml");
     }
 }
@@ -63,7 +63,7 @@ fn assert_items(items: &[Item], stream: &Element, parser: &str) {
     for item in items {
         match item {
             Item::Open(_) | Item::Close => {}
-            Item::Element(element) => assert_eq!(normal(element), trees.next().map(normal).expect(parser), "{parser}"),
+            Item::Element(element) => assert_eq!(canonical(element), trees.next().map(canonical).expect(parser), "{parser}"),
             Item::Rejected(_) => drop(trees.next().expect(parser)),
             Item::Stanza(envelope) => {
                 let tree = stanza_tree(trees.next().expect(parser));
@@ -80,22 +80,22 @@ fn assert_items(items: &[Item], stream: &Element, parser: &str) {
 }
 
 /// Checks that a stanza is self-contained, and checks the result of stripping the children that only a server may assert.
-fn check_alone(envelope: &Envelope) {
-    let mut alone = Vec::new();
-    envelope.write_alone(&mut alone);
-    let read = Envelope::read_alone(&alone).unwrap_or_else(|error| panic!("{error}: {envelope:?}"));
+fn check_standalone(envelope: &Envelope) {
+    let mut standalone = Vec::new();
+    envelope.write_standalone(&mut standalone);
+    let read = Envelope::read_standalone(&standalone).unwrap_or_else(|error| panic!("{error}: {envelope:?}"));
     // The flags depend on the content namespace if a child declares one explicitly.
     assert_eq!(Envelope { flags: envelope.flags, payload: envelope.payload.clone(), ..read }, *envelope);
-    let by_quick_xml = Element::parse(&alone).expect("quick-xml reads what was accepted");
-    if rxml_reads(&alone) {
-        let by_rxml = parse_by_rxml(&alone).expect("rxml reads what was accepted");
-        assert_eq!(normal(&by_rxml), normal(&by_quick_xml));
+    let by_quick_xml = Element::parse(&standalone).expect("quick-xml reads what was accepted");
+    if rxml_can_parse(&standalone) {
+        let by_rxml = parse_with_rxml(&standalone).expect("rxml reads what was accepted");
+        assert_eq!(canonical(&by_rxml), canonical(&by_quick_xml));
     }
     let mut again = Vec::new();
     by_quick_xml.write(&mut again, "");
     assert_eq!(Element::parse(&again), Ok(by_quick_xml));
     let mut stripped = envelope.clone();
-    stripped.take_out_asserted(|_| true).expect("the content was scanned");
+    stripped.strip_server_asserted(|_| true).expect("the content was scanned");
     assert!(!stripped.flags.has(Flags::ASSERTED), "{stripped:?}");
 }
 
@@ -128,7 +128,7 @@ pub fn scan<'a>(limits: Limits, pieces: impl IntoIterator<Item = &'a [u8]>) -> S
     scan
 }
 
-fn pieces<'a>(bytes: &'a [u8], cuts: &[usize]) -> Vec<&'a [u8]> {
+fn split_into_chunks<'a>(bytes: &'a [u8], cuts: &[usize]) -> Vec<&'a [u8]> {
     let mut cuts: Vec<usize> = cuts.iter().map(|cut| cut % (bytes.len() + 1)).collect();
     cuts.sort_unstable();
     let mut from = 0;
@@ -142,23 +142,23 @@ fn pieces<'a>(bytes: &'a [u8], cuts: &[usize]) -> Vec<&'a [u8]> {
 }
 
 /// A canonical text form of an element, for comparisons that ignore attribute order.
-fn normal(element: &Element) -> String {
-    written(element, |_, _| true)
+fn canonical(element: &Element) -> String {
+    canonical_with(element, |_, _| true)
 }
 
 /// The canonical form of a stanza, without the attributes that the scan normalizes or inherits.
 fn stanza_tree(stanza: &Element) -> String {
-    written(stanza, |namespace, name| !matches!((namespace, name), ("", "to" | "from" | "type") | (ns::XML, "lang")))
+    canonical_with(stanza, |namespace, name| !matches!((namespace, name), ("", "to" | "from" | "type") | (ns::XML, "lang")))
 }
 
-fn written(element: &Element, counts: impl Fn(&str, &str) -> bool) -> String {
-    let mut attributes: Vec<_> = element.attributes().filter(|&(namespace, name, _)| counts(namespace, name)).collect();
+fn canonical_with(element: &Element, include_attribute: impl Fn(&str, &str) -> bool) -> String {
+    let mut attributes: Vec<_> = element.attributes().filter(|&(namespace, name, _)| include_attribute(namespace, name)).collect();
     attributes.sort_unstable();
     let children: Vec<String> = element
         .nodes()
         .iter()
         .map(|node| match node {
-            Node::Element(child) => normal(child),
+            Node::Element(child) => canonical(child),
             Node::Text(text) => format!("{text:?}"),
         })
         .collect();
@@ -166,12 +166,12 @@ fn written(element: &Element, counts: impl Fn(&str, &str) -> bool) -> String {
 }
 
 /// rxml 0.14 refuses carriage returns in attributes and U+FFFD in names, both of which XML allows.
-fn rxml_reads(bytes: &[u8]) -> bool {
+fn rxml_can_parse(bytes: &[u8]) -> bool {
     !bytes.contains(&b'\r') && !bytes.windows(3).any(|it| it == "\u{FFFD}".as_bytes())
 }
 
 /// Parses a tree with rxml. Avoid deep trees, which take quadratic time.
-fn parse_by_rxml(mut bytes: &[u8]) -> Result<Element, String> {
+fn parse_with_rxml(mut bytes: &[u8]) -> Result<Element, String> {
     let mut parser = rxml::Parser::with_options(rxml::Options { max_token_length: 1 << 20, ..Default::default() });
     // The open elements, each with its pending character data.
     let mut open: Vec<(Element, String)> = Vec::new();

@@ -162,7 +162,7 @@ fn privileges_and_delegations_go_as_far_as_granted() {
             })
             .on_request(DELEGATION, async |_, request| {
                 let inner = request.payload.children().flat_map(Element::children).next().unwrap();
-                let answer = Envelope::read_alone(&inner.to_bytes(""))
+                let answer = Envelope::read_standalone(&inner.to_bytes(""))
                     .unwrap()
                     .result(Some(&element("<answer xmlns='urn:example:oracle'>42</answer>")));
                 Ok(Some(

@@ -16,7 +16,7 @@ impl Got {
 
     /// Records a received stanza. `entry` is its entry in its room's message store, if it has one.
     pub(super) fn hear(&mut self, stanza: &Envelope, entry: Option<BroadcastEntry>) {
-        if stanza.is_recognisable() {
+        if stanza.can_be_deduplicated() {
             let (entries, heard) = &mut **self.0.get_or_insert_default();
             match entry {
                 Some(entry) => heard.hear(stanza, entry),

@@ -82,7 +82,7 @@ impl IqHandler for Requests {
             },
             ("message", Some(body)) => send_message(context, &payload, body),
             ("respond", Some(response)) => {
-                context.respond(Envelope::read_alone(&response.to_bytes("")).map_err(|_| Condition::BadRequest)?);
+                context.respond(Envelope::read_standalone(&response.to_bytes("")).map_err(|_| Condition::BadRequest)?);
             }
             _ => return Err(Condition::BadRequest.into()),
         }

@@ -30,7 +30,7 @@ pub(crate) async fn available(
     let Some(session_now) = ports.change(&context.account.jid, session.key, change).await? else { return Ok(()) };
     tell_contacts(context, &stanza);
     // An earlier leader may have marked the session available and then failed before the remaining steps.
-    let may_be_initial = session.available.is_none() || stanza.flags.has(Flags::REPEATED);
+    let may_be_initial = session.available.is_none() || stanza.flags.has(Flags::MAYBE_APPLIED);
     deliver(context, &available_sessions(context), stanza);
     if may_be_initial {
         introduce(context, &session_now).await?;
@@ -81,7 +81,7 @@ async fn tell_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
     }
     // `REPEATED`: a member who has just left the group must not answer with a denial.
     let probe =
-        Envelope { flags: Flags::BULK | Flags::REPEATED, ..Envelope::new(StanzaType::Presence(PresenceType::Probe)) };
+        Envelope { flags: Flags::BULK | Flags::MAYBE_APPLIED, ..Envelope::new(StanzaType::Presence(PresenceType::Probe)) };
     context.fan_out(probe.with_from(session.jid.clone()), &mates_beside(context, Roster::we_see));
     Ok(())
 }
@@ -97,7 +97,7 @@ pub(crate) async fn unavailable(
     // Notify the directed presence recipients first. Once the change is committed, a new leader would not know them.
     tell_directed(context, session, &stanza);
     ports.change(&context.account.jid, session.key, SessionChange::Presence(None)).await?;
-    if session.available.is_some() || stanza.flags.has(Flags::REPEATED) {
+    if session.available.is_some() || stanza.flags.has(Flags::MAYBE_APPLIED) {
         farewell(context, session, stanza).await;
     }
     Ok(())

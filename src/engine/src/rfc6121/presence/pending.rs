@@ -12,7 +12,7 @@ const REQUESTS_BYTES_MAX: usize = 2 << 20;
 pub(crate) fn requests(roster: &Roster) -> Vec<Envelope> {
     let (waiting, mut requests, mut bytes) =
         (roster.items().filter_map(|item| item.pending_in.as_ref()), Vec::new(), 0);
-    for request in waiting.filter_map(|stanza| Envelope::read_alone(stanza).ok()) {
+    for request in waiting.filter_map(|stanza| Envelope::read_standalone(stanza).ok()) {
         let mut request =
             if bytes + request.size() > REQUESTS_BYTES_MAX / 4 { without_content(&request) } else { request };
         bytes += request.weight();

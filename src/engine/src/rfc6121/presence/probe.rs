@@ -19,7 +19,7 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
         }
     };
     // A retransmitted probe may be stale, and a denial would cancel a subscription request that its sender has made since.
-    if !visible && probe.flags.has(Flags::REPEATED) {
+    if !visible && probe.flags.has(Flags::MAYBE_APPLIED) {
         return;
     }
     if !visible {

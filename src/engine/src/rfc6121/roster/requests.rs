@@ -131,7 +131,7 @@ async fn remove(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> I
             return Err(StanzaError::new(Condition::NotAllowed)
                 .with_text("This contact is in a group that an administrator manages."));
         }
-        if !stanza.flags.has(Flags::REPEATED) {
+        if !stanza.flags.has(Flags::MAYBE_APPLIED) {
             return Err(Condition::ItemNotFound.into());
         }
         subscribing::cancel_again(context, &wanted.jid);

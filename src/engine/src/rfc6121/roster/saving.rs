@@ -58,7 +58,7 @@ impl Push {
     /// copy may have changed the item.
     pub(crate) fn or_again(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
         let again = || {
-            let roster = context.account.last_known_roster().filter(|_| cause.flags.has(Flags::REPEATED))?;
+            let roster = context.account.last_known_roster().filter(|_| cause.flags.has(Flags::MAYBE_APPLIED))?;
             let shown = roster.get(contact).and_then(RosterItem::shown);
             // A subscription stanza never removes an item.
             let is_request = matches!(cause.kind, StanzaType::Iq(_));

@@ -79,7 +79,7 @@ pub(crate) async fn outbound(context: &mut Context<'_>, to: &Jid, stanza: &Envel
 }
 
 fn is_repeated(stanza: &Envelope) -> bool {
-    stanza.flags.has(Flags::REPEATED)
+    stanza.flags.has(Flags::MAYBE_APPLIED)
 }
 
 /// The item after the user's stanza, following appendix A and pre-approval (§3.4).
@@ -239,7 +239,7 @@ fn answer(context: &Context<'_>, request: Request, contact: &BareJid) {
 
 /// Like `send_reply`, for a stanza that an earlier leader may already have sent.
 fn answer_again(context: &Context<'_>, request: Request, contact: &BareJid) {
-    on_behalf(context, Envelope { flags: Flags::REPEATED, ..Envelope::new(request.kind()) }, contact);
+    on_behalf(context, Envelope { flags: Flags::MAYBE_APPLIED, ..Envelope::new(request.kind()) }, contact);
 }
 
 fn on_behalf(context: &Context<'_>, stanza: Envelope, contact: &BareJid) {
@@ -256,8 +256,8 @@ fn between(stanza: &Envelope, from: BareJid, to: BareJid) -> Envelope {
 fn to_bytes(stanza: &Envelope) -> Bytes {
     let mut out = Vec::new();
     match stanza.size() <= REQUEST_BYTES_MAX {
-        true => stanza.write_alone(&mut out),
-        false => without_content(stanza).write_alone(&mut out),
+        true => stanza.write_standalone(&mut out),
+        false => without_content(stanza).write_standalone(&mut out),
     }
     out.into()
 }

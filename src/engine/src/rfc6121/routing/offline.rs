@@ -80,7 +80,7 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
     }
     let targets: Vec<_> = takers(context, stanza).1.iter().map(|session| session.key).collect();
     let is_for_resource =
-        |message: &LoggedMessage| Envelope::read_alone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
+        |message: &LoggedMessage| Envelope::read_standalone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
     // An unstored message has no id to compare, so the sender's first pending message is the bound. No newer offline message may precede
     // that one.
     let before =
@@ -311,9 +311,9 @@ async fn share_detached(context: &mut Context<'_>, session: &Session) {
 /// deduplicated by their own keys.
 fn mark_if_seen(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Session) -> Arc<Envelope> {
     let was_there = LogId(stanza.logged) >= LogId::first_of(session.bound_at);
-    let mut flags = stanza.flags.without(Flags::AGAIN);
+    let mut flags = stanza.flags.without(Flags::MAYBE_DELIVERED);
     if stanza.logged > 0 && was_there && is_archived(context, &stanza) {
-        flags.set(Flags::AGAIN);
+        flags.set(Flags::MAYBE_DELIVERED);
     }
     // Copied only if it changes: sessions recognise a shared message by its address in memory.
     if stanza.flags != flags {
@@ -381,7 +381,7 @@ pub(crate) async fn send_again(
         for mut stanza in
             page.iter().filter_map(|message| message.read_within(&owner, context.ports.archive_ids(), context.limits()))
         {
-            stanza.flags.set(Flags::AGAIN);
+            stanza.flags.set(Flags::MAYBE_DELIVERED);
             context.deliver(session, stanza);
         }
     }

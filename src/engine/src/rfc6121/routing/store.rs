@@ -66,7 +66,7 @@ async fn sent_without_entry(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
 
 /// Adds the origin key to an unstored message's deduplication key, where the next leader can find it.
 pub(super) fn with_origin(mut stanza: Arc<Envelope>, marks: Marks) -> Arc<Envelope> {
-    if let Some(Mark(origin)) = marks.origin.filter(|_| stanza.unlogged().is_some()) {
+    if let Some(Mark(origin)) = marks.origin.filter(|_| stanza.unstored_dedup_key().is_some()) {
         Arc::make_mut(&mut stanza).postmark.origin = origin as u64;
     }
     stanza
@@ -116,7 +116,7 @@ pub(super) fn is_duplicate(context: &mut Context<'_>, stanza: &Arc<Envelope>, ma
     } else if archived && messages(context).claim(marks) {
         let step = |stanza, entry| Step::Received { stanza, entry, is_returned: false };
         redeliver(context, stanza, Way::In, first, step);
-    } else if let (LogId(0), Some(postmark)) = (first, with_origin(stanza.clone(), marks).unlogged()) {
+    } else if let (LogId(0), Some(postmark)) = (first, with_origin(stanza.clone(), marks).unstored_dedup_key()) {
         context.ports.await_unlogged(&context.account.jid, postmark);
     } else {
         context.ports.await_entry(&context.account.jid, first);
@@ -141,7 +141,7 @@ pub(super) fn redeliver(
     step: impl FnOnce(Arc<Envelope>, Entry) -> Step,
 ) {
     let mut duplicate = Envelope::clone(stanza);
-    duplicate.flags.set(Flags::AGAIN);
+    duplicate.flags.set(Flags::MAYBE_DELIVERED);
     let from = stanza.from.clone().map(|from| (from, way));
     let step = step(Arc::new(duplicate), Entry { id, archived: true });
     submit(context, Vec::new(), from, id, Wait::No, step);
@@ -212,7 +212,7 @@ pub(crate) fn refused(context: &mut Context<'_>, stanza: &Envelope, entry: Entry
 /// The stored form of a stanza.
 pub(super) fn serialize(stanza: &Envelope) -> Bytes {
     let mut alone = Vec::new();
-    stanza.write_alone(&mut alone);
+    stanza.write_standalone(&mut alone);
     // Drop the spare capacity, as `Envelope::append` does.
     alone.into_boxed_slice().into()
 }

@@ -87,7 +87,7 @@ impl History {
             // §7.2.14: the limit counts the characters of whole stanzas, not only of their bodies.
             if let Some(left) = &mut characters {
                 let mut written = Vec::new();
-                message.write_alone(&mut written);
+                message.write_standalone(&mut written);
                 match left.checked_sub(written.len() as u64) {
                     Some(rest) => *left = rest,
                     None => break,

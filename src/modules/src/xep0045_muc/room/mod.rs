@@ -311,7 +311,7 @@ impl Room {
         let everybody = self.everybody();
         let again = |message: &Envelope| {
             let mut message = message.clone();
-            message.flags.set(Flags::AGAIN);
+            message.flags.set(Flags::MAYBE_DELIVERED);
             Outgoing { stanza: message.into(), to: everybody.clone() }
         };
         if everybody.is_empty() { Vec::new() } else { self.history.under_way().map(again).collect() }

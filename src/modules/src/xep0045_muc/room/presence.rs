@@ -128,7 +128,7 @@ impl Room {
         }
         effects.send_to(session, self.subject_for_newcomers());
         for told in effects.send.iter_mut().filter(|it| it.to.contains(session)) {
-            Arc::make_mut(&mut told.stanza).flags.set(Flags::WELCOME);
+            Arc::make_mut(&mut told.stanza).flags.set(Flags::JOIN_RESPONSE);
         }
         Ok(effects)
     }

@@ -110,7 +110,7 @@ impl Room {
         room.is_locked = kept.attribute("locked").is_some();
         room.maker = kept.attribute("maker").and_then(|maker| BareJid::from_prepared(maker).ok());
         room.hats = kept.children().filter(|child| child.is(ns::HATS, "hat")).filter_map(read_hat).collect();
-        room.subject = value(SUBJECT).and_then(|value| Envelope::read_alone(value).ok());
+        room.subject = value(SUBJECT).and_then(|value| Envelope::read_standalone(value).ok());
         room.avatars =
             value(VCARD).and_then(|card| Element::parse(card).ok()).map(|it| avatars(&it)).unwrap_or_default();
         for (name, value) in data {
@@ -182,7 +182,7 @@ impl Room {
     pub(super) fn keep_subject(&self, effects: &mut Effects) {
         if let Some(subject) = &self.subject {
             let mut value = Vec::new();
-            subject.write_alone(&mut value);
+            subject.write_standalone(&mut value);
             effects.write.push(Change::DataPut { key: SUBJECT.into(), value: value.into() });
         }
     }

@@ -81,7 +81,7 @@ impl StoredRoom {
 
     /// Converts a message to the form in which the room archives it. `from` is the occupant JID, and `sender` the real JID.
     pub fn message(&self, mut message: Envelope, from: Jid, sender: Option<&BareJid>) -> Option<Envelope> {
-        message.take_out_asserted(|by| by.bare_str() == self.jid.as_str()).ok()?;
+        message.strip_server_asserted(|by| by.bare_str() == self.jid.as_str()).ok()?;
         let mut message = Envelope { to: None, ..without_user(message)?.with_from(from) };
         if let Some(sender) = sender {
             message.append(&occupant_id(&occupant_id_of(&self.secret, sender)));
@@ -97,7 +97,7 @@ impl StoredRoom {
     /// Returns the store change that makes `message`, a result of [`StoredRoom::message`], the room's subject.
     pub fn subject(&self, message: Envelope, at: Timestamp) -> Option<Change> {
         let mut value = Vec::new();
-        stamped(&without_user(message)?, &self.jid, at).write_alone(&mut value);
+        stamped(&without_user(message)?, &self.jid, at).write_standalone(&mut value);
         Some(Change::DataPut { key: SUBJECT.into(), value: Bytes::from(value) })
     }
 }

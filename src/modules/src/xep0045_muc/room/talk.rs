@@ -195,7 +195,7 @@ fn passed_on(speaker: &Occupant, stanza: &Envelope) -> Result<Envelope, StanzaEr
     let mut message = stanza.clone().with_from(speaker.address.clone());
     message.to = None;
     let room = speaker.address.bare_str();
-    message.take_out_asserted(|by| by.bare_str() == room).map_err(|_| refused())?;
+    message.strip_server_asserted(|by| by.bare_str() == room).map_err(|_| refused())?;
     let mut message = without_user(message).ok_or_else(refused)?;
     message.append(&occupant_id(&speaker.id));
     Ok(message)

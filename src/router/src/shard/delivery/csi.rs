@@ -32,7 +32,7 @@ impl CsiBuffer {
     /// Buffers a stanza, replacing any older one that it supersedes. Returns `false` if the buffer must be flushed and the stanza sent
     /// after it.
     pub fn keep(&mut self, stanza: &Arc<Envelope>) -> bool {
-        if !stanza.is_fleeting() {
+        if !stanza.is_ephemeral() {
             return false;
         }
         // Drop a carbon of a chat state, because it would be stale when the buffer is flushed.

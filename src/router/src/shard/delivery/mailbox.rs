@@ -129,7 +129,7 @@ impl Mailbox {
             && match entry {
                 Some(entry) => self.heard.as_ref().is_none_or(|heard| heard.has(entry)),
                 None => {
-                    let has_come = match stanza.flags.has(Flags::AGAIN) {
+                    let has_come = match stanza.flags.has(Flags::MAYBE_DELIVERED) {
                         true => self.announced.has(stanza.logged),
                         // An offline message may be older than many that have arrived.
                         false => self.announced.names(stanza.logged),

@@ -220,7 +220,7 @@ impl Delivery {
 
     /// Whether a message is known to have been sent to a session.
     pub fn has_had(&self, key: SessionKey, stanza: &Envelope) -> bool {
-        let has_had = |mailbox: &mut Mailbox| match stanza.unlogged() {
+        let has_had = |mailbox: &mut Mailbox| match stanza.unstored_dedup_key() {
             Some(postmark) => mailbox.outbox.has_had(postmark),
             None => mailbox.outbox.names(stanza.logged),
         };
@@ -382,7 +382,7 @@ fn hold_again(sessions: &mut HashMap<u64, Mailbox>, sent: &OnItsWay) {
     // A resumption replicates which stored messages are still to be delivered, and sends them again. The new manager may have
     // confirmed them already, so no receipt would release their senders.
     let is_settled =
-        |mailbox: &Mailbox, target: &Target| mailbox.epoch > target.epoch && sent.stanza.logged_by_account() > 0;
+        |mailbox: &Mailbox, target: &Target| mailbox.epoch > target.epoch && sent.stanza.account_stored_id() > 0;
     for target in &sent.targets {
         if let Some(mailbox) = sessions.get_mut(&target.session).filter(|mailbox| !is_settled(mailbox, target)) {
             mailbox.outbox.hold_sent(target.sequence, &sent.stanza, &sent.guard);

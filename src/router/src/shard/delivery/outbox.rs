@@ -15,7 +15,7 @@ use std::sync::Arc;
 use vesta_engine::log::LogId;
 use vesta_wire::Sequence;
 use vesta_wire::heard::{BroadcastEntry, Entries, Heard};
-use vesta_xmpp::{Envelope, Flags, MessageType, Postmark, StanzaType};
+use vesta_xmpp::{Envelope, Flags, MessageType, DedupKey, StanzaType};
 
 use self::thinning::is_placeholder;
 use crate::routing::{AckGuard, MessageId};
@@ -322,11 +322,11 @@ impl Outbox {
         if self.first.is_some() {
             return Released::new();
         }
-        let has_come = |stanza: &Envelope| match (BroadcastEntry::of(stanza), stanza.flags.has(Flags::AGAIN)) {
-            _ if stanza.flags.has(Flags::WELCOME) => false,
+        let has_come = |stanza: &Envelope| match (BroadcastEntry::of(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED)) {
+            _ if stanza.flags.has(Flags::JOIN_RESPONSE) => false,
             (Some(entry), true) => heard.has(entry),
             (Some(entry), false) => heard.is_late(stanza, entry),
-            (None, _) if let Some(postmark) = stanza.unlogged() => entries.unlogged().has(postmark),
+            (None, _) if let Some(postmark) = stanza.unstored_dedup_key() => entries.unlogged().has(postmark),
             (None, true) => entries.has(stanza.logged),
             (None, false) => stanza.flags.has(Flags::DELAY) && entries.names(stanza.logged),
         };
@@ -344,20 +344,20 @@ impl Outbox {
     }
 
     /// Whether this outbox or the manager is known to have had the unstored message with this deduplication key.
-    pub fn has_had(&self, postmark: Postmark) -> bool {
+    pub fn has_had(&self, postmark: DedupKey) -> bool {
         self.entries.unlogged().has(postmark)
     }
 
     /// Whether only an unconfirmed copy of a stored message is here. A copy is not rerouted if the session ends.
     pub fn has_copy_alone(&self, entry: u64) -> bool {
-        let mut open = self.stanzas.iter().filter(|it| it.stanza.logged_by_account() == entry).peekable();
+        let mut open = self.stanzas.iter().filter(|it| it.stanza.account_stored_id() == entry).peekable();
         open.peek().is_some() && open.all(|it| it.stanza.flags.has(Flags::COPY))
     }
 
     /// The ids of the messages that the client has, given that it has received all stanzas up to `delivered`.
     pub fn got(&self, delivered: Sequence) -> Entries {
         let mut unlogged = self.entries.unlogged().clone();
-        self.behind(delivered).filter_map(|stanza| stanza.unlogged()).for_each(|open| unlogged.forget(open));
+        self.behind(delivered).filter_map(|stanza| stanza.unstored_dedup_key()).for_each(|open| unlogged.forget(open));
         let open: Vec<_> = self.open(delivered).map(|entry| entry.0).collect();
         self.entries.without(&open).with_unlogged(unlogged)
     }
@@ -433,8 +433,8 @@ impl Outbox {
 
     /// The ids of the stored messages whose guards are awaited, sorted.
     pub fn awaited(&self) -> Vec<LogId> {
-        let awaited = self.stanzas.iter().filter(|it| it.guard.is_awaited() && it.stanza.logged_by_account() > 0);
-        let mut awaited: Vec<_> = awaited.map(|it| LogId(it.stanza.logged_by_account())).collect();
+        let awaited = self.stanzas.iter().filter(|it| it.guard.is_awaited() && it.stanza.account_stored_id() > 0);
+        let mut awaited: Vec<_> = awaited.map(|it| LogId(it.stanza.account_stored_id())).collect();
         awaited.sort_unstable();
         awaited
     }
@@ -453,6 +453,6 @@ impl Outbox {
 
     /// The ids of the stored messages after `delivered`.
     pub fn open(&self, delivered: Sequence) -> impl Iterator<Item = LogId> {
-        self.behind(delivered).map(|stanza| LogId(stanza.logged_by_account())).filter(|logged| *logged > LogId(0))
+        self.behind(delivered).map(|stanza| LogId(stanza.account_stored_id())).filter(|logged| *logged > LogId(0))
     }
 }

@@ -34,7 +34,7 @@ impl Delivery {
     /// leadership has ended.
     pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> Option<Behind> {
         // A dead manager must not let presence fill other routers' lanes (P7).
-        let guard = if stanza.is_fleeting() && guard.is_in_crowd() { &AckGuard::none() } else { guard };
+        let guard = if stanza.is_ephemeral() && guard.is_in_crowd() { &AckGuard::none() } else { guard };
         let outgoing = Outgoing { stanza, entry: BroadcastEntry::of(stanza), targets: targets.len(), guard };
         let (mut behind, mut frames) = (Behind::default(), Frames::new());
         let mut asked = Vec::new();
@@ -80,20 +80,20 @@ impl Delivery {
     /// Whether a session skips a stanza, as a duplicate or as a late broadcast from an earlier leader.
     fn is_passed_over(&self, number: u64, mailbox: &mut Mailbox, outgoing: Outgoing<'_>) -> bool {
         let Outgoing { stanza, entry, .. } = outgoing;
-        if let Some(postmark) = stanza.unlogged() {
+        if let Some(postmark) = stanza.unstored_dedup_key() {
             let has_come = mailbox.outbox.has_had(postmark);
             if has_come && outgoing.targets == 1 {
                 mailbox.outbox.answer_for(MessageId::Unlogged(postmark));
             }
             return has_come;
         }
-        if stanza.flags.has(Flags::WELCOME) {
+        if stanza.flags.has(Flags::JOIN_RESPONSE) {
             return false;
         }
         if entry.is_some_and(|entry| mailbox.is_late(stanza, entry)) {
             return true;
         }
-        let is_again = stanza.flags.has(Flags::AGAIN);
+        let is_again = stanza.flags.has(Flags::MAYBE_DELIVERED);
         // An offline message can come again from its sender, from an ended session or from the store. A broadcast can
         // come again from its source's next leader, before the session's high-water marks are known.
         let is_early = entry.is_some() && mailbox.inbox.is_none();

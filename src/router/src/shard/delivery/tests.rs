@@ -356,7 +356,7 @@ fn older_stored_message_is_delivered_after_a_newer_one() {
     let (link, mut receiver) = link(8);
     let entry = |id: &str, logged| {
         let mut envelope = Envelope { logged, ..Envelope::clone(&message(id)) };
-        envelope.flags.set(Flags::AGAIN);
+        envelope.flags.set(Flags::MAYBE_DELIVERED);
         Arc::new(envelope)
     };
     let announce = |received, entries: &[u64]| {
@@ -382,7 +382,7 @@ fn older_stored_message_is_delivered_after_two_leader_changes() {
     delivery.announced(KEY, link.clone(), Progress { received: Sequence(2), entries, ..Progress::default() });
     for (id, logged) in [("younger", 30), ("older", 20), ("had before", 10)] {
         let mut entry = Envelope { logged, ..Envelope::clone(&message(id)) };
-        entry.flags.set(Flags::AGAIN);
+        entry.flags.set(Flags::MAYBE_DELIVERED);
         delivery.deliver(&[KEY], &Arc::new(entry), &AckGuard::none());
     }
     assert_eq!(received(&mut receiver), [(1, 3, "older".into())]);
@@ -453,7 +453,7 @@ fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
     delivery.restore(KEY.number, Epoch(1), Sequence(2), copies.into());
     assert!(delivery.has_capacity(KEY));
     delivery.confirm(KEY.number, Epoch(1), Sequence(1));
-    let comes = [("first", 10, Flags::AGAIN), ("second", 20, Flags::AGAIN), ("copy", 20, Flags::AGAIN | Flags::COPY)];
+    let comes = [("first", 10, Flags::MAYBE_DELIVERED), ("second", 20, Flags::MAYBE_DELIVERED), ("copy", 20, Flags::MAYBE_DELIVERED | Flags::COPY)];
     for (id, logged, flags) in comes {
         delivery.deliver(&[KEY], &entry(id, logged, flags), &AckGuard::none());
     }
@@ -470,7 +470,7 @@ fn session_skipped_as_a_duplicate_becomes_responsible_for_the_message() {
     delivery.bound(other, link);
     let entry = |flags| Arc::new(Envelope { logged: 10, flags, ..Envelope::clone(&message("a")) });
     delivery.deliver(&[KEY, other], &entry(Flags::default()), &AckGuard::none());
-    delivery.deliver(&[KEY], &entry(Flags::AGAIN), &AckGuard::none());
+    delivery.deliver(&[KEY], &entry(Flags::MAYBE_DELIVERED), &AckGuard::none());
     let undelivered = delivery.ended(KEY, &[]).undelivered;
     assert_eq!(undelivered.iter().map(|it| it.others).collect::<Vec<_>>(), [0], "one copy, with no other holder");
 }
@@ -515,7 +515,7 @@ fn late_messages_from_old_room_leader_are_deduplicated() {
     delivery.bound(KEY, link);
     let none = Flags::default();
     let comes =
-        [("enters", 10, Flags::COPY), ("a", 11, Flags::AGAIN), ("b", 12, none), ("a", 11, none), ("b", 12, none)];
+        [("enters", 10, Flags::COPY), ("a", 11, Flags::MAYBE_DELIVERED), ("b", 12, none), ("a", 11, none), ("b", 12, none)];
     // A user who rejoins gets the subject again, even if the room was recreated and its ids are lower.
     let anew = [("again", 12, Flags::COPY), ("anew", 1, Flags::COPY), ("c", 2, none)];
     for (id, logged, flags) in comes.into_iter().chain(anew) {
@@ -532,7 +532,7 @@ fn room_messages_are_deduplicated_before_the_session_is_announced() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
     let none = Flags::default();
-    for (id, logged, flags) in [("a", 11, none), ("b", 12, none), ("a", 11, Flags::AGAIN), ("b", 12, Flags::AGAIN)] {
+    for (id, logged, flags) in [("a", 11, none), ("b", 12, none), ("a", 11, Flags::MAYBE_DELIVERED), ("b", 12, Flags::MAYBE_DELIVERED)] {
         delivery.deliver(&[KEY], &said(id, logged, flags), &AckGuard::none());
     }
     let heard = Heard(BroadcastEntry::of(&said("a", 11, none)).into_iter().collect());
@@ -548,7 +548,7 @@ fn retransmitted_subject_of_a_join_is_delivered() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     delivery.bound(KEY, link);
-    let flags = Flags::WELCOME | Flags::COPY | Flags::AGAIN;
+    let flags = Flags::JOIN_RESPONSE | Flags::COPY | Flags::MAYBE_DELIVERED;
     delivery.deliver(&[KEY], &said("subject", 10, flags), &AckGuard::none());
     assert_eq!(received(&mut receiver), [(1, 1, "subject".into())]);
 }
@@ -559,7 +559,7 @@ fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
     for (id, logged) in [("newer", 12), ("older", 11)] {
-        delivery.deliver(&[KEY], &said(id, logged, Flags::AGAIN), &AckGuard::none());
+        delivery.deliver(&[KEY], &said(id, logged, Flags::MAYBE_DELIVERED), &AckGuard::none());
     }
     let heard = Heard(BroadcastEntry::of(&said("last", 10, Flags::default())).into_iter().collect());
     delivery.announced(KEY, link.clone(), Progress { received: Sequence(4), heard, ..Progress::default() });

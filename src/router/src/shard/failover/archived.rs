@@ -43,7 +43,7 @@ impl Failover {
         }
         if self.state.propose(Command::TrackRedeliveries { redeliveries: redeliveries.clone() }).await.is_ok() {
             for Redelivery { key, more, .. } in redeliveries {
-                self.delivery.release(key, |stanza| more.binary_search(&LogId(stanza.logged_by_account())).is_ok());
+                self.delivery.release(key, |stanza| more.binary_search(&LogId(stanza.account_stored_id())).is_ok());
             }
         }
     }

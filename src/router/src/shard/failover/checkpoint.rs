@@ -53,7 +53,7 @@ impl Failover {
             }
         });
         // A session's own presence stays in progress until it is echoed. The next leader refreshes it.
-        absent.iter().for_each(|key| self.delivery.release(*key, |stanza| stanza.is_fleeting()));
+        absent.iter().for_each(|key| self.delivery.release(*key, |stanza| stanza.is_ephemeral()));
         self.save_checkpoints(&absent).await;
     }
 

@@ -20,7 +20,7 @@ const MANAGER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Whether a message is neither archived nor going to be retransmitted.
 fn is_nowhere_else(Unconfirmed { stanza, guard, .. }: &Unconfirmed, account: &BareJid) -> bool {
     let is_archived = || stanza.to_element().is_ok_and(|it| StanzaId::of(&it, account.as_str()).is_some());
-    let is_message = outlives_session(stanza) && !stanza.flags.has(Flags::COPY) && stanza.is_recognisable();
+    let is_message = outlives_session(stanza) && !stanza.flags.has(Flags::COPY) && stanza.can_be_deduplicated();
     is_message && !guard.is_awaited() && (stanza.logged == 0 || !is_archived())
 }
 
@@ -47,7 +47,7 @@ impl Failover {
             tokio::time::sleep(MANAGER_TIMEOUT).await;
             let manager_lives = router.managers.link(&record.manager).is_some();
             for (_, mut stanza) in aside.into_iter().filter(|(was_sent, _)| !(*was_sent && manager_lives)) {
-                Arc::make_mut(&mut stanza).flags.set(Flags::OVERTAKEN);
+                Arc::make_mut(&mut stanza).flags.set(Flags::REORDERED);
                 router.route(Arrived { stanza, ingress: None, guard: AckGuard::none() });
             }
         });

@@ -22,7 +22,7 @@ use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
 use vesta_wire::attach::{BoundSession, Digest, RequestId, ResumedSession, ToManager};
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
-use vesta_xmpp::management::{Counters, Refusal, TooMany};
+use vesta_xmpp::management::{Counters, Refusal, HandledCountTooHigh};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, FullJid, StreamError};
@@ -79,7 +79,7 @@ enum Reason {
     /// A later request has resumed the session.
     Superseded,
     /// The client acknowledged more than was sent.
-    TooMany(TooMany),
+    TooMany(HandledCountTooHigh),
 }
 
 impl Reason {

@@ -77,8 +77,8 @@ impl Failover {
                 return false;
             }
             for (key, open) in some {
-                let safe: HashSet<_> = open.iter().filter_map(|stanza| stanza.unlogged()).collect();
-                self.delivery.release(key, |stanza| stanza.unlogged().is_some_and(|it| safe.contains(&it)));
+                let safe: HashSet<_> = open.iter().filter_map(|stanza| stanza.unstored_dedup_key()).collect();
+                self.delivery.release(key, |stanza| stanza.unstored_dedup_key().is_some_and(|it| safe.contains(&it)));
             }
         }
     }

@@ -44,7 +44,7 @@ impl ShardLeader {
         // Without capacity for probes the presence is delivered, because it is usually still true.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
         let asks = is_presence && self.router.lanes.takes_questions(recipients.len());
-        if stanza.flags.has(Flags::WELCOME) {
+        if stanza.flags.has(Flags::JOIN_RESPONSE) {
             self.show(&again(stanza.clone()), recipients, guard)?;
         } else if asks {
             // Waits for earlier stanzas, or a join could be retransmitted without the leave that followed it.
@@ -83,7 +83,7 @@ impl ShardLeader {
     fn targets(&self, stanza: &Envelope, recipients: &[Jid]) -> Vec<Targets> {
         let takes: Option<fn(&Session) -> bool> = match stanza.kind {
             StanzaType::Message(MessageType::Headline) => Some(Session::takes_messages),
-            StanzaType::Presence(_) if stanza.is_fleeting() => Some(|session| session.available.is_some()),
+            StanzaType::Presence(_) if stanza.is_ephemeral() => Some(|session| session.available.is_some()),
             _ => None,
         };
         let targets = |state: &ShardState, recipient: &Jid| match (recipient.as_bare(), takes) {
@@ -123,7 +123,7 @@ impl ShardLeader {
     /// date (P3).
     fn out_of_date<'a>(&self, stanza: &'a Envelope, term: Term) -> Option<&'a Jid> {
         let is_presence = matches!(stanza.kind, StanzaType::Presence(kind) if kind != PresenceType::Probe);
-        let may_be = is_presence || stanza.flags.has(Flags::WELCOME);
+        let may_be = is_presence || stanza.flags.has(Flags::JOIN_RESPONSE);
         let sender = stanza.from.as_ref().filter(|_| may_be)?;
         let source = || shard_of(sender.bare_str(), self.router.shards());
         (term < self.router.leader(source()).term).then_some(sender)

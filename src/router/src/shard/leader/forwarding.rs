@@ -105,7 +105,7 @@ impl ShardLeader {
         // A push without `from` is dropped. The client gets the change when it next reads the roster.
         for Unconfirmed { stanza, guard, .. } in stanzas.into_iter().filter(|it| it.stanza.from.is_some()) {
             // A copy is made again when its message is retransmitted.
-            let is_welcome = stanza.flags.has(Flags::WELCOME);
+            let is_welcome = stanza.flags.has(Flags::JOIN_RESPONSE);
             if guard.is_awaited() && (is_welcome || !stanza.flags.has(Flags::COPY)) {
                 self.router.return_undone(self.shard, stanza, guard);
                 continue;

@@ -33,7 +33,7 @@ impl ShardLeader {
         let work = match frame {
             Inbound::Stanza(mut stanza, trace) => {
                 if is_repeated {
-                    Arc::make_mut(&mut stanza).flags.set(Flags::REPEATED);
+                    Arc::make_mut(&mut stanza).flags.set(Flags::MAYBE_APPLIED);
                 }
                 let guard = AckGuard::of_session(self, ingress, trace);
                 return self.inspect(&sender.jid, stanza, move |leading, sender, decision| {
@@ -63,7 +63,7 @@ impl ShardLeader {
 /// Adds a deduplication key to a stanza whose duplicate a client would act on again (P2).
 pub(super) fn postmarked(router: &RouterCore, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
     let comes_once = match stanza.kind {
-        StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Headline) => !stanza.is_fleeting(),
+        StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Headline) => !stanza.is_ephemeral(),
         StanzaType::Iq(IqType::Get | IqType::Set) => stanza.to.as_ref().is_some_and(Jid::is_full),
         _ => false,
     };

@@ -17,7 +17,7 @@ use vesta_engine::{DeliveryClass, DomainKind, Logged, Session, SessionChange, Se
 use vesta_wire::Epoch;
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, Outcome as AdminOutcome};
 use vesta_wire::forward::IngressId;
-use vesta_xmpp::{BareJid, Element, Envelope, Jid, Postmark, StreamError};
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, DedupKey, StreamError};
 
 use super::events::RETRY_AFTER;
 use super::{ShardLeader, Work};
@@ -288,7 +288,7 @@ impl RoutingPorts for ShardPorts<'_> {
         }
     }
 
-    fn await_unlogged(&self, account: &BareJid, postmark: Postmark) {
+    fn await_unlogged(&self, account: &BareJid, postmark: DedupKey) {
         self.await_message(account, MessageId::Unlogged(postmark));
     }
 

@@ -188,7 +188,7 @@ async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arri
         return leader.federation().send(&account.jid, arrived);
     }
     let Arrived { stanza, ingress, guard } = arrived;
-    if stanza.flags.has(Flags::OVERTAKEN) {
+    if stanza.flags.has(Flags::REORDERED) {
         leader.failover.bounce_reordered(&account.jid, &stanza);
         return guard.done();
     }
@@ -197,7 +197,7 @@ async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arri
     if known_by.is_some_and(|(name, sequence)| is_seen_to(leader, &account.jid, &stanza, name, sequence)) {
         leader.router.metrics.recognised();
         // The first copy's guard may be lost by now.
-        match stanza.unlogged() {
+        match stanza.unstored_dedup_key() {
             Some(postmark) => ports.await_unlogged(&account.jid, postmark),
             None => {
                 ports.sessions(&account.jid).iter().for_each(|it| leader.delivery.await_last(it.key.number, &guard))
@@ -231,7 +231,7 @@ fn is_seen_to(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, name: 
 
 /// Whether a stanza is presence to an entity. It is never stored, even if its effects wait behind stored messages.
 fn is_presence_to_entity(leader: &ShardLeader, account: &BareJid, stanza: &Envelope) -> bool {
-    let is_presence = matches!(stanza.kind, StanzaType::Presence(_)) && stanza.is_fleeting();
+    let is_presence = matches!(stanza.kind, StanzaType::Presence(_)) && stanza.is_ephemeral();
     is_presence && leader.router.engine().routes().kind(account.domain()) == Some(DomainKind::Service)
 }
 
@@ -240,7 +240,7 @@ fn name(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingress: Ing
     let IngressId { session, sequence, part, .. } = ingress;
     match stanza.kind {
         // One key per sender, so that an older presence cannot replace a newer one.
-        StanzaType::Presence(_) if stanza.is_fleeting() => {
+        StanzaType::Presence(_) if stanza.is_ephemeral() => {
             leader.failover.window.recent.name((&stanza.from, &stanza.to, session))
         }
         // A retransmitted frame may produce different parts.

@@ -10,7 +10,7 @@ impl ShardLeader {
     /// Refuses a stanza whose sender has nearly filled the outbox of one of the account's sessions.
     pub(super) fn check_outbox_share(&self, account: &BareJid, stanza: &Envelope) -> Result<(), StanzaError> {
         // A retransmitted stanza may have been delivered already.
-        let is_exempt = || stanza.flags.has(Flags::REPEATED) || stanza.flags.has(Flags::AGAIN);
+        let is_exempt = || stanza.flags.has(Flags::MAYBE_APPLIED) || stanza.flags.has(Flags::MAYBE_DELIVERED);
         let Some(sender) = stanza.from.as_ref().filter(|_| self.delivery.has_slow_readers() && !is_exempt()) else {
             return Ok(());
         };

@@ -121,7 +121,7 @@ impl Client {
             ..Config::new(self.account.clone(), Secret::from(PASSWORD))
         };
         let negotiation = Some(Initiating::new(config).resuming(self.resumption.clone()));
-        let (input, scanner) = (BytesMut::new(), Scanner::new(Limits::PASSED_ON));
+        let (input, scanner) = (BytesMut::new(), Scanner::new(Limits::REPARSE));
         self.connection = Some(Connection { manager, stream, input, scanner, negotiation });
         self.negotiates(Event::Connected);
     }
@@ -141,7 +141,7 @@ impl Client {
     pub(super) fn says(&mut self, xml: &str) {
         let (name, rest) = xml.split_at(xml.find([' ', '/', '>']).expect("a start tag"));
         let xml = format!("{name} xmlns='{}'{rest}", ns::CLIENT);
-        self.sends(Envelope::read_alone(xml.as_bytes()).expect("a stanza"));
+        self.sends(Envelope::read_standalone(xml.as_bytes()).expect("a stanza"));
     }
 
     /// Acks the stanzas received so far.
@@ -215,7 +215,7 @@ impl Client {
             match action {
                 Action::Send(bytes) => self.writes(&bytes),
                 Action::StartTls => panic!("the simulation has no TLS"),
-                Action::Restart => self.connection().scanner = Scanner::new(Limits::PASSED_ON),
+                Action::Restart => self.connection().scanner = Scanner::new(Limits::REPARSE),
                 Action::NotResumed(failed) => {
                     self.resumption = None;
                     self.count_up_to(failed.handled.unwrap_or(self.counted));

@@ -149,7 +149,7 @@ impl<P: Person> Stage<P> {
     /// The messages in an archive.
     pub(super) fn archive(&self, of: &BareJid) -> Vec<Row> {
         let row = |entry: LogEntry| {
-            let stanza = Envelope::read_alone(&entry.stanza).expect("a stanza was stored");
+            let stanza = Envelope::read_standalone(&entry.stanza).expect("a stanza was stored");
             Row { id: entry.id.to_string(), line: talker::line(&stanza) }
         };
         self.world.store.log(of).into_iter().filter(|entry| entry.archived).map(row).collect()

@@ -2,8 +2,8 @@
 
 use super::{Action, Failure, Initiating, Phase, Resumption, State, Step, send};
 use crate::management::{Command, Failed, Notice};
-use crate::negotiation::header::{sasl_element, sasl2_element, token};
-use crate::sasl::client::{ClientError, Credentials, Exchange, Terms, choose};
+use crate::negotiation::header::{sasl_element, sasl2_element, random_token};
+use crate::sasl::client::{ClientError, Credentials, Exchange, SelectionInput, choose};
 use crate::sasl::fast::{self, HashedToken, Token};
 use crate::sasl::login::{UserAgent, upgrade_name};
 use crate::sasl::{
@@ -59,12 +59,12 @@ enum Kind {
     Unchecked,
 }
 
-fn data(element: Option<&Element>) -> Result<Vec<u8>, Failure> {
+fn decode_sasl_data(element: Option<&Element>) -> Result<Vec<u8>, Failure> {
     let text = element.map(Element::text).unwrap_or_default();
     decode_base64(text.trim()).map_err(|_| Failure::Challenge(ClientError::Malformed("it is not base64")))
 }
 
-fn names(list: Option<&Element>) -> Vec<String> {
+fn mechanism_names(list: Option<&Element>) -> Vec<String> {
     list.into_iter().flat_map(Element::children).filter(|it| it.name() == "mechanism").map(Element::text).collect()
 }
 
@@ -102,14 +102,14 @@ impl Initiating {
         let sasl2 =
             features.child(ns::SASL2, "authentication").filter(|_| self.options.agent.is_some() && self.tls.is_some());
         let (kind, mechanism, response) =
-            self.start(features, &names(sasl2.or(features.child(ns::SASL, "mechanisms"))), random)?;
+            self.start_mechanism(features, &mechanism_names(sasl2.or(features.child(ns::SASL, "mechanisms"))), random)?;
         self.mechanism = mechanism;
         let mut login = Box::new(Login { kind, is_sasl2: sasl2.is_some(), token_request: None, upgrade: None });
         let Some(sasl2) = sasl2 else {
             let auth = Element::new(ns::SASL, "auth").with("mechanism", mechanism).with_text(encode_base64(&response));
             return Ok((State::Exchange(login), vec![send(auth)]));
         };
-        let offered = names(sasl2.child(ns::SASL2, "inline").and_then(|inline| inline.child(ns::FAST, "fast")));
+        let offered = mechanism_names(sasl2.child(ns::SASL2, "inline").and_then(|inline| inline.child(ns::FAST, "fast")));
         let is_usable = |it: &HashedToken| {
             self.tls.iter().any(|tls| it.binding(tls).is_some()) && offered.iter().any(|name| name == it.name())
         };
@@ -124,7 +124,7 @@ impl Initiating {
     }
 
     /// Chooses a mechanism. Returns its state, its name and its initial response.
-    fn start(
+    fn start_mechanism(
         &mut self,
         features: &Element,
         offered: &[String],
@@ -151,7 +151,7 @@ impl Initiating {
             .map(|list| list.children().filter_map(|it| it.attribute("type")).map(str::to_owned).collect());
         let (bindings, mut allowed) = (self.tls.clone().unwrap_or_default(), self.config.mechanisms.clone());
         allowed.retain(|mechanism| self.tls.is_some() || *mechanism != Mechanism::Plain);
-        let terms = Terms {
+        let terms = SelectionInput {
             mechanisms: offered,
             binding_types: binding_types.as_deref(),
             bindings: &bindings,
@@ -162,8 +162,8 @@ impl Initiating {
             username: self.config.account.local().unwrap_or_default().to_owned(),
             password: self.password()?,
         };
-        let (exchange, response) = Exchange::start(&choice, &credentials, &bindings, token(random));
-        Ok((Kind::Password(exchange.knowing(self.salted.take())), choice.mechanism.name(), response))
+        let (exchange, response) = Exchange::start(&choice, &credentials, &bindings, random_token(random));
+        Ok((Kind::Password(exchange.with_cached_password(self.salted.take())), choice.mechanism.name(), response))
     }
 
     fn password(&self) -> Result<Secret, Failure> {
@@ -183,7 +183,7 @@ impl Initiating {
             }
             ("challenge", is_sasl2) => {
                 let response = match &mut login.kind {
-                    Kind::Password(exchange) => exchange.challenge(&data(Some(element))?)?,
+                    Kind::Password(exchange) => exchange.challenge(&decode_sasl_data(Some(element))?)?,
                     Kind::Bearer => bearer::ERROR_RESPONSE.to_vec(),
                     _ => return Err(ClientError::Malformed("a challenge out of order").into()),
                 };
@@ -194,15 +194,15 @@ impl Initiating {
                 }
             }
             ("success", false) => {
-                self.check_server(&mut login, &data(Some(element))?)?;
+                self.check_server(&mut login, &decode_sasl_data(Some(element))?)?;
                 let (state, mut actions) = self.open(Phase::Authenticated)?;
                 actions.insert(0, Action::Restart);
                 return Ok((state, actions));
             }
-            ("success", true) => return self.succeeded(*login, element),
+            ("success", true) => return self.on_sasl2_success(*login, element),
             ("continue", true) => self.begin_upgrade(&mut login, element)?,
             ("task-data", true) => self.upgrade(&login, element)?,
-            ("failure", _) => return self.failed(&login, element, random),
+            ("failure", _) => return self.on_failure(&login, element, random),
             _ => return Err(Failure::Protocol("an element of SASL that is not defined")),
         };
         Ok((State::Exchange(login), vec![reply]))
@@ -224,7 +224,7 @@ impl Initiating {
     fn begin_upgrade(&mut self, login: &mut Login, element: &Element) -> Result<Action, Failure> {
         // Only a server that has proved its knowledge of the password gets a key derived from it.
         let may_upgrade = matches!(login.kind, Kind::Password(_)) || login.upgrade.is_some();
-        self.check_server(login, &data(element.child(ns::SASL2, "additional-data"))?)?;
+        self.check_server(login, &decode_sasl_data(element.child(ns::SASL2, "additional-data"))?)?;
         let mut tasks = element.child(ns::SASL2, "tasks").into_iter().flat_map(Element::children);
         let hash = tasks.find_map(|task| upgrade_hash(&task.text())).filter(|_| may_upgrade);
         let hash = hash.ok_or(Failure::Protocol("the server asks for a SASL2 task that is not supported"))?;
@@ -240,13 +240,13 @@ impl Initiating {
         if !(client::ITERATIONS_MIN..=client::ITERATIONS_MAX).contains(&iterations) {
             return Err(ClientError::Iterations(iterations).into());
         }
-        let salted = scram::salted_password(hash, &self.password()?, &data(salt)?, iterations);
+        let salted = scram::salted_password(hash, &self.password()?, &decode_sasl_data(salt)?, iterations);
         let hash = Element::new(ns::SCRAM_UPGRADE, "hash").with_text(encode_base64(salted.expose()));
         Ok(send(Element::new(ns::SASL2, "task-data").with_child(hash)))
     }
 
     /// Handles `<failure/>`. If the server refused a FAST token, drops the token and tries the other credentials.
-    fn failed(&mut self, login: &Login, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
+    fn on_failure(&mut self, login: &Login, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
         let mut failure = SaslFailure::from_element(element);
         failure.text = failure.text.or_else(|| element.child(ns::SASL2, "text").map(Element::text));
         if !matches!(login.kind, Kind::Token(_)) || failure.condition == SaslCondition::TemporaryAuthFailure {
@@ -257,8 +257,8 @@ impl Initiating {
         self.authenticate(&features, random).map_err(|_| failure.into())
     }
 
-    fn succeeded(&mut self, mut login: Login, success: &Element) -> Step {
-        self.check_server(&mut login, &data(success.child(ns::SASL2, "additional-data"))?)?;
+    fn on_sasl2_success(&mut self, mut login: Login, success: &Element) -> Step {
+        self.check_server(&mut login, &decode_sasl_data(success.child(ns::SASL2, "additional-data"))?)?;
         if let Some((token, mechanism)) =
             success.child(ns::FAST, "token").and_then(Token::parse).zip(login.token_request)
         {
@@ -269,7 +269,7 @@ impl Initiating {
         let refusal = match notice {
             Some(Notice::Resumed { handled }) => {
                 return Ok((
-                    State::Over,
+                    State::Finished,
                     vec![Action::Resumed { handled, features: Element::new(ns::STREAM, "features") }],
                 ));
             }

@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 use self::authentication::Login;
 pub use self::authentication::{Options, SavedToken};
-use super::header::{Header, token, version_is_supported};
+use super::header::{Header, random_token, version_is_supported};
 use crate::jid::prepare_domain;
 use crate::management::{Command, Failed, Notice};
 use crate::payload::bind;
@@ -184,7 +184,7 @@ enum State {
     /// Waits for a resource to be bound by the IQ with this id.
     Binding { id: String, features: Element },
     /// Established or failed.
-    Over,
+    Finished,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -235,7 +235,7 @@ impl Initiating {
 
     /// Reuses the salted password from an earlier login with the same password ([`Initiating::salted`]).
     #[must_use]
-    pub fn knowing(mut self, salted: Option<Salted>) -> Self {
+    pub fn with_salted_password(mut self, salted: Option<Salted>) -> Self {
         self.salted = salted;
         self
     }
@@ -247,8 +247,8 @@ impl Initiating {
 
     /// Handles one event. `random` fills a slice with unpredictable bytes. The first SCRAM login spends milliseconds of CPU time on PBKDF2.
     pub fn handle(&mut self, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Vec<Action> {
-        let state = std::mem::replace(&mut self.state, State::Over);
-        if matches!(state, State::Over) {
+        let state = std::mem::replace(&mut self.state, State::Finished);
+        if matches!(state, State::Finished) {
             return Vec::new();
         }
         match self.step(state, event, random) {
@@ -273,23 +273,23 @@ impl Initiating {
                 }
                 Ok((state, actions))
             }
-            (state, Event::Item(item)) => self.read(state, item, random),
+            (state, Event::Item(item)) => self.on_item(state, item, random),
             _ => Err(Failure::Protocol("an event out of order")),
         }
     }
 
-    fn read(&mut self, state: State, item: Item, random: &mut dyn FnMut(&mut [u8])) -> Step {
+    fn on_item(&mut self, state: State, item: Item, random: &mut dyn FnMut(&mut [u8])) -> Step {
         match (state, item) {
             (_, Item::Close) => Err(Failure::Closed),
             (_, Item::Element(element)) if element.is(ns::STREAM, "error") => {
                 Err(StreamError::from_element(&element).into())
             }
             (State::Header(phase), Item::Open(header)) => {
-                self.check(&header)?;
+                self.check_header(&header)?;
                 Ok((State::Features(phase), Vec::new()))
             }
             (State::Features(phase), Item::Element(features)) if features.is(ns::STREAM, "features") => match phase {
-                Phase::Unauthenticated => self.secure_or_authenticate(&features, random),
+                Phase::Unauthenticated => self.start_tls_or_authenticate(&features, random),
                 Phase::Authenticated => self.resume_or_bind(features, random),
             },
             (State::Proceed, Item::Element(element)) if element.is(ns::TLS, "proceed") => {
@@ -298,11 +298,11 @@ impl Initiating {
             (State::Proceed, Item::Element(element)) if element.is(ns::TLS, "failure") => Err(Failure::TlsRefused),
             (State::Exchange(login), Item::Element(element)) => self.continue_login(login, &element, random),
             (State::Bound(jid), Item::Element(features)) if features.is(ns::STREAM, "features") => {
-                Ok((State::Over, vec![Action::Established { jid, features }]))
+                Ok((State::Finished, vec![Action::Established { jid, features }]))
             }
-            (State::Resuming { features }, Item::Element(element)) => self.resumed(features, &element, random),
+            (State::Resuming { features }, Item::Element(element)) => self.on_resume_response(features, &element, random),
             (State::Binding { id, features }, Item::Stanza(stanza)) if stanza.id.as_deref() == Some(&*id) => {
-                bound(&stanza, features)
+                on_bind_response(&stanza, features)
             }
             _ => Err(Failure::Protocol("an element out of order")),
         }
@@ -317,7 +317,7 @@ impl Initiating {
         Ok((State::Header(phase), vec![Action::Send(out.into())]))
     }
 
-    fn check(&self, header: &StreamHeader) -> Result<(), Failure> {
+    fn check_header(&self, header: &StreamHeader) -> Result<(), Failure> {
         if header.content_namespace != ns::CLIENT {
             return Err(Failure::Protocol("the stream has another content namespace"));
         }
@@ -334,7 +334,7 @@ impl Initiating {
     }
 
     /// Starts TLS whenever it is offered. Continues without TLS only if the configuration allows that (T7).
-    fn secure_or_authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
+    fn start_tls_or_authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
         if let Some(login) = self.early_login.take() {
             if features.child(ns::SASL2, "authentication").is_none() {
                 // The server no longer offers SASL2, so it will end this stream. Drop the token, so that the next stream logs in without
@@ -374,9 +374,9 @@ impl Initiating {
     }
 
     /// Handles the response to `<resume/>`. After a refusal, a resource can be bound on the same stream (XEP-0198 §5).
-    fn resumed(&self, features: Element, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
+    fn on_resume_response(&self, features: Element, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
         match Notice::read(element) {
-            Ok(Some(Notice::Resumed { handled })) => Ok((State::Over, vec![Action::Resumed { handled, features }])),
+            Ok(Some(Notice::Resumed { handled })) => Ok((State::Finished, vec![Action::Resumed { handled, features }])),
             Ok(Some(Notice::Failed(failed))) => {
                 let (state, mut actions) = self.bind(features, random)?;
                 actions.insert(0, Action::NotResumed(failed));
@@ -390,7 +390,7 @@ impl Initiating {
         if features.child(ns::BIND, "bind").is_none() {
             return Err(Failure::Protocol("the server does not offer to bind a resource"));
         }
-        let id = token(random);
+        let id = random_token(random);
         let request = bind::Request { resource: self.config.resource.clone() };
         let mut out = Vec::with_capacity(256);
         Envelope::iq(IqType::Set, &id, Some(&request.to_element())).write(&mut out, None);
@@ -400,14 +400,14 @@ impl Initiating {
 
 type Step = Result<(State, Vec<Action>), Failure>;
 
-fn bound(answer: &Envelope, features: Element) -> Step {
+fn on_bind_response(answer: &Envelope, features: Element) -> Step {
     let malformed = |_| Failure::Protocol("the answer to the binding of a resource is malformed");
     let iq = answer.to_element().map_err(|_| Failure::Protocol("the answer to the binding can't be read"))?;
     match answer.kind {
         StanzaType::Iq(IqType::Result) => {
             let bind = iq.child(ns::BIND, "bind").ok_or(Failure::Protocol("no resource was bound"))?;
             let jid = bind::Bound::parse(bind).map_err(malformed)?.jid;
-            Ok((State::Over, vec![Action::Established { jid, features }]))
+            Ok((State::Finished, vec![Action::Established { jid, features }]))
         }
         StanzaType::Iq(IqType::Error) => {
             let error = iq.child(ns::CLIENT, "error").map(StanzaError::from_element);

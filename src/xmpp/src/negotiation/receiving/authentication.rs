@@ -1,13 +1,13 @@
 //! The server's side of authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388). The two differ only in their elements, until
 //! the client is authenticated. SASL2's later steps are in `inline`.
 
-use super::inline::{Inline, Requests};
+use super::inline::{PendingSuccess, InlineRequests};
 use super::policy::Method;
 use super::{Action, Output, Receiving, State, not_authorized, send};
-use crate::negotiation::header::{sasl_element, sasl2_element, token};
+use crate::negotiation::header::{sasl_element, sasl2_element, random_token};
 use crate::sasl::fast::HashedToken;
 use crate::sasl::login::{Attempt, Credential, Grant, TokenProof, Verdict, hex};
-use crate::sasl::server::{Context, Exchange, Step, with_local};
+use crate::sasl::server::{Context, Exchange, Step, account_jid};
 use crate::sasl::{Answer, Question, SaslCondition, SaslFailure, bearer, decode_base64};
 use crate::scan::Item;
 use crate::stream_error::StreamCondition;
@@ -19,7 +19,7 @@ pub(super) struct Login {
     host: BareJid,
     kind: Kind,
     /// The inline requests of a SASL2 login. `None` for the SASL of RFC 6120.
-    requests: Option<Requests>,
+    requests: Option<InlineRequests>,
     /// The account that is being verified.
     pub(super) account: Option<BareJid>,
 }
@@ -48,7 +48,7 @@ impl Receiving {
         if self.tls.is_none() && (self.offer.require_tls || self.policy().restricts_tls()) {
             return Vec::new();
         }
-        let mut methods = self.policy().methods(self.tls.as_ref(), self.certified().next().is_some());
+        let mut methods = self.policy().methods(self.tls.as_ref(), self.certificate_accounts().next().is_some());
         methods.retain(|method| match method {
             Method::Password(crate::sasl::Mechanism::Scram { hash, .. }) => !self.unusable_hashes.contains(hash),
             _ => true,
@@ -65,7 +65,7 @@ impl Receiving {
     }
 
     /// The accounts of this host that the client's certificate names.
-    fn certified(&self) -> impl Iterator<Item = &BareJid> {
+    fn certificate_accounts(&self) -> impl Iterator<Item = &BareJid> {
         let host = self.host.as_ref().map(|host| host.as_str());
         self.channel.certified.iter().filter(move |account| Some(account.domain()) == host && account.local().is_some())
     }
@@ -81,7 +81,7 @@ impl Receiving {
             |method: &Method| offered.contains(method) || matches!(method, Method::Token(it) if tokens.contains(it));
         let kind = match named.filter(is_offered) {
             Some(Method::Password(mechanism)) => {
-                Kind::Password(Box::new(self.exchange(mechanism, &host, &offered, random)))
+                Kind::Password(Box::new(self.new_exchange(mechanism, &host, &offered, random)))
             }
             Some(Method::Bearer) => Kind::Bearer,
             Some(Method::External) => Kind::External,
@@ -89,7 +89,7 @@ impl Receiving {
             Some(Method::Anonymous) => {
                 let mut name = [0; 16];
                 random(&mut name);
-                let Ok(account) = with_local(&hex(&name), host.domain()) else { return not_authorized() };
+                let Ok(account) = account_jid(&hex(&name), host.domain()) else { return not_authorized() };
                 Kind::Anonymous(account)
             }
             None if named.is_some() && self.tls.is_none() => {
@@ -98,18 +98,18 @@ impl Receiving {
             None => return self.refuse(is_sasl2, SaslCondition::InvalidMechanism.into()),
         };
         let response = if is_sasl2 { element.child(ns::SASL2, "initial-response") } else { Some(element) };
-        let requests = is_sasl2.then(|| Requests::parse(element, &tokens));
+        let requests = is_sasl2.then(|| InlineRequests::parse(element, &tokens));
         match response.map_or(Ok(None), sasl_data) {
             Ok(message) => {
                 // In SASL2, an empty element is an empty message.
                 let message = message.or_else(|| response.filter(|_| is_sasl2).map(|_| Vec::new()));
-                self.take_message(Box::new(Login { host, kind, requests, account: None }), message.as_deref())
+                self.on_sasl_message(Box::new(Login { host, kind, requests, account: None }), message.as_deref())
             }
             Err(condition) => self.refuse(is_sasl2, condition.into()),
         }
     }
 
-    fn exchange(
+    fn new_exchange(
         &self,
         mechanism: crate::sasl::Mechanism,
         host: &BareJid,
@@ -127,7 +127,7 @@ impl Receiving {
             host: host.clone(),
             bindings: self.tls.clone().unwrap_or_default(),
             offered,
-            nonce: token(random),
+            nonce: random_token(random),
         };
         Exchange::new(mechanism, context).with_other_mechanisms(others)
     }
@@ -138,7 +138,7 @@ impl Receiving {
         let namespace = if is_sasl2 { ns::SASL2 } else { ns::SASL };
         match item {
             Item::Element(element) if element.is(namespace, "response") => match sasl_data(element) {
-                Ok(message) => self.take_message(login, Some(&message.unwrap_or_default())),
+                Ok(message) => self.on_sasl_message(login, Some(&message.unwrap_or_default())),
                 Err(condition) => self.refuse(is_sasl2, condition.into()),
             },
             Item::Element(element) if element.is(namespace, "abort") => {
@@ -148,7 +148,7 @@ impl Receiving {
         }
     }
 
-    fn take_message(&mut self, mut login: Box<Login>, message: Option<&[u8]>) -> Vec<Output> {
+    fn on_sasl_message(&mut self, mut login: Box<Login>, message: Option<&[u8]>) -> Vec<Output> {
         let attempt = match (&mut login.kind, message) {
             (Kind::Password(exchange), message) => {
                 let step = exchange.respond(message);
@@ -176,7 +176,7 @@ impl Receiving {
     fn certificate_attempt(&self, host: &BareJid, authzid: &[u8]) -> Result<Attempt, SaslCondition> {
         let wanted =
             (!authzid.is_empty()).then(|| named_account(host, &String::from_utf8_lossy(authzid))).transpose()?;
-        let mut matching = self.certified().filter(|account| wanted.as_ref().is_none_or(|wanted| wanted == *account));
+        let mut matching = self.certificate_accounts().filter(|account| wanted.as_ref().is_none_or(|wanted| wanted == *account));
         match (matching.next(), matching.next()) {
             (Some(account), None) => Ok(Attempt::new(account.clone(), Credential::Certificate)),
             _ => Err(SaslCondition::InvalidAuthzid),
@@ -207,7 +207,7 @@ impl Receiving {
         vec![Output::Verify(Box::new(attempt))]
     }
 
-    pub(super) fn take_verdict(&mut self, mut login: Box<Login>, verdict: Verdict) -> Vec<Output> {
+    pub(super) fn on_verdict(&mut self, mut login: Box<Login>, verdict: Verdict) -> Vec<Output> {
         let is_sasl2 = login.requests.is_some();
         match (&mut login.kind, verdict) {
             (Kind::Password(exchange), Verdict::Salt { salt, iterations }) => {
@@ -267,7 +267,7 @@ impl Receiving {
             return vec![send(sasl_element("success", &data)), Action::Restart.into()];
         };
         self.device = requests.agent.as_ref().map(|agent| agent.public_id(&grant.account));
-        self.next_task(Box::new(Inline::new(requests, grant, data)))
+        self.next_task(Box::new(PendingSuccess::new(requests, grant, data)))
     }
 
     /// Reports a failed authentication. After too many, the stream ends (RFC 6120 §6.4.5).
@@ -292,7 +292,7 @@ impl Receiving {
 
 /// The account of `host` that a user name or a bare JID names.
 fn named_account(host: &BareJid, name: &str) -> Result<BareJid, SaslCondition> {
-    let account = if name.contains('@') { BareJid::parse(name) } else { with_local(name, host.domain()) };
+    let account = if name.contains('@') { BareJid::parse(name) } else { account_jid(name, host.domain()) };
     account.ok().filter(|account| account.domain() == host.domain()).ok_or(SaslCondition::InvalidAuthzid)
 }
 

@@ -9,7 +9,7 @@
 //! Each list has the limits (XEP-0478) that apply at that point. Stream compression is never offered (T4).
 
 use super::Receiving;
-use super::inline::UPGRADES;
+use super::inline::UPGRADE_HASHES;
 use super::policy::Method;
 use crate::sasl::ChannelBindings;
 use crate::sasl::login::upgrade_name;
@@ -22,7 +22,7 @@ impl Receiving {
     }
 
     /// Appends the features of a stream before authentication.
-    pub(super) fn write_unauthenticated(&self, out: &mut Vec<u8>) {
+    pub(super) fn write_unauthenticated_features(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(b"<stream:features>");
         if self.tls.is_none() && self.offer.starttls {
             let required = self.offer.require_tls.then(|| Element::new(ns::TLS, "required"));
@@ -40,7 +40,7 @@ impl Receiving {
         }
         if self.offers_registration() {
             Element::new(ns::REGISTER_FEATURE, "register").write(out, ns::CLIENT);
-            if self.takes_invitations() {
+            if self.accepts_invitations() {
                 Element::new(ns::REGISTER_TOKEN_FEATURE, "register").write(out, ns::CLIENT);
             }
         }
@@ -59,7 +59,7 @@ impl Receiving {
         let tokens: Vec<_> = self.token_mechanisms().into_iter().map(Method::Token).collect();
         let fast =
             (!tokens.is_empty()).then(|| Element::new(ns::FAST, "fast").with_children(mechanisms(ns::FAST, &tokens)));
-        let upgrades = UPGRADES.into_iter().filter(|_| policy.scram);
+        let upgrades = UPGRADE_HASHES.into_iter().filter(|_| policy.scram);
         Element::new(ns::SASL2, "authentication")
             .with_children(mechanisms(ns::SASL2, methods))
             .with_children(upgrades.map(|hash| Element::new(ns::SASL_UPGRADE, "upgrade").with_text(upgrade_name(hash))))
@@ -72,7 +72,7 @@ impl Receiving {
     }
 
     /// Appends the features of an authenticated stream, without those that it has negotiated inline.
-    pub(super) fn write_authenticated(&self, out: &mut Vec<u8>, is_bound: bool, is_managed: bool) {
+    pub(super) fn write_authenticated_features(&self, out: &mut Vec<u8>, is_bound: bool, is_managed: bool) {
         out.extend_from_slice(b"<stream:features>");
         if !is_bound {
             Element::new(ns::BIND, "bind").write(out, ns::CLIENT);

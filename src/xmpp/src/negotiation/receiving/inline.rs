@@ -5,7 +5,7 @@ use super::authentication::sasl_data;
 use super::{Action, Output, Receiving, Resumed, State, not_authorized, send};
 use crate::jid::prepare_resource;
 use crate::management::{self, Command, Refusal};
-use crate::negotiation::header::{sasl2_element, token};
+use crate::negotiation::header::{sasl2_element, random_token};
 use crate::sasl::fast::HashedToken;
 use crate::sasl::login::{Attempt, Credential, Grant, UserAgent, Verdict, upgrade_name};
 use crate::sasl::{Hash, SaslCondition, encode_base64};
@@ -14,13 +14,13 @@ use crate::stanza_error::Condition;
 use crate::{Element, FullJid, Secret, StanzaError, ns};
 
 /// The hash functions that an account can be upgraded to.
-pub(super) const UPGRADES: [Hash; 2] = [Hash::Sha512, Hash::Sha256];
+pub(super) const UPGRADE_HASHES: [Hash; 2] = [Hash::Sha512, Hash::Sha256];
 /// The maximum number of characters of a client's Bind 2 tag that are used in its resource.
 const TAG_MAX: usize = 64;
 
 /// The requests that `<authenticate/>` carries in addition to the credentials.
 #[derive(Debug)]
-pub(super) struct Requests {
+pub(super) struct InlineRequests {
     pub(super) agent: Option<UserAgent>,
     pub(super) token_request: Option<HashedToken>,
     pub(super) token_count: Option<u64>,
@@ -30,7 +30,7 @@ pub(super) struct Requests {
     bind: Option<Element>,
 }
 
-impl Requests {
+impl InlineRequests {
     pub(super) fn parse(element: &Element, token_mechanisms: &[HashedToken]) -> Self {
         let attribute = |child, name| element.child(ns::FAST, child)?.attribute(name);
         let wants = |hash: &Hash| {
@@ -43,7 +43,7 @@ impl Requests {
                 .filter(|it| token_mechanisms.contains(it)),
             token_count: attribute("fast", "count").and_then(|count| count.parse().ok()),
             invalidates_token: matches!(attribute("fast", "invalidate"), Some("true" | "1")),
-            upgrades: UPGRADES.into_iter().filter(wants).collect(),
+            upgrades: UPGRADE_HASHES.into_iter().filter(wants).collect(),
             resume: element.child(ns::STREAM_MANAGEMENT, "resume").cloned(),
             bind: element.child(ns::BIND2, "bind").cloned(),
         }
@@ -52,8 +52,8 @@ impl Requests {
 
 /// An authenticated SASL2 login that has not been answered yet.
 #[derive(Debug)]
-pub(super) struct Inline {
-    requests: Requests,
+pub(super) struct PendingSuccess {
+    requests: InlineRequests,
     grant: Grant,
     /// The mechanism's additional data, until it has been sent.
     data: Vec<u8>,
@@ -72,8 +72,8 @@ enum Stage {
     Binding,
 }
 
-impl Inline {
-    pub(super) fn new(requests: Requests, grant: Grant, data: Vec<u8>) -> Self {
+impl PendingSuccess {
+    pub(super) fn new(requests: InlineRequests, grant: Grant, data: Vec<u8>) -> Self {
         Self { requests, grant, data, results: Vec::new(), stage: Stage::Next }
     }
 
@@ -94,13 +94,13 @@ impl Inline {
 }
 
 impl Receiving {
-    fn wait(&mut self, mut inline: Box<Inline>, stage: Stage, output: Output) -> Vec<Output> {
+    fn wait(&mut self, mut inline: Box<PendingSuccess>, stage: Stage, output: Output) -> Vec<Output> {
         inline.stage = stage;
         self.state = State::Inline(inline);
         vec![output]
     }
 
-    pub(super) fn next_task(&mut self, mut inline: Box<Inline>) -> Vec<Output> {
+    pub(super) fn next_task(&mut self, mut inline: Box<PendingSuccess>) -> Vec<Output> {
         let Some(task) = inline.grant.upgrades.first() else { return self.resume_inline(inline) };
         let task = Element::new(ns::SASL2, "task").with_text(upgrade_name(task.hash));
         let element = Element::new(ns::SASL2, "continue").with_children(inline.take_data());
@@ -109,7 +109,7 @@ impl Receiving {
     }
 
     /// Handles the client's element during an upgrade task.
-    pub(super) fn continue_task(&mut self, inline: Box<Inline>, item: &Item) -> Vec<Output> {
+    pub(super) fn continue_task(&mut self, inline: Box<PendingSuccess>, item: &Item) -> Vec<Output> {
         let (Item::Element(element), Some(task)) = (item, inline.grant.upgrades.first().cloned()) else {
             return not_authorized();
         };
@@ -133,7 +133,7 @@ impl Receiving {
         }
     }
 
-    pub(super) fn upgraded(&mut self, mut inline: Box<Inline>, verdict: &Verdict) -> Vec<Output> {
+    pub(super) fn on_upgrade_verdict(&mut self, mut inline: Box<PendingSuccess>, verdict: &Verdict) -> Vec<Output> {
         match (verdict, &inline.stage) {
             (Verdict::Granted(_), Stage::Upgrade) => {
                 inline.grant.upgrades.remove(0);
@@ -143,7 +143,7 @@ impl Receiving {
         }
     }
 
-    fn resume_inline(&mut self, mut inline: Box<Inline>) -> Vec<Output> {
+    fn resume_inline(&mut self, mut inline: Box<PendingSuccess>) -> Vec<Output> {
         match inline.requests.resume.take().map(|resume| Command::read(&resume)) {
             Some(Ok(Some(Command::Resume { previous, handled }))) => {
                 let resume =
@@ -156,7 +156,7 @@ impl Receiving {
         self.bind_inline(inline)
     }
 
-    pub(super) fn resumed_inline(&mut self, mut inline: Box<Inline>, outcome: Result<Resumed, Refusal>) -> Vec<Output> {
+    pub(super) fn on_inline_resume_result(&mut self, mut inline: Box<PendingSuccess>, outcome: Result<Resumed, Refusal>) -> Vec<Output> {
         let Stage::Resumption { previous } = &inline.stage else { return not_authorized() };
         match outcome {
             // A resumed stream gets no features (XEP-0198 §9.2).
@@ -172,7 +172,7 @@ impl Receiving {
         }
     }
 
-    fn bind_inline(&mut self, mut inline: Box<Inline>) -> Vec<Output> {
+    fn bind_inline(&mut self, mut inline: Box<PendingSuccess>) -> Vec<Output> {
         let Some(bind) = inline.requests.bind.take() else { return self.succeed_unbound(*inline) };
         // A device always gets the same resource, so its new session replaces its old one.
         let suffix = self.device.clone().unwrap_or_else(|| self.random_suffix.clone());
@@ -186,9 +186,9 @@ impl Receiving {
         self.wait(inline, Stage::Binding, output)
     }
 
-    pub(super) fn bound_inline(
+    pub(super) fn on_inline_bind_result(
         &mut self,
-        mut inline: Box<Inline>,
+        mut inline: Box<PendingSuccess>,
         outcome: Result<(FullJid, Vec<Element>), StanzaError>,
     ) -> Vec<Output> {
         match outcome {
@@ -196,7 +196,7 @@ impl Receiving {
                 let is_managed = responses.iter().any(|it| it.is(ns::STREAM_MANAGEMENT, "enabled"));
                 inline.results.push(Element::new(ns::BIND2, "bound").with_children(responses));
                 let mut out = inline.success(jid.as_str());
-                self.write_authenticated(&mut out, true, is_managed);
+                self.write_authenticated_features(&mut out, true, is_managed);
                 vec![send(out), Action::Established(jid).into()]
             }
             Err(error) => {
@@ -209,16 +209,16 @@ impl Receiving {
     }
 
     /// Sends `<success/>` without binding a resource. The client can then bind or resume as in RFC 6120.
-    fn succeed_unbound(&mut self, inline: Inline) -> Vec<Output> {
+    fn succeed_unbound(&mut self, inline: PendingSuccess) -> Vec<Output> {
         let account = inline.grant.account.clone();
         let mut out = inline.success(account.as_str());
-        self.write_authenticated(&mut out, false, false);
+        self.write_authenticated_features(&mut out, false, false);
         self.state = State::Authenticated { account };
         vec![send(out)]
     }
 
     /// Generates the random resource suffix for a client that does not identify its installation.
-    pub(super) fn draw_suffix(&mut self, random: &mut dyn FnMut(&mut [u8])) {
-        self.random_suffix = token(random);
+    pub(super) fn generate_resource_suffix(&mut self, random: &mut dyn FnMut(&mut [u8])) {
+        self.random_suffix = random_token(random);
     }
 }

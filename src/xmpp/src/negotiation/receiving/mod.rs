@@ -19,9 +19,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use self::authentication::Login;
-use self::inline::Inline;
+use self::inline::PendingSuccess;
 pub use self::policy::{Channel, LoginPolicy};
-use super::header::{Header, token, version_is_supported};
+use super::header::{Header, random_token, version_is_supported};
 use crate::jid::{prepare_domain, prepare_resource};
 use crate::management::{self, Command, Refusal};
 use crate::payload::bind;
@@ -203,7 +203,7 @@ enum State {
     /// Waits for the driver to verify the credentials.
     Verifying(Box<Login>),
     /// Waits for a step between SASL2's authentication and its `<success/>`.
-    Inline(Box<Inline>),
+    Inline(Box<PendingSuccess>),
     /// Waits for the driver to answer a registration request.
     Registering,
     /// Waits for the request to bind a resource.
@@ -213,7 +213,7 @@ enum State {
     /// Waits for an earlier stream to be resumed.
     Resuming { account: BareJid, previous: String },
     /// Established, failed or closed.
-    Over,
+    Finished,
 }
 
 impl Receiving {
@@ -246,7 +246,7 @@ impl Receiving {
         self.host_offers.as_ref()?.get(self.host.as_ref()?.as_str())
     }
 
-    fn takes_invitations(&self) -> bool {
+    fn accepts_invitations(&self) -> bool {
         self.host_offer().is_some_and(|offer| offer.invitations)
     }
 
@@ -311,18 +311,18 @@ impl Receiving {
     /// Handles one input. Unlike [`Receiving::handle`], it supports any [`LoginPolicy`], and yields [`Output::Verify`] instead of
     /// [`Action::Ask`].
     pub fn step(&mut self, input: Input, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
-        match (std::mem::replace(&mut self.state, State::Over), input) {
+        match (std::mem::replace(&mut self.state, State::Finished), input) {
             (state, Input::Event(event)) => self.on_event(state, event, random),
-            (State::Verifying(login), Input::Verdict(verdict)) => self.take_verdict(login, verdict),
-            (State::Inline(inline), Input::Verdict(verdict)) => self.upgraded(inline, &verdict),
-            (State::Inline(inline), Input::Bound(outcome)) => self.bound_inline(inline, outcome),
+            (State::Verifying(login), Input::Verdict(verdict)) => self.on_verdict(login, verdict),
+            (State::Inline(inline), Input::Verdict(verdict)) => self.on_upgrade_verdict(inline, &verdict),
+            (State::Inline(inline), Input::Bound(outcome)) => self.on_inline_bind_result(inline, outcome),
             _ => fail(StreamCondition::InternalServerError),
         }
     }
 
     fn on_event(&mut self, state: State, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         match (state, event) {
-            (State::Over | State::Handshake, Event::Failed(_)) | (State::Over, _) => Vec::new(),
+            (State::Finished | State::Handshake, Event::Failed(_)) | (State::Finished, _) => Vec::new(),
             (State::Header { .. }, Event::Failed(error)) => self.fail_before_header(error, random),
             (_, Event::Failed(error)) => fail(error),
             (_, Event::Item(Item::Close)) => vec![Action::Close.into()],
@@ -333,27 +333,27 @@ impl Receiving {
             (State::Responding(login), Event::Item(item)) => self.respond(login, &item),
             (State::Inline(inline), Event::Item(item)) => self.continue_task(inline, &item),
             (State::Authenticated { account }, Event::Item(item)) => self.bind(account, item),
-            (State::Handshake, Event::TlsEstablished(bindings)) => self.secured(bindings),
-            (State::Header { account: None }, Event::TlsEstablished(bindings)) => self.secured(bindings),
+            (State::Handshake, Event::TlsEstablished(bindings)) => self.on_tls_established(bindings),
+            (State::Header { account: None }, Event::TlsEstablished(bindings)) => self.on_tls_established(bindings),
             (State::Verifying(login), Event::Answered(answer)) if let Some(account) = login.account.clone() => {
-                self.take_verdict(login, Verdict::from_answer(&account, answer))
+                self.on_verdict(login, Verdict::from_answer(&account, answer))
             }
             (State::Registering, Event::Registered(answer)) => {
                 self.state = State::Unauthenticated;
                 vec![send_stanza(&answer)]
             }
-            (State::Binding { account, request }, Event::Bound(outcome)) => self.bound(account, &request, outcome),
+            (State::Binding { account, request }, Event::Bound(outcome)) => self.on_bind_result(account, &request, outcome),
             (State::Resuming { account, previous }, Event::Resumed(outcome)) => {
-                self.resumed(account, &previous, outcome)
+                self.on_resume_result(account, &previous, outcome)
             }
-            (State::Inline(inline), Event::Resumed(outcome)) => self.resumed_inline(inline, outcome),
+            (State::Inline(inline), Event::Resumed(outcome)) => self.on_inline_resume_result(inline, outcome),
             // The driver reported an event that this state does not expect.
             _ => fail(StreamCondition::InternalServerError),
         }
     }
 
     /// Starts a new stream over TLS. Only the host is kept from the plaintext stream (T6, T22).
-    fn secured(&mut self, bindings: ChannelBindings) -> Vec<Output> {
+    fn on_tls_established(&mut self, bindings: ChannelBindings) -> Vec<Output> {
         self.tls = Some(bindings);
         self.state = State::Header { account: None };
         Vec::new()
@@ -366,16 +366,16 @@ impl Receiving {
         account: Option<BareJid>,
         random: &mut dyn FnMut(&mut [u8]),
     ) -> Vec<Output> {
-        let host = match self.check(header, account.as_ref()) {
+        let host = match self.check_header(header, account.as_ref()) {
             Ok(host) => host,
             Err(error) => return self.fail_before_header(error, random),
         };
         let peer = header.from.as_deref().and_then(|from| Jid::parse(from).ok());
         let mut out = Vec::with_capacity(1024);
-        Header { from: Some(host.as_str()), to: peer.as_ref().map(Jid::as_str), id: Some(&token(random)) }
+        Header { from: Some(host.as_str()), to: peer.as_ref().map(Jid::as_str), id: Some(&random_token(random)) }
             .write(&mut out);
         self.host = Some(host);
-        if let Some(reason) = self.tls.as_ref().and_then(|bindings| self.policy().refusal(&self.channel, bindings)) {
+        if let Some(reason) = self.tls.as_ref().and_then(|bindings| self.policy().refusal_reason(&self.channel, bindings)) {
             return vec![
                 send(out),
                 Action::Fail(StreamError::new(StreamCondition::PolicyViolation).with_text(reason)).into(),
@@ -383,11 +383,11 @@ impl Receiving {
         }
         self.state = match account {
             Some(account) => {
-                self.write_authenticated(&mut out, false, false);
+                self.write_authenticated_features(&mut out, false, false);
                 State::Authenticated { account }
             }
             None => {
-                self.write_unauthenticated(&mut out);
+                self.write_unauthenticated_features(&mut out);
                 State::Unauthenticated
             }
         };
@@ -395,7 +395,7 @@ impl Receiving {
     }
 
     /// Validates a header (RFC 6120 §4.7) and returns the virtual host that it addresses.
-    fn check(&self, header: &StreamHeader, account: Option<&BareJid>) -> Result<BareJid, StreamError> {
+    fn check_header(&self, header: &StreamHeader, account: Option<&BareJid>) -> Result<BareJid, StreamError> {
         if header.content_namespace != ns::CLIENT {
             return Err(StreamCondition::InvalidNamespace.into());
         }
@@ -428,7 +428,7 @@ impl Receiving {
     fn fail_before_header(&self, error: StreamError, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         let host = self.host.as_ref().map(|host| host.as_str()).or(self.offer.hosts.first().map(String::as_str));
         let mut out = Vec::with_capacity(256);
-        Header { from: host, to: None, id: Some(&token(random)) }.write(&mut out);
+        Header { from: host, to: None, id: Some(&random_token(random)) }.write(&mut out);
         vec![send(out), Action::Fail(error).into()]
     }
 
@@ -438,7 +438,7 @@ impl Receiving {
             Item::Element(element) if element.is(ns::TLS, "starttls") => self.start_tls(),
             Item::Element(element) if element.is(ns::SASL, "auth") => self.authenticate(&element, random),
             Item::Element(element) if element.is(ns::SASL2, "authenticate") && self.offers_sasl2() => {
-                self.draw_suffix(random);
+                self.generate_resource_suffix(random);
                 self.authenticate(&element, random)
             }
             // XEP-0198 §3: a premature request gets `<failed/>`, not a stream error.
@@ -468,7 +468,7 @@ impl Receiving {
         to_host
             && matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set))
             && stanza.payload.as_ref().is_some_and(|payload| {
-                payload.is(ns::REGISTER, "query") || (payload.is(ns::PREAUTH, "preauth") && self.takes_invitations())
+                payload.is(ns::REGISTER, "query") || (payload.is(ns::PREAUTH, "preauth") && self.accepts_invitations())
             })
             && self.offers_registration()
     }
@@ -478,7 +478,7 @@ impl Receiving {
         let mut request = match item {
             Item::Stanza(request) => request,
             Item::Element(element) if element.namespace() == ns::STREAM_MANAGEMENT => {
-                return self.manage(account, &element);
+                return self.on_stream_management(account, &element);
             }
             _ => return not_authorized(),
         };
@@ -488,16 +488,16 @@ impl Receiving {
         }
         // The response has no addresses, because the client has none yet.
         (request.from, request.to) = (None, None);
-        match wanted_resource(&request) {
+        match requested_resource(&request) {
             Ok(resource) => {
                 self.state = State::Binding { account: account.clone(), request };
                 vec![Action::Bind { account, resource }.into()]
             }
-            Err(error) => self.bound(account, &request, Err(error)),
+            Err(error) => self.on_bind_result(account, &request, Err(error)),
         }
     }
 
-    fn manage(&mut self, account: BareJid, element: &Element) -> Vec<Output> {
+    fn on_stream_management(&mut self, account: BareJid, element: &Element) -> Vec<Output> {
         match Command::read(element) {
             Ok(Some(Command::Resume { previous, handled })) => {
                 self.state = State::Resuming { account: account.clone(), previous: previous.clone() };
@@ -509,7 +509,7 @@ impl Receiving {
         }
     }
 
-    fn resumed(&mut self, account: BareJid, previous: &str, outcome: Result<Resumed, Refusal>) -> Vec<Output> {
+    fn on_resume_result(&mut self, account: BareJid, previous: &str, outcome: Result<Resumed, Refusal>) -> Vec<Output> {
         match outcome {
             Ok(Resumed { jid, handled }) => {
                 let mut out = Vec::new();
@@ -528,7 +528,7 @@ impl Receiving {
     }
 
     /// Answers the bind request. After an error, the client may retry (RFC 6120 §7.7.2).
-    fn bound(&mut self, account: BareJid, request: &Envelope, outcome: Result<FullJid, StanzaError>) -> Vec<Output> {
+    fn on_bind_result(&mut self, account: BareJid, request: &Envelope, outcome: Result<FullJid, StanzaError>) -> Vec<Output> {
         match outcome {
             Ok(jid) => {
                 let answer = request.result(Some(&bind::Bound { jid: jid.clone() }.to_element()));
@@ -543,7 +543,7 @@ impl Receiving {
 }
 
 /// The resource asked for, prepared (RFC 6120 §7.7.1).
-fn wanted_resource(request: &Envelope) -> Result<Option<String>, StanzaError> {
+fn requested_resource(request: &Envelope) -> Result<Option<String>, StanzaError> {
     let bad_request = || StanzaError::new(Condition::BadRequest);
     let payload = request.payload_element().ok().flatten().ok_or_else(bad_request)?;
     let resource = bind::Request::parse(&payload).map_err(|_| bad_request())?.resource;

@@ -106,7 +106,7 @@ impl LoginPolicy {
     }
 
     /// The reason why the policy rejects a TLS connection, or `None` if it is accepted.
-    pub(super) fn refusal(&self, channel: &Channel, bindings: &ChannelBindings) -> Option<&'static str> {
+    pub(super) fn refusal_reason(&self, channel: &Channel, bindings: &ChannelBindings) -> Option<&'static str> {
         let rules = [
             (self.require_tls13 && !channel.is_tls13, "this domain requires TLS 1.3"),
             (

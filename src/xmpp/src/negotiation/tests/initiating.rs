@@ -12,11 +12,11 @@ const OPEN: &str = "<stream:stream from='im.example.com' id='1' version='1.0' xm
                     xmlns:stream='http://etherx.jabber.org/streams'>";
 
 /// Feeds these server messages in order to a client over TLS, and returns its outcome.
-fn outcome(heard: &[&str]) -> Option<Result<String, Failure>> {
+fn outcome(server_messages: &[&str]) -> Option<Result<String, Failure>> {
     let mut client = Client::new(config());
-    client.tell(Event::TlsEstablished(bindings()));
-    for xml in heard {
-        client.hear(xml);
+    client.handle_event(Event::TlsEstablished(bindings()));
+    for xml in server_messages {
+        client.feed_xml(xml);
     }
     client.outcome
 }
@@ -31,18 +31,18 @@ fn features(mechanisms: &[&str]) -> String {
 #[test]
 fn stream_header_includes_from_only_after_tls() {
     // RFC 6120 §4.7.1
-    assert!(!Client::new(config()).tell(Event::Connected).contains(" from="));
-    let secured = Client::new(config()).tell(Event::TlsEstablished(bindings()));
+    assert!(!Client::new(config()).handle_event(Event::Connected).contains(" from="));
+    let secured = Client::new(config()).handle_event(Event::TlsEstablished(bindings()));
     assert!(secured.contains(" from='juliet@im.example.com' to='im.example.com' version='1.0'"), "{secured}");
 }
 
 #[test]
 fn client_aborts_on_starttls_failure() {
     let mut client = Client::new(config());
-    client.tell(Event::Connected);
+    client.handle_event(Event::Connected);
     let starttls = "<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>";
-    assert_eq!(client.hear(&format!("{OPEN}{starttls}")), "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
-    client.hear("<failure xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
+    assert_eq!(client.feed_xml(&format!("{OPEN}{starttls}")), "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
+    client.feed_xml("<failure xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
     assert_eq!(client.outcome, Some(Err(Failure::TlsRefused)));
     assert!(!client.wants_tls);
 }
@@ -50,10 +50,10 @@ fn client_aborts_on_starttls_failure() {
 #[test]
 fn tls_is_used_wherever_it_is_offered() {
     let mut client = Client::new(Config { require_tls: false, ..config() });
-    client.tell(Event::Connected);
+    client.handle_event(Event::Connected);
     let both = features(&["SCRAM-SHA-1"])
         .replace("</stream:features>", "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>");
-    assert_eq!(client.hear(&format!("{OPEN}{both}")), "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
+    assert_eq!(client.feed_xml(&format!("{OPEN}{both}")), "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
 }
 
 #[test]
@@ -89,32 +89,32 @@ fn resuming(features: &str) -> (Client, String) {
     let config = Config { mechanisms: vec![Mechanism::Plain], ..config() };
     let resumption = Resumption { previous: "some-long-id".into(), handled: 7 };
     let mut client = Client::resuming(config, Some(resumption));
-    client.tell(Event::TlsEstablished(bindings()));
-    client.hear(&format!("{OPEN}{}", self::features(&["PLAIN"])));
-    client.hear("<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>");
-    let sent = client.hear(&format!("{OPEN}<stream:features>{features}</stream:features>"));
+    client.handle_event(Event::TlsEstablished(bindings()));
+    client.feed_xml(&format!("{OPEN}{}", self::features(&["PLAIN"])));
+    client.feed_xml("<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>");
+    let sent = client.feed_xml(&format!("{OPEN}<stream:features>{features}</stream:features>"));
     (client, sent)
 }
 
 const BIND: &str = "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>";
-const MANAGED: &str = "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/><sm xmlns='urn:xmpp:sm:3'/>";
+const BIND_AND_SM: &str = "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/><sm xmlns='urn:xmpp:sm:3'/>";
 
 /// XEP-0198 §5: resumption replaces resource binding.
 #[test]
 fn stream_resumption_replaces_resource_binding() {
-    let (mut client, sent) = resuming(MANAGED);
+    let (mut client, sent) = resuming(BIND_AND_SM);
     assert_eq!(sent, "<resume xmlns='urn:xmpp:sm:3' h='7' previd='some-long-id'/>");
-    assert_eq!(client.hear("<resumed xmlns='urn:xmpp:sm:3' h='3' previd='some-long-id'/>"), "");
+    assert_eq!(client.feed_xml("<resumed xmlns='urn:xmpp:sm:3' h='3' previd='some-long-id'/>"), "");
     assert_eq!(client.outcome, Some(Ok("resumed 3".into())));
 }
 
 #[test]
 fn failed_resumption_falls_back_to_binding_on_the_same_stream() {
-    let (mut client, _) = resuming(MANAGED);
+    let (mut client, _) = resuming(BIND_AND_SM);
     let refusal =
         "<failed xmlns='urn:xmpp:sm:3' h='5'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
-    assert!(client.hear(refusal).contains("<resource>balcony</resource>"));
-    assert_eq!(client.refusal, Some(Failed { condition: Some(Condition::ItemNotFound), handled: Some(5) }));
+    assert!(client.feed_xml(refusal).contains("<resource>balcony</resource>"));
+    assert_eq!(client.resume_failure, Some(Failed { condition: Some(Condition::ItemNotFound), handled: Some(5) }));
     assert_eq!(client.outcome, None);
 }
 
@@ -122,14 +122,14 @@ fn failed_resumption_falls_back_to_binding_on_the_same_stream() {
 fn client_binds_immediately_if_stream_management_is_not_offered() {
     let (client, sent) = resuming(BIND);
     assert!(sent.contains("<resource>balcony</resource>"), "{sent}");
-    assert_eq!(client.refusal, Some(Failed { condition: None, handled: None }));
+    assert_eq!(client.resume_failure, Some(Failed { condition: None, handled: None }));
 }
 
 #[test]
 fn client_aborts_on_invalid_response_to_resume() {
     for answer in ["<resumed xmlns='urn:xmpp:sm:3'/>", "<enabled xmlns='urn:xmpp:sm:3'/>", "<message/>"] {
-        let (mut client, _) = resuming(MANAGED);
-        client.hear(answer);
+        let (mut client, _) = resuming(BIND_AND_SM);
+        client.feed_xml(answer);
         assert!(matches!(client.outcome, Some(Err(Failure::Protocol(_)))), "{answer}");
     }
 }

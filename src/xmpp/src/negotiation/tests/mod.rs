@@ -11,9 +11,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::receiving::{Action, Event, Offer, Receiving, Resumed};
-use crate::management::{Refusal, TooMany};
+use crate::management::{Refusal, HandledCountTooHigh};
 use crate::sasl::ChannelBindings;
-use crate::sasl::tests::directory;
+use crate::sasl::tests::stub_answer;
 use crate::scan::{Limits, Scanner};
 use crate::stanza_error::Condition;
 use crate::{Envelope, IqType, StanzaError};
@@ -22,7 +22,7 @@ use crate::{Envelope, IqType, StanzaError};
 const TOKEN: &str = "QUFBQUFBQUFBQUFBQUFBQUFB";
 
 /// A deterministic source of randomness for tests.
-fn chance(bytes: &mut [u8]) {
+fn fake_random(bytes: &mut [u8]) {
     bytes.fill(b'A');
 }
 
@@ -48,39 +48,39 @@ struct Server {
     machine: Receiving,
     scanner: Scanner,
     /// If set, the error that answers the next bind request.
-    refusal: Option<StanzaError>,
+    bind_error: Option<StanzaError>,
     established: Option<String>,
 }
 
 impl Server {
     fn new(offer: Offer) -> Self {
         let machine = Receiving::new(Arc::new(offer));
-        Self { machine, scanner: scanner(), refusal: None, established: None }
+        Self { machine, scanner: scanner(), bind_error: None, established: None }
     }
 
     /// A server inside direct TLS.
-    fn secured(offer: Offer, bindings: ChannelBindings) -> Self {
+    fn with_direct_tls(offer: Offer, bindings: ChannelBindings) -> Self {
         let mut server = Self::new(offer);
-        assert_eq!(server.tell(Event::TlsEstablished(bindings)), "");
+        assert_eq!(server.handle_event(Event::TlsEstablished(bindings)), "");
         server
     }
 
     /// Feeds the client's XML to the server, and returns the server's output.
-    fn hear(&mut self, xml: &str) -> String {
+    fn feed_xml(&mut self, xml: &str) -> String {
         let mut input = xml.as_bytes();
         let mut out = String::new();
         loop {
             let event = match self.scanner.next(&mut input) {
                 Ok(Some(item)) => Event::Item(item),
                 Ok(None) => return out,
-                Err(error) => return out + &self.tell(Event::Failed(error.into())),
+                Err(error) => return out + &self.handle_event(Event::Failed(error.into())),
             };
-            out += &self.tell(event);
+            out += &self.handle_event(event);
         }
     }
 
-    fn tell(&mut self, event: Event) -> String {
-        let actions = self.machine.handle(event, &mut chance);
+    fn handle_event(&mut self, event: Event) -> String {
+        let actions = self.machine.handle(event, &mut fake_random);
         actions.into_iter().map(|action| self.perform(action)).collect()
     }
 
@@ -95,27 +95,27 @@ impl Server {
                 self.scanner = scanner();
                 "[restart]".into()
             }
-            Action::Ask(question) => self.tell(Event::Answered(directory(&question))),
+            Action::Ask(question) => self.handle_event(Event::Answered(stub_answer(&question))),
             Action::Bind { account, resource } => {
-                let outcome = match self.refusal.take() {
+                let outcome = match self.bind_error.take() {
                     Some(error) => Err(error),
                     None => Ok(account.with_resource(resource.as_deref().unwrap_or("made-here")).expect("prepared")),
                 };
-                self.tell(Event::Bound(outcome))
+                self.handle_event(Event::Bound(outcome))
             }
             Action::Resume { account, previous, handled } => {
                 let jid = account.with_resource("balcony").expect("prepared");
                 let outcome = match previous.as_str() {
                     "known" if handled <= 3 => Ok(Resumed { jid, handled: 7 }),
-                    "known" => Err(Refusal::TooMany(TooMany { handled, sent: 3 })),
+                    "known" => Err(Refusal::TooMany(HandledCountTooHigh { handled, sent: 3 })),
                     "over" => Err(Refusal::Failed { condition: Condition::ItemNotFound, handled: Some(5) }),
                     _ => Err(Refusal::Failed { condition: Condition::ItemNotFound, handled: None }),
                 };
-                self.tell(Event::Resumed(outcome))
+                self.handle_event(Event::Resumed(outcome))
             }
             Action::Register(stanza) => {
                 let id = stanza.id.unwrap_or_default();
-                "[register]".to_owned() + &self.tell(Event::Registered(Envelope::iq(IqType::Result, &id, None)))
+                "[register]".to_owned() + &self.handle_event(Event::Registered(Envelope::iq(IqType::Result, &id, None)))
             }
             Action::Established(jid) => {
                 self.established = Some(jid.to_string());

@@ -1,6 +1,6 @@
 //! Tests the client's and the server's negotiation against each other.
 
-use super::{Server, bindings, chance, offer, scanner, text};
+use super::{Server, bindings, fake_random, offer, scanner, text};
 use crate::Secret;
 use crate::management::Failed;
 use crate::negotiation::initiating::{Action, Config, Event, Failure, Initiating, Resumption};
@@ -22,7 +22,7 @@ pub(super) struct Client {
     pub(super) outcome: Option<Result<String, Failure>>,
     pub(super) wants_tls: bool,
     /// The reason why resumption failed.
-    pub(super) refusal: Option<Failed>,
+    pub(super) resume_failure: Option<Failed>,
 }
 
 impl Client {
@@ -32,22 +32,22 @@ impl Client {
 
     pub(super) fn resuming(config: Config, resumption: Option<Resumption>) -> Self {
         let machine = Initiating::new(config).resuming(resumption);
-        Self { machine, scanner: scanner(), outcome: None, wants_tls: false, refusal: None }
+        Self { machine, scanner: scanner(), outcome: None, wants_tls: false, resume_failure: None }
     }
 
     /// Feeds the server's XML to the client, and returns the client's output.
-    pub(super) fn hear(&mut self, xml: &str) -> String {
+    pub(super) fn feed_xml(&mut self, xml: &str) -> String {
         let mut input = xml.as_bytes();
         let mut out = String::new();
         while let Some(item) = self.scanner.next(&mut input).expect("the server writes XML") {
-            out += &self.tell(Event::Item(item));
+            out += &self.handle_event(Event::Item(item));
         }
         out
     }
 
-    pub(super) fn tell(&mut self, event: Event) -> String {
+    pub(super) fn handle_event(&mut self, event: Event) -> String {
         let mut out = String::new();
-        for action in self.machine.handle(event, &mut chance) {
+        for action in self.machine.handle(event, &mut fake_random) {
             match action {
                 Action::Send(bytes) => out += &text(&bytes),
                 Action::StartTls => {
@@ -57,7 +57,7 @@ impl Client {
                 Action::Restart => self.scanner = scanner(),
                 Action::Established { jid, .. } => self.outcome = Some(Ok(jid.to_string())),
                 Action::Resumed { handled, .. } => self.outcome = Some(Ok(format!("resumed {handled}"))),
-                Action::NotResumed(failed) => self.refusal = Some(failed),
+                Action::NotResumed(failed) => self.resume_failure = Some(failed),
                 Action::Fail(failure) => self.outcome = Some(Err(failure)),
             }
         }
@@ -72,8 +72,8 @@ struct Pair {
     /// Each side's channel binding data.
     bindings: (ChannelBindings, ChannelBindings),
     /// A man in the middle who rewrites the server's output.
-    edit: Box<dyn Fn(String) -> String>,
-    direct: bool,
+    tamper: Box<dyn Fn(String) -> String>,
+    direct_tls: bool,
     /// Everything that either side sent.
     sent: String,
 }
@@ -84,27 +84,27 @@ impl Pair {
             server: Server::new(offer),
             client: Client::new(config),
             bindings: (bindings(), bindings()),
-            edit: Box::new(|text| text),
-            direct: false,
+            tamper: Box::new(|text| text),
+            direct_tls: false,
             sent: String::new(),
         }
     }
 
     /// Runs until one side has an outcome. A dozen rounds are more than any negotiation needs.
     fn run(&mut self) -> Result<String, Failure> {
-        let mut said = match self.direct {
-            true => self.secure(),
-            false => self.client.tell(Event::Connected),
+        let mut client_output = match self.direct_tls {
+            true => self.establish_tls(),
+            false => self.client.handle_event(Event::Connected),
         };
         for _ in 0..12 {
-            let answer = (self.edit)(self.server.hear(&said));
-            self.sent += &said;
+            let answer = (self.tamper)(self.server.feed_xml(&client_output));
+            self.sent += &client_output;
             self.sent += &answer;
             // Text in square brackets is for the server's driver, not for the client.
-            let heard = answer.split(['[', ']']).step_by(2).collect::<String>();
-            said = self.client.hear(&heard);
+            let client_input = answer.split(['[', ']']).step_by(2).collect::<String>();
+            client_output = self.client.feed_xml(&client_input);
             if std::mem::take(&mut self.client.wants_tls) {
-                said = self.secure();
+                client_output = self.establish_tls();
             }
             if let Some(outcome) = self.client.outcome.take() {
                 return outcome;
@@ -113,9 +113,9 @@ impl Pair {
         panic!("no end after {}", self.sent);
     }
 
-    fn secure(&mut self) -> String {
-        self.server.tell(receiving::Event::TlsEstablished(self.bindings.0.clone()));
-        self.client.tell(Event::TlsEstablished(self.bindings.1.clone()))
+    fn establish_tls(&mut self) -> String {
+        self.server.handle_event(receiving::Event::TlsEstablished(self.bindings.0.clone()));
+        self.client.handle_event(Event::TlsEstablished(self.bindings.1.clone()))
     }
 }
 
@@ -123,9 +123,9 @@ const ESTABLISHED: &str = "juliet@im.example.com/balcony";
 
 #[test]
 fn negotiation_succeeds_over_starttls_and_direct_tls() {
-    for direct in [false, true] {
+    for direct_tls in [false, true] {
         let mut pair = Pair::new(offer(), config());
-        pair.direct = direct;
+        pair.direct_tls = direct_tls;
         assert_eq!(pair.run(), Ok(ESTABLISHED.into()));
         assert_eq!(pair.server.established.as_deref(), Some(ESTABLISHED));
     }
@@ -134,12 +134,12 @@ fn negotiation_succeeds_over_starttls_and_direct_tls() {
 #[test]
 fn negotiation_succeeds_with_every_sasl_mechanism() {
     for mechanism in Mechanism::ALL {
-        for direct in [false, true] {
+        for direct_tls in [false, true] {
             let mut pair = Pair::new(offer(), Config { mechanisms: vec![*mechanism], ..config() });
             if !mechanism.is_plus() {
                 pair.bindings = Default::default();
             }
-            pair.direct = direct;
+            pair.direct_tls = direct_tls;
             assert_eq!(pair.run(), Ok(ESTABLISHED.into()), "{mechanism:?}");
             assert!(pair.sent.contains(&format!(" mechanism='{}'>", mechanism.name())), "{}", pair.sent);
         }
@@ -148,16 +148,16 @@ fn negotiation_succeeds_with_every_sasl_mechanism() {
 
 #[test]
 fn plaintext_requires_both_sides_to_allow_it() {
-    let clear = || Offer { starttls: false, require_tls: false, ..offer() };
-    assert_eq!(Pair::new(clear(), Config { require_tls: false, ..config() }).run(), Ok(ESTABLISHED.into()));
-    assert_eq!(Pair::new(clear(), config()).run(), Err(Failure::TlsNotOffered));
+    let plaintext = || Offer { starttls: false, require_tls: false, ..offer() };
+    assert_eq!(Pair::new(plaintext(), Config { require_tls: false, ..config() }).run(), Ok(ESTABLISHED.into()));
+    assert_eq!(Pair::new(plaintext(), config()).run(), Err(Failure::TlsNotOffered));
 }
 
 #[test]
 fn client_aborts_when_starttls_is_stripped() {
     // T7: a man in the middle strips the STARTTLS feature.
     let mut pair = Pair::new(offer(), config());
-    pair.edit = Box::new(|text| {
+    pair.tamper = Box::new(|text| {
         text.replace("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'><required/></starttls>", "").replace(
             "<stream:features>",
             "<stream:features><mechanisms xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>\
@@ -178,13 +178,13 @@ fn client_aborts_when_starttls_is_stripped() {
 fn sasl_mechanism_and_channel_binding_downgrades_are_detected() {
     // T13
     let mut pair = Pair::new(offer(), config());
-    pair.edit = Box::new(|text| text.replace("-PLUS", "-OTHER"));
+    pair.tamper = Box::new(|text| text.replace("-PLUS", "-OTHER"));
     let Err(Failure::Authentication(failure)) = pair.run() else { panic!("it must fail") };
     assert_eq!(failure.condition.name(), "not-authorized");
 
     // XEP-0474: the list is edited to leave only weaker mechanisms.
     let mut pair = Pair::new(offer(), config());
-    pair.edit = Box::new(|text| text.replace("SCRAM-SHA-512-PLUS", "X-OTHER"));
+    pair.tamper = Box::new(|text| text.replace("SCRAM-SHA-512-PLUS", "X-OTHER"));
     assert_eq!(pair.run(), Err(Failure::Challenge(ClientError::Downgrade)));
 
     // A man in the middle relays between two TLS connections.
@@ -213,14 +213,14 @@ fn a_domain_that_is_not_served_fails() {
 #[test]
 fn refused_resource_binding_fails_negotiation() {
     let mut pair = Pair::new(offer(), config());
-    pair.server.refusal = Some(crate::stanza_error::Condition::ResourceConstraint.into());
+    pair.server.bind_error = Some(crate::stanza_error::Condition::ResourceConstraint.into());
     assert!(matches!(pair.run(), Err(Failure::Bind(_))));
 }
 
 #[test]
 fn a_stream_error_reaches_the_client() {
     let mut pair = Pair::new(offer(), config());
-    pair.edit = Box::new(|text| {
+    pair.tamper = Box::new(|text| {
         text.replace(
             "<stream:features>",
             "<stream:error><reset xmlns='urn:ietf:params:xml:ns:xmpp-streams'/></stream:error><stream:features>",

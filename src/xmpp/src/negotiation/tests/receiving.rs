@@ -21,7 +21,7 @@ fn header(from: &str) -> String {
     )
 }
 
-fn failed(condition: &str) -> String {
+fn stream_error(condition: &str) -> String {
     format!("<stream:error><{condition} xmlns='{STREAMS}'/></stream:error></stream:stream>[close]")
 }
 
@@ -41,10 +41,10 @@ fn sasl_failure(condition: &str) -> String {
 
 /// A server whose client has authenticated over direct TLS and restarted the stream.
 fn authenticated(offer: Offer) -> Server {
-    let mut server = Server::secured(offer, ChannelBindings::default());
-    server.hear(OPEN);
-    assert_eq!(server.hear(&plain("\0juliet\0r0m30myr0m30")), format!("<success {SASL}></success>[restart]"));
-    server.hear(OPEN);
+    let mut server = Server::with_direct_tls(offer, ChannelBindings::default());
+    server.feed_xml(OPEN);
+    assert_eq!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")), format!("<success {SASL}></success>[restart]"));
+    server.feed_xml(OPEN);
     server
 }
 
@@ -54,12 +54,12 @@ fn open_with(attributes: &str) -> String {
 
 /// RFC 6120 §4.9.1.1, §4.4: the recipient of a stream error closes the stream without sending an error of its own.
 #[test]
-fn a_stream_error_of_the_client_is_answered_by_closing() {
+fn client_stream_error_is_answered_by_closing() {
     let error = format!("<stream:error><not-well-formed xmlns='{STREAMS}'/></stream:error>");
     let mut fresh = Server::new(offer());
-    fresh.hear(OPEN);
+    fresh.feed_xml(OPEN);
     for mut server in [fresh, authenticated(offer())] {
-        assert_eq!(server.hear(&error), "</stream:stream>[close]");
+        assert_eq!(server.feed_xml(&error), "</stream:stream>[close]");
     }
 }
 
@@ -67,15 +67,15 @@ fn a_stream_error_of_the_client_is_answered_by_closing() {
 fn login_matches_rfc_6120_section_9_1() {
     let mut server = Server::new(offer());
     assert_eq!(
-        server.hear(OPEN),
+        server.feed_xml(OPEN),
         header("im.example.com")
             + "<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'><required/></starttls>\
                <limits xmlns='urn:xmpp:stream-limits:0'><max-bytes>10000</max-bytes></limits></stream:features>"
     );
-    assert_eq!(server.hear(STARTTLS), "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>[tls]");
-    assert_eq!(server.tell(Event::TlsEstablished(bindings())), "");
+    assert_eq!(server.feed_xml(STARTTLS), "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>[tls]");
+    assert_eq!(server.handle_event(Event::TlsEstablished(bindings())), "");
     assert_eq!(
-        server.hear(OPEN),
+        server.feed_xml(OPEN),
         header("im.example.com")
             + "<stream:features><mechanisms xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>\
                <mechanism>SCRAM-SHA-512-PLUS</mechanism><mechanism>SCRAM-SHA-256-PLUS</mechanism>\
@@ -87,11 +87,11 @@ fn login_matches_rfc_6120_section_9_1() {
                <limits xmlns='urn:xmpp:stream-limits:0'><max-bytes>10000</max-bytes></limits></stream:features>"
     );
     assert_eq!(
-        server.hear(&plain("\0juliet\0r0m30myr0m30")),
+        server.feed_xml(&plain("\0juliet\0r0m30myr0m30")),
         "<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'></success>[restart]"
     );
     assert_eq!(
-        server.hear(OPEN),
+        server.feed_xml(OPEN),
         header("im.example.com")
             + "<stream:features><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>\
                <session xmlns='urn:ietf:params:xml:ns:xmpp-session'><optional/></session>\
@@ -100,14 +100,14 @@ fn login_matches_rfc_6120_section_9_1() {
                <ver xmlns='urn:xmpp:features:rosterver'/></stream:features>"
     );
     assert_eq!(
-        server.hear(
+        server.feed_xml(
             "<iq id='yhc13a95' type='set'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'>\
              <resource>balcony</resource></bind></iq>"
         ),
         "<iq type='result' id='yhc13a95'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'>\
          <jid>juliet@im.example.com/balcony</jid></bind></iq>[established juliet@im.example.com/balcony]"
     );
-    assert_eq!(server.hear("<presence/>"), "", "negotiation is finished");
+    assert_eq!(server.feed_xml("<presence/>"), "", "negotiation is finished");
 }
 
 #[test]
@@ -122,30 +122,30 @@ fn invalid_stream_header_gets_a_response_header_and_stream_error() {
         ("to='im.example.com' version='x'", "unsupported-version"),
     ] {
         let mut server = Server::new(offer());
-        assert_eq!(server.hear(&open_with(attributes)), header("im.example.com") + &failed(condition), "{attributes}");
-        assert_eq!(server.hear(STARTTLS), "");
+        assert_eq!(server.feed_xml(&open_with(attributes)), header("im.example.com") + &stream_error(condition), "{attributes}");
+        assert_eq!(server.feed_xml(STARTTLS), "");
     }
     let between_servers = open_with("to='im.example.com' version='1.0'").replace("jabber:client", "jabber:server");
-    assert_eq!(Server::new(offer()).hear(&between_servers), header("im.example.com") + &failed("invalid-namespace"));
+    assert_eq!(Server::new(offer()).feed_xml(&between_servers), header("im.example.com") + &stream_error("invalid-namespace"));
 }
 
 #[test]
 fn higher_version_and_unnormalized_domain_are_accepted() {
     for attributes in ["to='IM.Example.com.' version='1.0'", "to='im.example.com' version='2.7'"] {
-        assert!(Server::new(offer()).hear(&open_with(attributes)).contains("<starttls"), "{attributes}");
+        assert!(Server::new(offer()).feed_xml(&open_with(attributes)).contains("<starttls"), "{attributes}");
     }
 }
 
 #[test]
 fn response_header_is_addressed_to_the_clients_from() {
     let answer =
-        Server::new(offer()).hear(&open_with("from='juliet@im.example.com' to='im.example.com' version='1.0'"));
+        Server::new(offer()).feed_xml(&open_with("from='juliet@im.example.com' to='im.example.com' version='1.0'"));
     assert!(answer.contains(" from='im.example.com' to='juliet@im.example.com' "), "{answer}");
 }
 
 #[test]
 fn non_xmpp_input_gets_a_response_header_and_stream_error() {
-    let answer = Server::new(offer()).hear("GET / HTTP/1.1\r\n");
+    let answer = Server::new(offer()).feed_xml("GET / HTTP/1.1\r\n");
     assert!(answer.starts_with(&header("im.example.com")), "{answer}");
     assert!(answer.contains("<stream:error>") && answer.ends_with("</stream:stream>[close]"), "{answer}");
 }
@@ -154,16 +154,16 @@ fn non_xmpp_input_gets_a_response_header_and_stream_error() {
 fn a_restarted_stream_must_address_the_same_domain() {
     // T22
     let mut server = Server::new(offer());
-    server.hear(OPEN);
-    server.hear(STARTTLS);
-    server.tell(Event::TlsEstablished(bindings()));
-    let answer = server.hear(&open_with("to='example.org' version='1.0'"));
+    server.feed_xml(OPEN);
+    server.feed_xml(STARTTLS);
+    server.handle_event(Event::TlsEstablished(bindings()));
+    let answer = server.feed_xml(&open_with("to='example.org' version='1.0'"));
     assert!(answer.contains("<policy-violation "), "{answer}");
 
-    let mut server = Server::secured(offer(), ChannelBindings::default());
-    server.hear(OPEN);
-    server.hear(&plain("\0juliet\0r0m30myr0m30"));
-    let answer = server.hear(&open_with("to='example.org' version='1.0'"));
+    let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+    server.feed_xml(OPEN);
+    server.feed_xml(&plain("\0juliet\0r0m30myr0m30"));
+    let answer = server.feed_xml(&open_with("to='example.org' version='1.0'"));
     assert!(answer.contains("<policy-violation "), "{answer}");
 }
 
@@ -176,12 +176,12 @@ fn after_authentication_from_must_be_the_account() {
         ("romeo@im.example.com", false),
         ("@", false),
     ] {
-        let mut server = Server::secured(offer(), ChannelBindings::default());
-        server.hear(&open_with("from='romeo@example.net' to='im.example.com' version='1.0'"));
-        server.hear(&plain("\0juliet\0r0m30myr0m30"));
-        let answer = server.hear(&open_with(&format!("from='{from}' to='im.example.com' version='1.0'")));
+        let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+        server.feed_xml(&open_with("from='romeo@example.net' to='im.example.com' version='1.0'"));
+        server.feed_xml(&plain("\0juliet\0r0m30myr0m30"));
+        let answer = server.feed_xml(&open_with(&format!("from='{from}' to='im.example.com' version='1.0'")));
         assert_eq!(answer.contains("<bind "), allowed, "{answer}");
-        assert_eq!(answer.ends_with(&failed("invalid-from")), !allowed, "{answer}");
+        assert_eq!(answer.ends_with(&stream_error("invalid-from")), !allowed, "{answer}");
     }
 }
 
@@ -189,31 +189,31 @@ fn after_authentication_from_must_be_the_account() {
 fn plaintext_authentication_is_refused_when_tls_is_required() {
     // T7
     let mut server = Server::new(offer());
-    assert!(!server.hear(OPEN).contains("mechanism"));
-    assert_eq!(server.hear(&plain("\0juliet\0r0m30myr0m30")), sasl_failure("encryption-required"));
+    assert!(!server.feed_xml(OPEN).contains("mechanism"));
+    assert_eq!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")), sasl_failure("encryption-required"));
     let scram = format!("<auth {SASL} mechanism='SCRAM-SHA-1'>biwsbj1qdWxpZXQscj1hYmM=</auth>");
-    assert_eq!(server.hear(&scram), sasl_failure("encryption-required"));
+    assert_eq!(server.feed_xml(&scram), sasl_failure("encryption-required"));
 }
 
 #[test]
 fn plaintext_stream_offers_scram_but_not_plain_when_tls_is_optional() {
     let mut server = Server::new(Offer { require_tls: false, ..offer() });
-    let features = server.hear(OPEN);
+    let features = server.feed_xml(OPEN);
     assert!(features.contains("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"), "{features}");
     assert!(features.contains("<mechanism>SCRAM-SHA-1</mechanism>"), "{features}");
     assert!(!features.contains("PLAIN") && !features.contains("PLUS") && !features.contains("sasl-cb"), "{features}");
-    assert_eq!(server.hear(&plain("\0juliet\0r0m30myr0m30")), sasl_failure("encryption-required"));
+    assert_eq!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")), sasl_failure("encryption-required"));
 }
 
 #[test]
 fn scram_plus_is_not_offered_without_channel_bindings() {
-    let features = Server::secured(offer(), ChannelBindings::default()).hear(OPEN);
+    let features = Server::with_direct_tls(offer(), ChannelBindings::default()).feed_xml(OPEN);
     assert!(features.contains("PLAIN") && !features.contains("PLUS") && !features.contains("sasl-cb"), "{features}");
 }
 
 #[test]
 fn stream_is_refused_when_tls_is_required_but_starttls_is_off() {
-    let answer = Server::new(Offer { starttls: false, ..offer() }).hear(OPEN);
+    let answer = Server::new(Offer { starttls: false, ..offer() }).feed_xml(OPEN);
     assert!(answer.contains("<policy-violation "), "{answer}");
 }
 
@@ -221,21 +221,21 @@ fn stream_is_refused_when_tls_is_required_but_starttls_is_off() {
 fn starttls_where_it_is_not_offered_fails() {
     // RFC 6120 §5.4.2.2
     let refused = "<failure xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:stream>[close]";
-    let mut server = Server::secured(offer(), bindings());
-    server.hear(OPEN);
-    assert_eq!(server.hear(STARTTLS), refused);
+    let mut server = Server::with_direct_tls(offer(), bindings());
+    server.feed_xml(OPEN);
+    assert_eq!(server.feed_xml(STARTTLS), refused);
 
     let mut server = Server::new(Offer { starttls: false, require_tls: false, ..offer() });
-    server.hear(OPEN);
-    assert_eq!(server.hear(STARTTLS), refused);
+    server.feed_xml(OPEN);
+    assert_eq!(server.feed_xml(STARTTLS), refused);
 }
 
 #[test]
 fn no_stream_error_is_sent_between_proceed_and_tls_handshake() {
     let mut server = Server::new(offer());
-    server.hear(OPEN);
-    server.hear(STARTTLS);
-    assert_eq!(server.tell(Event::Failed(StreamCondition::PolicyViolation.into())), "");
+    server.feed_xml(OPEN);
+    server.feed_xml(STARTTLS);
+    assert_eq!(server.handle_event(Event::Failed(StreamCondition::PolicyViolation.into())), "");
 }
 
 #[test]
@@ -252,22 +252,22 @@ fn unexpected_element_before_authentication_closes_the_stream() {
         "<abort xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>",
         "<compress xmlns='http://jabber.org/protocol/compress'><method>zlib</method></compress>",
     ] {
-        let mut server = Server::secured(offer(), ChannelBindings::default());
-        server.hear(OPEN);
-        assert_eq!(server.hear(xml), failed("not-authorized"), "{xml}");
-        assert_eq!(server.hear("<presence/>"), "");
+        let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+        server.feed_xml(OPEN);
+        assert_eq!(server.feed_xml(xml), stream_error("not-authorized"), "{xml}");
+        assert_eq!(server.feed_xml("<presence/>"), "");
     }
 }
 
 /// XEP-0198 §3: a premature request gets `<failed/>`, and the stream stays open.
 #[test]
 fn stream_management_is_refused_before_authentication() {
-    let mut server = Server::secured(offer(), ChannelBindings::default());
-    server.hear(OPEN);
+    let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+    server.feed_xml(OPEN);
     for xml in ["<enable xmlns='urn:xmpp:sm:3'/>", "<resume xmlns='urn:xmpp:sm:3' previd='known' h='0'/>"] {
-        assert_eq!(server.hear(xml), management_failed("", "unexpected-request"), "{xml}");
+        assert_eq!(server.feed_xml(xml), management_failed("", "unexpected-request"), "{xml}");
     }
-    assert_eq!(server.hear(&plain("\0juliet\0r0m30myr0m30")), format!("<success {SASL}></success>[restart]"));
+    assert_eq!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")), format!("<success {SASL}></success>[restart]"));
 }
 
 #[test]
@@ -280,7 +280,7 @@ fn only_a_bind_request_is_accepted_before_binding() {
         "<iq type='set' id='1'><session xmlns='urn:ietf:params:xml:ns:xmpp-session'/></iq>",
         "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'/>",
     ] {
-        assert_eq!(authenticated(offer()).hear(xml), failed("not-authorized"), "{xml}");
+        assert_eq!(authenticated(offer()).feed_xml(xml), stream_error("not-authorized"), "{xml}");
     }
 }
 
@@ -290,52 +290,52 @@ fn resume_replaces_binding_and_failed_resume_still_allows_binding() {
     let resume =
         |previous: &str, handled: u32| format!("<resume xmlns='urn:xmpp:sm:3' previd='{previous}' h='{handled}'/>");
     assert_eq!(
-        authenticated(offer()).hear(&resume("known", 3)),
+        authenticated(offer()).feed_xml(&resume("known", 3)),
         "<resumed xmlns='urn:xmpp:sm:3' previd='known' h='7'/>[established juliet@im.example.com/balcony]"
     );
     let mut server = authenticated(offer());
-    assert_eq!(server.hear("<enable xmlns='urn:xmpp:sm:3'/>"), management_failed("", "unexpected-request"));
-    assert_eq!(server.hear(&resume("never heard of", 0)), management_failed("", "item-not-found"));
-    assert_eq!(server.hear(&resume("over", 0)), management_failed(" h='5'", "item-not-found"));
+    assert_eq!(server.feed_xml("<enable xmlns='urn:xmpp:sm:3'/>"), management_failed("", "unexpected-request"));
+    assert_eq!(server.feed_xml(&resume("never heard of", 0)), management_failed("", "item-not-found"));
+    assert_eq!(server.feed_xml(&resume("over", 0)), management_failed(" h='5'", "item-not-found"));
     for incomplete in ["previd='known'", "h='0'"] {
         let resume = format!("<resume xmlns='urn:xmpp:sm:3' {incomplete}/>");
-        assert_eq!(server.hear(&resume), management_failed("", "bad-request"));
+        assert_eq!(server.feed_xml(&resume), management_failed("", "bad-request"));
     }
     assert!(
         server
-            .hear("<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>")
+            .feed_xml("<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>")
             .contains("[established")
     );
-    let ended = authenticated(offer()).hear(&resume("known", 4));
+    let ended = authenticated(offer()).feed_xml(&resume("known", 4));
     assert!(ended.contains("<handled-count-too-high xmlns='urn:xmpp:sm:3' h='4' send-count='3'/>"), "{ended}");
 }
 
 #[test]
 fn a_stream_that_the_client_ends_is_closed() {
     let mut server = Server::new(offer());
-    server.hear(OPEN);
-    assert_eq!(server.hear("</stream:stream>"), "</stream:stream>[close]");
-    assert_eq!(authenticated(offer()).hear("</stream:stream>"), "</stream:stream>[close]");
+    server.feed_xml(OPEN);
+    assert_eq!(server.feed_xml("</stream:stream>"), "</stream:stream>[close]");
+    assert_eq!(authenticated(offer()).feed_xml("</stream:stream>"), "</stream:stream>[close]");
 }
 
 #[test]
 fn failed_authentications_are_answered_and_counted() {
     // RFC 6120 §6.4.5: the third failure closes the stream.
-    let mut server = Server::secured(offer(), ChannelBindings::default());
-    server.hear(OPEN);
-    assert_eq!(server.hear(&plain("\0juliet\0wrong")), sasl_failure("not-authorized"));
-    assert_eq!(server.hear(&plain("\0nobody\0wrong")), sasl_failure("not-authorized"));
-    let last = server.hear(&plain("\0juliet\0wrong"));
+    let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+    server.feed_xml(OPEN);
+    assert_eq!(server.feed_xml(&plain("\0juliet\0wrong")), sasl_failure("not-authorized"));
+    assert_eq!(server.feed_xml(&plain("\0nobody\0wrong")), sasl_failure("not-authorized"));
+    let last = server.feed_xml(&plain("\0juliet\0wrong"));
     assert!(last.starts_with(&sasl_failure("not-authorized")) && last.contains("<policy-violation "), "{last}");
-    assert_eq!(server.hear(&plain("\0juliet\0r0m30myr0m30")), "");
+    assert_eq!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")), "");
 }
 
 #[test]
 fn client_may_retry_after_failed_authentication() {
-    let mut server = Server::secured(offer(), ChannelBindings::default());
-    server.hear(OPEN);
-    server.hear(&plain("\0juliet\0wrong"));
-    assert!(server.hear(&plain("\0juliet\0r0m30myr0m30")).ends_with("[restart]"));
+    let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+    server.feed_xml(OPEN);
+    server.feed_xml(&plain("\0juliet\0wrong"));
+    assert!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")).ends_with("[restart]"));
 }
 
 #[test]
@@ -347,25 +347,25 @@ fn sasl_failure_conditions_match_rfc_6120_section_6_5() {
         (format!("<auth {SASL} mechanism='PLAIN'>A B</auth>"), "incorrect-encoding"),
         (plain("romeo\0juliet\0r0m30myr0m30"), "invalid-authzid"),
     ] {
-        let mut server = Server::secured(offer(), ChannelBindings::default());
-        server.hear(OPEN);
-        assert_eq!(server.hear(&xml), sasl_failure(condition), "{xml}");
+        let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+        server.feed_xml(OPEN);
+        assert_eq!(server.feed_xml(&xml), sasl_failure(condition), "{xml}");
     }
-    let mut server = Server::secured(offer(), ChannelBindings::default());
-    server.hear(OPEN);
-    assert!(server.hear(&format!("<auth {SASL} mechanism='PLAIN'>=</auth>")).contains("<malformed-request/>"));
+    let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+    server.feed_xml(OPEN);
+    assert!(server.feed_xml(&format!("<auth {SASL} mechanism='PLAIN'>=</auth>")).contains("<malformed-request/>"));
 }
 
 #[test]
 fn sasl_exchange_may_omit_initial_response_and_may_be_aborted() {
     // RFC 6120 §6.4.2, §6.4.4
-    let mut server = Server::secured(offer(), ChannelBindings::default());
-    server.hear(OPEN);
-    assert_eq!(server.hear(&format!("<auth {SASL} mechanism='PLAIN'/>")), format!("<challenge {SASL}></challenge>"));
-    assert_eq!(server.hear(&format!("<abort {SASL}/>")), sasl_failure("aborted"));
-    server.hear(&format!("<auth {SASL} mechanism='PLAIN'/>"));
+    let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+    server.feed_xml(OPEN);
+    assert_eq!(server.feed_xml(&format!("<auth {SASL} mechanism='PLAIN'/>")), format!("<challenge {SASL}></challenge>"));
+    assert_eq!(server.feed_xml(&format!("<abort {SASL}/>")), sasl_failure("aborted"));
+    server.feed_xml(&format!("<auth {SASL} mechanism='PLAIN'/>"));
     let message = encode_base64(b"\0juliet\0r0m30myr0m30");
-    assert!(server.hear(&format!("<response {SASL}>{message}</response>")).ends_with("[restart]"));
+    assert!(server.feed_xml(&format!("<response {SASL}>{message}</response>")).ends_with("[restart]"));
 }
 
 #[test]
@@ -375,7 +375,7 @@ fn server_generates_a_resource_if_none_is_requested() {
         "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource/></bind>",
     ] {
         let mut server = authenticated(offer());
-        server.hear(&format!("<iq type='set' id='1'>{bind}</iq>"));
+        server.feed_xml(&format!("<iq type='set' id='1'>{bind}</iq>"));
         assert_eq!(server.established.as_deref(), Some("juliet@im.example.com/made-here"));
     }
 }
@@ -388,14 +388,14 @@ fn bind_normalizes_the_resource_and_allows_retry_after_an_invalid_one() {
         )
     };
     let mut server = authenticated(offer());
-    let answer = server.hear(&bind("tab&#9;bed"));
+    let answer = server.feed_xml(&bind("tab&#9;bed"));
     assert!(answer.starts_with("<iq type='error' id='1'>"), "{answer}");
     assert!(answer.contains("<error type='modify'><bad-request "), "{answer}");
 
-    server.refusal = Some(Condition::ResourceConstraint.into());
-    assert!(server.hear(&bind("balcony")).contains("<error type='wait'><resource-constraint "));
+    server.bind_error = Some(Condition::ResourceConstraint.into());
+    assert!(server.feed_xml(&bind("balcony")).contains("<error type='wait'><resource-constraint "));
 
-    server.hear(&bind("the\u{A0}balcony"));
+    server.feed_xml(&bind("the\u{A0}balcony"));
     assert_eq!(server.established.as_deref(), Some("juliet@im.example.com/the balcony"));
 }
 
@@ -404,26 +404,26 @@ fn registration_is_served_where_it_is_offered() {
     let registering = || Offer { registration: true, ..offer() };
     let query = "<iq type='get' id='r1'><query xmlns='jabber:iq:register'/></iq>";
 
-    let mut server = Server::secured(registering(), ChannelBindings::default());
-    assert!(server.hear(OPEN).contains("<register xmlns='http://jabber.org/features/iq-register'/>"));
-    assert_eq!(server.hear(query), "[register]<iq type='result' id='r1'/>");
-    assert!(server.hear(&plain("\0juliet\0r0m30myr0m30")).ends_with("[restart]"));
+    let mut server = Server::with_direct_tls(registering(), ChannelBindings::default());
+    assert!(server.feed_xml(OPEN).contains("<register xmlns='http://jabber.org/features/iq-register'/>"));
+    assert_eq!(server.feed_xml(query), "[register]<iq type='result' id='r1'/>");
+    assert!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")).ends_with("[restart]"));
 
     let mut server = Server::new(registering());
-    assert!(!server.hear(OPEN).contains("iq-register"));
-    assert_eq!(server.hear(query), failed("not-authorized"));
+    assert!(!server.feed_xml(OPEN).contains("iq-register"));
+    assert_eq!(server.feed_xml(query), stream_error("not-authorized"));
 
-    let mut server = Server::secured(registering(), ChannelBindings::default());
-    server.hear(OPEN);
+    let mut server = Server::with_direct_tls(registering(), ChannelBindings::default());
+    server.feed_xml(OPEN);
     let elsewhere = "<iq type='get' id='r1' to='example.org'><query xmlns='jabber:iq:register'/></iq>";
-    assert_eq!(server.hear(elsewhere), failed("not-authorized"));
+    assert_eq!(server.feed_xml(elsewhere), stream_error("not-authorized"));
 }
 
 #[test]
 fn the_driver_ends_a_stream_with_an_error_in_any_phase() {
     let shutdown = || Event::Failed(StreamCondition::SystemShutdown.into());
-    assert_eq!(Server::new(offer()).tell(shutdown()), header("im.example.com") + &failed("system-shutdown"));
-    assert_eq!(authenticated(offer()).tell(shutdown()), failed("system-shutdown"));
+    assert_eq!(Server::new(offer()).handle_event(shutdown()), header("im.example.com") + &stream_error("system-shutdown"));
+    assert_eq!(authenticated(offer()).handle_event(shutdown()), stream_error("system-shutdown"));
 }
 
 proptest! {
@@ -433,8 +433,8 @@ proptest! {
         secured in any::<bool>(),
     ) {
         let offer = Offer { registration: true, require_tls: secured, ..offer() };
-        let mut server = if secured { Server::secured(offer, bindings()) } else { Server::new(offer) };
-        let sent: String = said.iter().map(|xml| server.hear(xml)).collect();
+        let mut server = if secured { Server::with_direct_tls(offer, bindings()) } else { Server::new(offer) };
+        let sent: String = said.iter().map(|xml| server.feed_xml(xml)).collect();
         prop_assert_eq!(&server.established, &None);
         prop_assert!(sent.matches("[close]").count() <= 1, "{}", sent);
     }

@@ -50,7 +50,7 @@ impl Join {
         Ok(Self {
             password: child_text(element, "password"),
             history: history.unwrap_or_default(),
-            versions: Versions::of(element),
+            versions: Versions::from_parent(element),
         })
     }
 

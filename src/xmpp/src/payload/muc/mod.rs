@@ -129,7 +129,7 @@ pub struct Versions {
 
 impl Versions {
     /// Reads the `<mav/>` child of `parent`.
-    fn of(parent: &Element) -> Option<Self> {
+    fn from_parent(parent: &Element) -> Option<Self> {
         let versions = parent.child(ns::AFFILIATION_VERSIONS, "mav")?;
         let attribute = |name| versions.attribute(name).map(str::to_owned);
         Some(Self { since: attribute("since"), until: attribute("until") })

@@ -46,8 +46,8 @@ fn join_with_history_request_round_trips() {
     let join = Join { password: Some("cauldronburn".into()), history, versions: Some(Versions::default()) };
     assert_eq!(Join::parse(&join.to_element()), Ok(join));
     assert_eq!(Join::parse(&Join::default().to_element()), Ok(Join::default()));
-    let odd = Element::new(ns::MUC, "history").with("maxstanzas", "-1").with("since", "yesterday");
-    let join = Join::parse(&Element::new(ns::MUC, "x").with_child(odd));
+    let malformed = Element::new(ns::MUC, "history").with("maxstanzas", "-1").with("since", "yesterday");
+    let join = Join::parse(&Element::new(ns::MUC, "x").with_child(malformed));
     assert_eq!(join, Ok(Join::default()), "a malformed history limit must not prevent the join");
 }
 

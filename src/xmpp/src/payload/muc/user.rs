@@ -53,7 +53,7 @@ impl User {
             invitations: named("invite").map(Invitation::parse).collect::<Result<_, _>>()?,
             decline: named("decline").next().map(Invitation::parse).transpose()?,
             password: child_text(element, "password"),
-            versions: Versions::of(element),
+            versions: Versions::from_parent(element),
         })
     }
 
@@ -80,12 +80,12 @@ impl User {
 impl Invitation {
     fn parse(element: &Element) -> Result<Self, PayloadError> {
         let address = |name| element.attribute(name).map(Jid::parse).transpose();
-        let goes_on = element.child(ns::MUC_USER, "continue");
+        let continuation = element.child(ns::MUC_USER, "continue");
         Ok(Self {
             to: address("to")?,
             from: address("from")?,
             reason: child_text(element, "reason"),
-            goes_on: goes_on.map(|it| it.attribute("thread").unwrap_or_default().to_owned()),
+            goes_on: continuation.map(|it| it.attribute("thread").unwrap_or_default().to_owned()),
         })
     }
 

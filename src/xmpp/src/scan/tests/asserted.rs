@@ -11,13 +11,13 @@ fn stripped(content: &str) -> (Envelope, usize) {
     let found = items(&format!("<message xmlns:s='urn:xmpp:sid:0'>{content}</message>"));
     let [Item::Stanza(envelope)] = found.as_slice() else { panic!("{found:?}") };
     let mut envelope = envelope.clone();
-    let taken = envelope.take_out_asserted(|address| address.domain() == "capulet.example").expect("it was scanned");
-    (envelope, taken)
+    let removed = envelope.strip_server_asserted(|address| address.domain() == "capulet.example").expect("it was scanned");
+    (envelope, removed)
 }
 
 #[test]
 fn forged_server_elements_are_stripped_in_every_spelling() {
-    let (envelope, taken) = stripped(
+    let (envelope, removed) = stripped(
         "<body>a</body><stanza-id xmlns='urn:xmpp:sid:0' by='juliet@capulet.example' id='1'/>\
          <s:stanza-id by='juliet@CAPULET.example' id='2'><s:stanza-id/></s:stanza-id >text\
          <z:stanza-id xmlns:z='urn:xmpp:sid&#58;0' by='capulet&#46;example' id='3'/>\
@@ -26,7 +26,7 @@ fn forged_server_elements_are_stripped_in_every_spelling() {
          <received xmlns='urn:xmpp:carbons:2'><x/></received><sent xmlns='urn:xmpp:carbons:2'/>\
          <delay xmlns='urn:xmpp:delay' from='capulet.example' stamp=''/><x xmlns='urn:x'/>",
     );
-    assert_eq!(taken, 10);
+    assert_eq!(removed, 10);
     assert_eq!(envelope.content, "<body>a</body>text<x xmlns='urn:x'/>");
     assert_eq!(envelope.flags, Flags::BODY | Flags::OTHER);
     assert_eq!(envelope.payload, Some(Name::new("urn:x", "x")));
@@ -38,8 +38,8 @@ fn third_party_and_nested_elements_are_not_stripped() {
                    <delay xmlns='urn:xmpp:delay' from='montague.example' stamp=''/><s:origin-id id='2'/>\
                    <private xmlns='urn:xmpp:carbons:2'/><stanza-id/>\
                    <x xmlns='urn:x'><s:stanza-id by='capulet.example' id='3'/></x>";
-    let (envelope, taken) = stripped(content);
-    assert_eq!((envelope.content.as_ref(), taken), (content.as_bytes(), 0));
+    let (envelope, removed) = stripped(content);
+    assert_eq!((envelope.content.as_ref(), removed), (content.as_bytes(), 0));
 }
 
 #[test]

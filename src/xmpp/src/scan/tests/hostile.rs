@@ -1,6 +1,6 @@
 //! Tests the scanner against hostile input: threats T1, T2, T3 and T5, and the checks that quick-xml leaves to its caller.
 
-use super::{HEADER, error, error_in_stream, error_within, items, scan};
+use super::{HEADER, error, error_in_stream, error_with_limits, items, scan};
 use crate::StreamError;
 use crate::scan::{Item, Limits, ScanError};
 use crate::stream_error::StreamCondition;
@@ -11,7 +11,7 @@ fn condition(text: impl AsRef<[u8]>) -> StreamCondition {
 }
 
 /// Asserts that each of `texts` ends the stream with `expected`.
-fn refused<T: AsRef<[u8]> + std::fmt::Debug>(expected: StreamCondition, texts: impl IntoIterator<Item = T>) {
+fn assert_refused<T: AsRef<[u8]> + std::fmt::Debug>(expected: StreamCondition, texts: impl IntoIterator<Item = T>) {
     for text in texts {
         assert_eq!(condition(&text), expected, "{text:?}");
     }
@@ -21,7 +21,7 @@ use StreamCondition::{BadFormat, NotWellFormed, PolicyViolation, RestrictedXml, 
 
 #[test]
 fn check_1_no_declarations_instructions_or_comments() {
-    refused(
+    assert_refused(
         RestrictedXml,
         [
             "<!DOCTYPE x>",
@@ -53,7 +53,7 @@ fn check_1_no_declarations_instructions_or_comments() {
 #[test]
 fn check_2_illegal_xml_characters_are_refused() {
     for bad in ["\u{0}", "\u{1}", "\u{8}", "\u{b}", "\u{c}", "\u{1f}", "\u{fffe}", "\u{ffff}"] {
-        refused(
+        assert_refused(
             NotWellFormed,
             [
                 format!("<message>a{bad}b</message>"),
@@ -69,7 +69,7 @@ fn check_2_illegal_xml_characters_are_refused() {
 #[test]
 fn check_3_references_to_illegal_characters_are_refused() {
     for bad in ["&#0;", "&#1;", "&#x1F;", "&#xD800;", "&#xFFFE;", "&#65535;", "&#x110000;", "&#99999999999999;"] {
-        refused(NotWellFormed, [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>")]);
+        assert_refused(NotWellFormed, [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>")]);
     }
     assert_eq!(items("<message x='&#9;&#x0000000000010FFFF;'>&#xe9;&#xE9;&#32;</message>").len(), 1);
 }
@@ -77,24 +77,24 @@ fn check_3_references_to_illegal_characters_are_refused() {
 #[test]
 fn check_4_only_predefined_entities_are_accepted() {
     for bad in ["&lol;", "&nbsp;", "&LT;", "&a:b;", "&xml;"] {
-        refused(RestrictedXml, [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>"), bad.to_owned()]);
+        assert_refused(RestrictedXml, [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>"), bad.to_owned()]);
     }
     for bad in ["&", "& ", "&;", "&#;", "&#x;", "&#X41;", "&#4a;", "&lt", "&1;", "&#-1;", "&#+65;", "&a b;", "&\u{b7};"]
     {
-        refused(NotWellFormed, [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>")]);
+        assert_refused(NotWellFormed, [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>")]);
     }
     assert_eq!(items("<message x='&lt;&gt;&amp;&apos;&quot;'>&lt;&gt;&amp;&apos;&quot;</message>").len(), 1);
 }
 
 #[test]
 fn check_5_no_end_of_cdata_in_text() {
-    refused(NotWellFormed, ["<message>]]></message>", "<message>a]]]>b</message>", "<message>\n]]>&amp;</message>"]);
+    assert_refused(NotWellFormed, ["<message>]]></message>", "<message>a]]]>b</message>", "<message>\n]]>&amp;</message>"]);
     assert_eq!(items("<message>]] > ]&#93;></message><message><![CDATA[]]]]><![CDATA[>]]></message>").len(), 2);
 }
 
 #[test]
 fn checks_6_and_7_attributes_are_quoted_and_spaced_and_hold_no_markup() {
-    refused(
+    assert_refused(
         NotWellFormed,
         [
             "<message a='<'/>",
@@ -118,15 +118,15 @@ fn checks_6_and_7_attributes_are_quoted_and_spaced_and_hold_no_markup() {
 fn checks_8_and_9_invalid_xml_names_are_refused() {
     for bad in ["1a", "a$b", "-a", ".a", "a:b:c", "a:", ":a", "a:1b", "\u{b7}a", "a\u{d7}", "\u{2190}", "a;", "a&amp;"]
     {
-        refused(NotWellFormed, [format!("<message><{bad}/></message>"), format!("<message {bad}='x'/>")]);
+        assert_refused(NotWellFormed, [format!("<message><{bad}/></message>"), format!("<message {bad}='x'/>")]);
     }
-    refused(NotWellFormed, ["< message/>", "<>", "</>", "<message>< /message>", "<message></ message>", "<=/>"]);
+    assert_refused(NotWellFormed, ["< message/>", "<>", "</>", "<message>< /message>", "<message></ message>", "<=/>"]);
     assert_eq!(items("<message><é a·\u{300}='x'/><_-.1/></message>").len(), 1);
 }
 
 #[test]
 fn check_10_prefixes_are_declared() {
-    refused(
+    assert_refused(
         NotWellFormed,
         [
             "<a:b/>",
@@ -140,7 +140,7 @@ fn check_10_prefixes_are_declared() {
 
 #[test]
 fn check_11_attributes_differ_by_their_expanded_names() {
-    refused(
+    assert_refused(
         NotWellFormed,
         [
             "<message xmlns:a='urn:x' xmlns:b='urn:x' a:y='1' b:y='2'/>",
@@ -153,7 +153,7 @@ fn check_11_attributes_differ_by_their_expanded_names() {
 
 #[test]
 fn check_12_illegal_namespace_declarations_are_refused() {
-    refused(
+    assert_refused(
         NotWellFormed,
         [
             "<message xmlns:p=''/>",
@@ -203,7 +203,7 @@ fn check_13_only_xml_1_0_in_utf_8() {
 fn invalid_utf_8_is_refused_in_every_position() {
     // A lone continuation byte, an overlong slash, a surrogate, a code point above U+10FFFF, and a truncated sequence.
     for bad in [&b"\x80"[..], b"\xC0\xAF", b"\xED\xA0\x80", b"\xF4\x90\x80\x80", b"\xE2\x82"] {
-        for (before, behind) in [
+        for (before, after) in [
             ("<message>", "</message>"),
             ("<message><![CDATA[", "]]></message>"),
             ("<message x='", "'/>"),
@@ -211,7 +211,7 @@ fn invalid_utf_8_is_refused_in_every_position() {
             ("<message x", "='y'/>"),
             ("<message xmlns:a", "='y'/>"),
         ] {
-            let text = [before.as_bytes(), bad, behind.as_bytes()].concat();
+            let text = [before.as_bytes(), bad, after.as_bytes()].concat();
             assert_eq!(condition(&text), UnsupportedEncoding, "{}", String::from_utf8_lossy(&text));
         }
     }
@@ -219,10 +219,10 @@ fn invalid_utf_8_is_refused_in_every_position() {
 
 #[test]
 fn check_14_data_after_stream_end_and_mismatched_end_tags_are_refused() {
-    refused(NotWellFormed, ["</stream:stream><message/>", "</stream:stream>x", "</stream:stream></stream:stream>"]);
-    refused(NotWellFormed, ["</stream>", "</message>", "</stream:stream x='y'>", "<message></stream:stream>"]);
-    refused(NotWellFormed, ["<message></presence>", "<message><a></message></a>", "<message></message x>"]);
-    refused(NotWellFormed, ["<message></messag>", "<message></messages>", "<message></message/>"]);
+    assert_refused(NotWellFormed, ["</stream:stream><message/>", "</stream:stream>x", "</stream:stream></stream:stream>"]);
+    assert_refused(NotWellFormed, ["</stream>", "</message>", "</stream:stream x='y'>", "<message></stream:stream>"]);
+    assert_refused(NotWellFormed, ["<message></presence>", "<message><a></message></a>", "<message></message x>"]);
+    assert_refused(NotWellFormed, ["<message></messag>", "<message></messages>", "<message></message/>"]);
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn check_15_exceeding_a_limit_ends_the_stream() {
     assert_eq!(items(&format!("<message{}/>", declarations(30))).len(), 1);
     assert_eq!(items(&format!("<message>{}</message>", nested(63))).len(), 1);
     assert_eq!(items(&format!("<message><{}/></message>", "a".repeat(256))).len(), 1);
-    refused(
+    assert_refused(
         PolicyViolation,
         [
             format!("<message{}/>", attributes(65)),
@@ -252,7 +252,7 @@ fn check_15_exceeding_a_limit_ends_the_stream() {
 #[test]
 fn a_stanza_may_be_as_long_as_the_limit_and_no_byte_longer() {
     let limits = Limits { stanza_bytes: 200, ..Limits::AUTHENTICATED };
-    for (before, behind) in [
+    for (before, after) in [
         ("<message>", "</message>"),
         ("<message><![CDATA[", "]]></message>"),
         ("<message x='", "'/>"),
@@ -261,19 +261,19 @@ fn a_stanza_may_be_as_long_as_the_limit_and_no_byte_longer() {
     ] {
         let filling = if before == "<message" || before == "<message></message" { " " } else { "x" };
         let of_length =
-            |length: usize| format!("{HEADER}{before}{}{behind}", filling.repeat(length - before.len() - behind.len()));
+            |length: usize| format!("{HEADER}{before}{}{after}", filling.repeat(length - before.len() - after.len()));
         let fits = of_length(200);
         let (items, end) = scan(limits, [fits.as_bytes()]);
         assert!(end.is_ok());
         assert_eq!(items.len(), 2);
         let too_long = ScanError::Limit("bytes of a stanza");
-        assert_eq!(error_within(limits, of_length(201).as_bytes()), too_long);
+        assert_eq!(error_with_limits(limits, of_length(201).as_bytes()), too_long);
         // The scan fails as soon as the limit is reached, without waiting for the rest.
-        assert_eq!(error_within(limits, &of_length(100_000).as_bytes()[..HEADER.len() + 200]), too_long);
+        assert_eq!(error_with_limits(limits, &of_length(100_000).as_bytes()[..HEADER.len() + 200]), too_long);
     }
     let header = format!("<stream:stream {}", "x='y' ".repeat(10_000));
-    assert_eq!(error_within(limits, header.as_bytes()), ScanError::Limit("bytes of a stanza"));
-    assert_eq!(error_within(limits, format!("{HEADER}</stream:stream{}", " ".repeat(1000)).as_bytes()), {
+    assert_eq!(error_with_limits(limits, header.as_bytes()), ScanError::Limit("bytes of a stanza"));
+    assert_eq!(error_with_limits(limits, format!("{HEADER}</stream:stream{}", " ".repeat(1000)).as_bytes()), {
         ScanError::Limit("bytes of a stanza")
     });
 }
@@ -298,7 +298,7 @@ fn new_limits_apply_from_the_next_element() {
 
 #[test]
 fn check_16_only_whitespace_is_allowed_between_stanzas() {
-    refused(BadFormat, ["x", "<message/>x", "<![CDATA[ ]]>", "\u{a0}"]);
+    assert_refused(BadFormat, ["x", "<message/>x", "<![CDATA[ ]]>", "\u{a0}"]);
     assert_eq!(items(" <message/>\r\n\t<message/> ").len(), 2);
 }
 

@@ -38,16 +38,16 @@ fn items(text: &str) -> Vec<Item> {
 
 /// The error that `bytes` causes. Asserts that it is the same in one chunk and byte by byte.
 fn error(bytes: &[u8]) -> ScanError {
-    error_within(Limits::AUTHENTICATED, bytes)
+    error_with_limits(Limits::AUTHENTICATED, bytes)
 }
 
-fn error_within(limits: Limits, bytes: &[u8]) -> ScanError {
+fn error_with_limits(limits: Limits, bytes: &[u8]) -> ScanError {
     let (items, whole) = scan(limits, [bytes]);
-    let (same_items, in_bytes) = scan(limits, bytes.chunks(1));
+    let (same_items, bytewise) = scan(limits, bytes.chunks(1));
     assert_eq!(items, same_items);
     let shown = String::from_utf8_lossy(bytes);
     let whole = whole.err().unwrap_or_else(|| panic!("accepted: {shown}"));
-    assert_eq!(Some(whole), in_bytes.err(), "{shown}");
+    assert_eq!(Some(whole), bytewise.err(), "{shown}");
     whole
 }
 

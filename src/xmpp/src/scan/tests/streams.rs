@@ -24,7 +24,7 @@ fn stream_is_scanned_into_header_elements_and_close() {
          <iq id='1' type='get'><ping xmlns='urn:xmpp:ping'/></iq></stream:stream>\n"
     );
     let (items, end) = scan(Limits::BEFORE_AUTHENTICATION, [text.as_bytes()]);
-    assert!(end.is_ok_and(|scanner| !scanner.is_gathering()));
+    assert!(end.is_ok_and(|scanner| !scanner.is_buffering()));
     let header = StreamHeader {
         to: Some("capulet.example".into()),
         version: Some("1.0".into()),
@@ -200,15 +200,15 @@ fn scanner_struct_fits_in_128_bytes() {
 #[test]
 fn standalone_stanza_serialization_round_trips() {
     let envelope = stanza("<message type='chat' id='1' xmlns:p='urn:p'><p:x><y p:z='1'/></p:x>&#x9;</message>");
-    let mut alone = Vec::new();
-    envelope.write_alone(&mut alone);
-    assert_eq!(Envelope::read_alone(&alone), Ok(envelope));
+    let mut standalone = Vec::new();
+    envelope.write_standalone(&mut standalone);
+    assert_eq!(Envelope::read_standalone(&standalone), Ok(envelope));
     assert_eq!(
-        Envelope::read_alone(b" <message xmlns='jabber:server'/>\n"),
+        Envelope::read_standalone(b" <message xmlns='jabber:server'/>\n"),
         Ok(Envelope::new(StanzaType::Message(MessageType::Normal)))
     );
     for text in ["", "<message/>", "<message xmlns='jabber:client'>", "<message xmlns='jabber:client'/><", "x"] {
-        assert!(Envelope::read_alone(text.as_bytes()).is_err(), "{text}");
+        assert!(Envelope::read_standalone(text.as_bytes()).is_err(), "{text}");
     }
 }
 
@@ -226,9 +226,9 @@ fn stanza_at_the_limits_still_parses_standalone_after_server_additions() {
     let Some(Item::Stanza(stanza)) = items.into_iter().nth(1) else { panic!("no stanza") };
     let sender = Jid::parse("juliet@capulet.example/balcony").expect("a JID");
     let stanza = stanza.with_from(sender);
-    let mut alone = Vec::new();
-    stanza.write_alone(&mut alone);
-    let read = Envelope::read_alone(&alone).expect("readable");
+    let mut standalone = Vec::new();
+    stanza.write_standalone(&mut standalone);
+    let read = Envelope::read_standalone(&standalone).expect("readable");
     assert_eq!((read.attributes, read.content), (stanza.attributes, stanza.content));
     let beyond = text.replace(" a0=''", " a0='' b=''");
     assert_eq!(scan(Limits::AUTHENTICATED, [beyond.as_bytes()]).1.err(), Some(ScanError::Limit("attributes")));

@@ -60,16 +60,16 @@ impl<'a> Rating<'a> {
         let Some(from) = stanza.from.as_ref().filter(|_| !guard.is_awaited()) else { return Worth::Needed };
         let is_subject = stanza.flags.has(Flags::SUBJECT) && !stanza.flags.has(Flags::BODY);
         let is_newest = match stanza.kind {
-            StanzaType::Presence(_) if stanza.is_fleeting() => self.presences.insert(from.as_str()),
+            StanzaType::Presence(_) if stanza.is_ephemeral() => self.presences.insert(from.as_str()),
             _ if is_groupchat(stanza) && is_subject => self.subjects.insert(from.bare_str()),
-            _ if is_groupchat(stanza) && stanza.is_fleeting() => false,
+            _ if is_groupchat(stanza) && stanza.is_ephemeral() => false,
             _ if is_groupchat(stanza) => {
                 let is_archived = is_archived(stanza);
                 let count = self.rooms.entry((from.bare_str(), is_archived)).or_default();
                 *count += 1;
                 return Worth::Ranked { newer: *count - 1, is_archived };
             }
-            _ if stanza.is_fleeting() => self.chat_states.insert(from.as_str()),
+            _ if stanza.is_ephemeral() => self.chat_states.insert(from.as_str()),
             _ => true,
         };
         if is_newest { Worth::Needed } else { Worth::Superseded }
@@ -136,8 +136,8 @@ impl Outbox {
     /// to the account alone are larger.
     pub fn sent_essentials(&self, bytes_max: usize) -> Option<Vec<Arc<Envelope>>> {
         let levels: [fn(&Envelope) -> bool; 2] = [
-            |stanza| !stanza.is_fleeting() && !is_groupchat(stanza),
-            |stanza| !stanza.is_fleeting() && outlives_session(stanza) && !stanza.flags.has(Flags::COPY),
+            |stanza| !stanza.is_ephemeral() && !is_groupchat(stanza),
+            |stanza| !stanza.is_ephemeral() && outlives_session(stanza) && !stanza.flags.has(Flags::COPY),
         ];
         let bytes = |is_kept: fn(&Envelope) -> bool| -> usize {
             self.sent().filter(|it| is_kept(it) && !is_placeholder(it)).map(|it| it.weight()).sum()

@@ -453,7 +453,7 @@ impl AvailableMessage {
     pub(super) fn decode(self) -> Result<Available, CodecError> {
         Ok(Available {
             priority: i8::try_from(self.priority).map_err(|_| missing("a priority in its range"))?,
-            stanza: Arc::new(Envelope::read_alone(&self.stanza).map_err(|error| CodecError(error.to_string()))?),
+            stanza: Arc::new(Envelope::read_standalone(&self.stanza).map_err(|error| CodecError(error.to_string()))?),
             since: Timestamp(self.since_ms),
         })
     }
@@ -462,7 +462,7 @@ impl AvailableMessage {
 impl From<&Available> for AvailableMessage {
     fn from(available: &Available) -> Self {
         let mut stanza = Vec::with_capacity(available.stanza.content.len() + 128);
-        available.stanza.write_alone(&mut stanza);
+        available.stanza.write_standalone(&mut stanza);
         Self { priority: available.priority.into(), stanza: stanza.into(), since_ms: available.since.0 }
     }
 }
