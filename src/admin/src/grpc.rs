@@ -121,13 +121,13 @@ impl Administration for Service {
         self.0.backend.cluster_status().await
     }
 
-    async fn order(&self, command: ClusterCommand) -> Result<Outcome> {
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome> {
         let (name, input) = match &command {
             ClusterCommand::Decommission { router } => ("cluster.decommission", json!({ "router": router })),
             ClusterCommand::Resize { size } => ("cluster.size", json!({ "routers": size })),
         };
         let backend = self.0.backend.clone();
-        self.audited(name, "", input, async move { backend.order(command).await }).await
+        self.audited(name, "", input, async move { backend.run_cluster_command(command).await }).await
     }
 
     async fn call(&self, request: Bytes) -> Result<Bytes> {

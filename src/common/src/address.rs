@@ -28,7 +28,7 @@ impl From<IpRange> for String {
     }
 }
 
-const RESERVED: [&str; 14] = [
+const RESERVED_RANGES: [&str; 14] = [
     "0.0.0.0/8",
     "10.0.0.0/8",
     "100.64.0.0/10",
@@ -52,5 +52,5 @@ pub fn is_public(address: IpAddr) -> bool {
         IpAddr::V6(v6) if v6.segments()[..6] == [0x64, 0xff9b, 0, 0, 0, 0] => IpAddr::V4((v6.to_bits() as u32).into()),
         other => other,
     };
-    !RESERVED.iter().any(|range| range.parse::<IpNet>().is_ok_and(|range| range.contains(&address)))
+    !RESERVED_RANGES.iter().any(|range| range.parse::<IpNet>().is_ok_and(|range| range.contains(&address)))
 }

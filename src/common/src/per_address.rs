@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::rate::{Bucket, Rate};
 
 /// The table size that triggers the first cleanup.
-const TIDY_AT: usize = 1024;
+const CLEANUP_THRESHOLD: usize = 1024;
 
 /// The limit that refuses a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,12 +25,12 @@ pub enum Refusal {
 #[derive(Debug)]
 pub struct PerAddress {
     rate: Rate,
-    addresses: HashMap<IpAddr, Address>,
-    tidy_at: usize,
+    addresses: HashMap<IpAddr, AddressState>,
+    cleanup_threshold: usize,
 }
 
 #[derive(Debug)]
-struct Address {
+struct AddressState {
     connections: u32,
     bucket: Bucket,
 }
@@ -38,7 +38,7 @@ struct Address {
 impl PerAddress {
     /// An empty table, in which each address may open connections at `rate`.
     pub fn new(rate: Rate) -> Self {
-        Self { rate, addresses: HashMap::new(), tidy_at: TIDY_AT }
+        Self { rate, addresses: HashMap::new(), cleanup_threshold: CLEANUP_THRESHOLD }
     }
 
     /// Counts a new connection until [`PerAddress::release`]. Returns how long the connection must wait to keep to the rate.
@@ -94,13 +94,13 @@ impl PerAddress {
         self.addresses.iter().map(|(network, address)| (*network, address.connections))
     }
 
-    fn address(&mut self, network: IpAddr, now: Instant) -> &mut Address {
+    fn address(&mut self, network: IpAddr, now: Instant) -> &mut AddressState {
         let rate = self.rate;
-        if self.addresses.len() >= self.tidy_at {
+        if self.addresses.len() >= self.cleanup_threshold {
             self.addresses.retain(|_, address| address.connections > 0 || !address.bucket.is_full(rate, now));
-            self.tidy_at = (self.addresses.len() * 2).max(TIDY_AT);
+            self.cleanup_threshold = (self.addresses.len() * 2).max(CLEANUP_THRESHOLD);
         }
-        self.addresses.entry(network).or_insert_with(|| Address { connections: 0, bucket: Bucket::new(rate, now) })
+        self.addresses.entry(network).or_insert_with(|| AddressState { connections: 0, bucket: Bucket::new(rate, now) })
     }
 }
 
@@ -124,6 +124,6 @@ mod tests {
             table.admit(network, 1, Duration::ZERO, now).unwrap();
             table.release(network);
         }
-        assert!(table.addresses.len() <= 4 * TIDY_AT);
+        assert!(table.addresses.len() <= 4 * CLEANUP_THRESHOLD);
     }
 }

@@ -36,12 +36,12 @@ pub struct Pool<P>(Arc<Inner<P>>);
 #[derive(Debug)]
 struct Inner<P> {
     budget: Budget,
-    held: Mutex<Held<P>>,
+    usage: Mutex<Usage<P>>,
     released: Notify,
 }
 
 #[derive(Debug)]
-struct Held<P> {
+struct Usage<P> {
     total: u64,
     by_party: HashMap<P, u64>,
 }
@@ -57,8 +57,8 @@ pub struct Permit<P: Eq + Hash> {
 impl<P: Clone + Eq + Hash> Pool<P> {
     /// An unused pool.
     pub fn new(budget: Budget) -> Self {
-        let held = Mutex::new(Held { total: 0, by_party: HashMap::new() });
-        Self(Arc::new(Inner { budget, held, released: Notify::new() }))
+        let usage = Mutex::new(Usage { total: 0, by_party: HashMap::new() });
+        Self(Arc::new(Inner { budget, usage, released: Notify::new() }))
     }
 
     /// Takes `amount` for a party, if its share allows. Without a party, only the capacity counts.
@@ -83,14 +83,14 @@ impl<P: Clone + Eq + Hash> Pool<P> {
 impl<P: Clone + Eq + Hash> Permit<P> {
     /// Takes `amount` more, if the party's share allows.
     pub fn try_grow(&mut self, amount: u64) -> bool {
-        let mut held = self.pool.held.lock();
-        let own = self.party.as_ref().and_then(|party| held.by_party.get(party)).copied().unwrap_or(0);
-        if !self.pool.budget.admits(held.total, own, amount) {
+        let mut usage = self.pool.usage.lock();
+        let own = self.party.as_ref().and_then(|party| usage.by_party.get(party)).copied().unwrap_or(0);
+        if !self.pool.budget.admits(usage.total, own, amount) {
             return false;
         }
-        (held.total, self.amount) = (held.total + amount, self.amount + amount);
+        (usage.total, self.amount) = (usage.total + amount, self.amount + amount);
         if let Some(party) = self.party.clone().filter(|_| amount > 0) {
-            held.by_party.insert(party, own + amount);
+            usage.by_party.insert(party, own + amount);
         }
         true
     }
@@ -101,14 +101,14 @@ impl<P: Eq + Hash> Drop for Permit<P> {
         if self.amount == 0 {
             return;
         }
-        let mut held = self.pool.held.lock();
-        held.total -= self.amount;
-        if let Some((party, own)) = self.party.as_ref().and_then(|party| held.by_party.remove_entry(party))
+        let mut usage = self.pool.usage.lock();
+        usage.total -= self.amount;
+        if let Some((party, own)) = self.party.as_ref().and_then(|party| usage.by_party.remove_entry(party))
             && own > self.amount
         {
-            held.by_party.insert(party, own - self.amount);
+            usage.by_party.insert(party, own - self.amount);
         }
-        drop(held);
+        drop(usage);
         self.pool.released.notify_waiters();
     }
 }
@@ -127,7 +127,7 @@ mod tests {
         assert_eq!(permits.each_ref().map(Vec::len), [32, 16, 8, 4]);
         assert!(pool.try_take(None, 4).is_some() && pool.try_take(Some('e'), 5).is_none());
         drop(permits);
-        assert!(pool.0.held.lock().by_party.is_empty());
+        assert!(pool.0.usage.lock().by_party.is_empty());
         assert_eq!(take_all('a').len(), 32);
     }
 

@@ -17,22 +17,22 @@ pub struct Rate {
 /// zero.
 #[derive(Debug)]
 pub struct Bucket {
-    level: f64,
-    at: Instant,
+    tokens: f64,
+    refilled_at: Instant,
 }
 
 impl Bucket {
     /// A full bucket.
     #[inline]
     pub fn new(rate: Rate, now: Instant) -> Self {
-        Self { level: rate.burst, at: now }
+        Self { tokens: rate.burst, refilled_at: now }
     }
 
     /// Takes `amount` tokens and returns the time until the bucket is out of debt.
     #[inline]
     pub fn take(&mut self, rate: Rate, amount: f64, now: Instant) -> Duration {
         let wait = self.wait_for(rate, amount, now);
-        self.level -= amount;
+        self.tokens -= amount;
         wait
     }
 
@@ -40,7 +40,7 @@ impl Bucket {
     #[inline]
     pub fn wait_for(&mut self, rate: Rate, amount: f64, now: Instant) -> Duration {
         self.refill(rate, now);
-        let debt = amount - self.level;
+        let debt = amount - self.tokens;
         if debt <= 0.0 { Duration::ZERO } else { Duration::from_secs_f64(debt / rate.per_second.max(1e-3)) }
     }
 
@@ -48,25 +48,25 @@ impl Bucket {
     #[inline]
     pub fn try_take(&mut self, rate: Rate, now: Instant) -> bool {
         self.refill(rate, now);
-        let there = self.level >= 1.0;
-        if there {
-            self.level -= 1.0;
+        let is_available = self.tokens >= 1.0;
+        if is_available {
+            self.tokens -= 1.0;
         }
-        there
+        is_available
     }
 
     /// Whether the bucket has refilled completely.
     #[inline]
     pub fn is_full(&mut self, rate: Rate, now: Instant) -> bool {
         self.refill(rate, now);
-        self.level >= rate.burst
+        self.tokens >= rate.burst
     }
 
     #[inline]
     fn refill(&mut self, rate: Rate, now: Instant) {
-        let elapsed = now.saturating_duration_since(self.at).as_secs_f64();
-        self.level = (self.level + elapsed * rate.per_second).min(rate.burst);
-        self.at = now;
+        let elapsed = now.saturating_duration_since(self.refilled_at).as_secs_f64();
+        self.tokens = (self.tokens + elapsed * rate.per_second).min(rate.burst);
+        self.refilled_at = now;
     }
 }
 

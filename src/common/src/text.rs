@@ -17,7 +17,7 @@ pub fn truncated(text: &str, bytes_max: usize) -> &str {
 
 /// Whether a terminal or a line parser would interpret a character instead of displaying it: control characters, line and paragraph
 /// separators, and bidirectional controls (Unicode UAX #9).
-pub fn is_obeyed(character: char) -> bool {
+pub fn is_terminal_control(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
@@ -38,7 +38,7 @@ pub fn escape_as_json(text: &str) -> String {
 fn escape_with(text: &str, replacement: impl Fn(char) -> String) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
-        if is_obeyed(character) { escaped.push_str(&replacement(character)) } else { escaped.push(character) }
+        if is_terminal_control(character) { escaped.push_str(&replacement(character)) } else { escaped.push(character) }
     }
     escaped
 }

@@ -7,7 +7,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
 
-static SYSTEM: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
+static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     Arc::new(roots)
@@ -18,7 +18,7 @@ static SYSTEM: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
 /// # Errors
 /// The file is unreadable, or has no usable certificate.
 pub fn client_config(ca: Option<&Path>) -> Result<ClientConfig, String> {
-    let roots = ca.map_or_else(|| Ok(SYSTEM.clone()), load)?;
+    let roots = ca.map_or_else(|| Ok(SYSTEM_ROOTS.clone()), load_roots)?;
     let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
     Ok(builder
         .with_safe_default_protocol_versions()
@@ -27,7 +27,7 @@ pub fn client_config(ca: Option<&Path>) -> Result<ClientConfig, String> {
         .with_no_client_auth())
 }
 
-fn load(path: &Path) -> Result<Arc<RootCertStore>, String> {
+fn load_roots(path: &Path) -> Result<Arc<RootCertStore>, String> {
     let (bytes, mut roots) =
         (std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?, RootCertStore::empty());
     roots.add_parsable_certificates(

@@ -219,8 +219,8 @@ impl Metrics {
     pub(crate) fn limit(&self, limit: LimitLabel) {
         self.limits.get_or_create(&ByLimit { limit }).inc();
         match limit {
-            LimitLabel::Outgoing => CLIENT_OUTPUT.overflowed(),
-            LimitLabel::Logins => LOGIN.overflowed(),
+            LimitLabel::Outgoing => CLIENT_OUTPUT.record_overflow(),
+            LimitLabel::Logins => LOGIN.record_overflow(),
             _ => {}
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
-use vesta_telemetry::Level;
+use vesta_telemetry::QueueLevel;
 use vesta_wire::attach::EndReason;
 use vesta_xmpp::StreamError;
 use vesta_xmpp::stream_error::StreamCondition;
@@ -24,12 +24,12 @@ pub(crate) async fn run(shared: Arc<Shared>, config: LivenessConfig, stop: Cance
 }
 
 fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
-    let (mut all, mut windows, mut outputs) = (Waiting::default(), Level::default(), Level::default());
+    let (mut all, mut windows, mut outputs) = (Waiting::default(), QueueLevel::default(), QueueLevel::default());
     shared.uplink.for_each_session(|session| {
         let waiting = session.waiting();
-        windows = windows.and(Level::of(waiting.unaccepted, window::STANZAS_MAX));
-        let bytes = Level { items: 0, ..Level::of(waiting.outgoing_bytes, shared.limits.outgoing_bytes) };
-        outputs = outputs.and(Level::of(waiting.outgoing_stanzas, shared.limits.outgoing_stanzas)).and(bytes);
+        windows = windows.merge(QueueLevel::of(waiting.unaccepted, window::STANZAS_MAX));
+        let bytes = QueueLevel { items: 0, ..QueueLevel::of(waiting.outgoing_bytes, shared.limits.outgoing_bytes) };
+        outputs = outputs.merge(QueueLevel::of(waiting.outgoing_stanzas, shared.limits.outgoing_stanzas)).merge(bytes);
         all.unaccepted += waiting.unaccepted;
         all.outgoing_bytes += waiting.outgoing_bytes;
         all.detached += waiting.detached;

@@ -81,19 +81,19 @@ impl Router {
     fn group_status<M: Machine>(group: &Group<M>, shard: Option<ShardId>, sessions: Option<u64>) -> GroupStatus {
         let status = group.status();
         let (leader, term, voters) = (status.leader, status.term, status.voters);
-        GroupStatus { shard, leader, term, voters, sessions, next: Vec::new() }
+        GroupStatus { shard, leader, term, voters, sessions, next_voters: Vec::new() }
     }
 
     fn shard_status(&self, shard: ShardId, placement: &Placement) -> GroupStatus {
-        let next = placement.next.clone();
+        let next_voters = placement.next.clone();
         if let Some(group) = self.group(shard) {
             let sessions = group.read(|machine| machine.0.len() as u64);
-            return GroupStatus { next, ..Self::group_status(&group, Some(shard), Some(sessions)) };
+            return GroupStatus { next_voters, ..Self::group_status(&group, Some(shard), Some(sessions)) };
         }
         let Leader { node, term, .. } = self.leader(shard);
         let term = Term(term.0 - term_of(placement.generation, 0).0.min(term.0));
         let voters = placement.voters.clone();
-        GroupStatus { shard: Some(shard), leader: node, term, voters, sessions: None, next }
+        GroupStatus { shard: Some(shard), leader: node, term, voters, sessions: None, next_voters }
     }
 
     /// Whether another router is reachable from this one, and why it is not ready.
@@ -188,7 +188,7 @@ impl Administration for RouterAdministration {
                 name: info.name.to_string(),
                 address: info.address.to_string(),
                 reachable,
-                leaves: !state.stays(info.node),
+                is_leaving: !state.stays(info.node),
                 zone: zone.to_string(),
                 problem,
             }
@@ -204,20 +204,20 @@ impl Administration for RouterAdministration {
             routers,
             managers: router.manager_status(),
             groups,
-            database: DatabaseStatus { reachable: router.store.ping().await.is_ok(), note: (self.database_note)() },
-            unsettled: meta::plan::unsettled(&situation),
-            size: state.size(),
-            level: state.level(),
+            database: DatabaseStatus { reachable: router.store.ping().await.is_ok(), description: (self.database_note)() },
+            unsettled_shards: meta::plan::unsettled(&situation),
+            max_routers: state.size(),
+            feature_level: state.level(),
         })
     }
 
     #[instrument(name = "administration", skip_all, fields(rpc.method = "order"))]
-    async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
         let (router, deadline) = (&self.router, clock::instant() + LEADER_TIMEOUT);
         loop {
             let leader = router.meta().and_then(|meta| meta.status().leader).filter(|node| *node != router.node());
             let outcome = match leader.and_then(|node| router.router(node)) {
-                Some(leader) => router.dialers.cluster.order(&leader.address, command.clone()).await,
+                Some(leader) => router.dialers.cluster.run_cluster_command(&leader.address, command.clone()).await,
                 None => Ok(router.order_here(command.clone()).await),
             };
             match outcome {
@@ -246,7 +246,7 @@ impl ClusterAcceptor for Acceptor {
         self.0.admit(request).await
     }
 
-    async fn tell(&self, leaders: Vec<Leader>) -> Vec<Leader> {
+    async fn exchange_leaders(&self, leaders: Vec<Leader>) -> Vec<Leader> {
         leaders.into_iter().for_each(|leader| self.0.learn_leader(leader));
         cluster::leaders::own_leaders(&self.0)
     }
@@ -259,7 +259,7 @@ impl ClusterAcceptor for Acceptor {
         self.0.accept_hand_over(sessions)
     }
 
-    async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
         self.0.order_here(command).await
     }
 

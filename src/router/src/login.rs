@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use vesta_engine::login::Verification;
-use vesta_telemetry::{Level, Span, Trace, Value};
+use vesta_telemetry::{QueueLevel, Span, Trace, Value};
 use vesta_wire::attach::{RequestId, ToManager};
 use vesta_xmpp::sasl::login::{Attempt, Verdict};
 use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
@@ -26,7 +26,7 @@ impl Router {
     ) {
         let Ok(asked) = self.asked.clone().try_acquire_owned() else {
             self.metrics.authentication("overloaded");
-            queues::AUTHENTICATION.overflowed();
+            queues::AUTHENTICATION.record_overflow();
             let answer = Answer::Denied(SaslCondition::TemporaryAuthFailure);
             return manager.send(ToManager::Answered { request, answer, generation: None });
         };
@@ -53,8 +53,8 @@ impl Router {
     }
 
     /// The fill level of the queue of SASL steps, counting those that wait and those in progress.
-    pub fn authentication_level(&self) -> Level {
-        Level::of(ASKED_MAX - self.asked.available_permits(), ASKED_MAX)
+    pub fn authentication_level(&self) -> QueueLevel {
+        QueueLevel::of(ASKED_MAX - self.asked.available_permits(), ASKED_MAX)
     }
 
     /// Verifies a login attempt, then queues the admission step on the account's queue. Identity providers limit their own concurrency.
@@ -67,7 +67,7 @@ impl Router {
         trace: Trace,
     ) {
         let Ok(permit) = self.asked.clone().try_acquire_owned() else {
-            queues::AUTHENTICATION.overflowed();
+            queues::AUTHENTICATION.record_overflow();
             return self.send_verdict(&manager, request, UNAVAILABLE, None);
         };
         let (router, span) = (self.clone(), Span::child_of(trace));

@@ -147,7 +147,7 @@ impl Router {
         Identity {
             name: self.config.name.clone(),
             member,
-            stops: self.standing.stops.load(Ordering::Relaxed),
+            is_stopping: self.standing.stops.load(Ordering::Relaxed),
             problem: self.problem(),
         }
     }

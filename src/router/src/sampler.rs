@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use vesta_engine::DomainKind;
-use vesta_telemetry::Level;
+use vesta_telemetry::QueueLevel;
 use vesta_wire::{NodeId, ShardId};
 
 use crate::metrics::queues;
@@ -50,7 +50,7 @@ fn sample_queues(router: &Router) {
 
 fn sample_shards(router: &Router) {
     let gauges = &router.metrics.sampled;
-    let (mut leaderless, mut lag, mut proposals) = (0, router.meta().map_or(0, apply_lag), Level::default());
+    let (mut leaderless, mut lag, mut proposals) = (0, router.meta().map_or(0, apply_lag), QueueLevel::default());
     for shard in (0..router.shards()).map(ShardId) {
         let Some(group) = router.group(shard) else {
             leaderless += i64::from(router.leader(shard).node.is_none());
@@ -58,7 +58,7 @@ fn sample_shards(router: &Router) {
         };
         leaderless += i64::from(!group.leads_now() && !group.has_heard_leader_within(LEADER_SILENCE));
         lag = lag.max(apply_lag(&group));
-        proposals = proposals.and(group.proposal_level());
+        proposals = proposals.merge(group.proposal_level());
     }
     queues::RAFT_PROPOSAL.report(proposals);
     gauges.shards.set(router.shards().into());

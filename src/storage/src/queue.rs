@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use vesta_engine::{Fence, StoreError};
-use vesta_telemetry::Level;
+use vesta_telemetry::QueueLevel;
 use vesta_xmpp::BareJid;
 
 use crate::operation::{Answer, Operation};
@@ -121,7 +121,7 @@ impl Queue {
     fn put(&self, fence: Fence, account: &BareJid, operation: Operation, receiver: Receiver) {
         let reply = Reply(Some(receiver));
         let full = || {
-            crate::metrics::WRITES.overflowed();
+            crate::metrics::WRITES.record_overflow();
             Err(StoreError::Unavailable("too many writes are waiting".into()))
         };
         let Some(place) = self.room.take(size_of::<Write>() + operation.size()) else { return reply.send(full()) };
@@ -136,9 +136,9 @@ impl Queue {
     }
 
     /// The queue's fill level: the higher of its write count and the byte budget that all queues share, each relative to its limit.
-    pub(crate) fn level(&self) -> Level {
-        let bytes = Level::of(self.room.0.load(Ordering::Relaxed), WAITING_BYTES_MAX);
-        Level::of(self.waiting(), WAITING_MAX).and(Level { items: 0, ..bytes })
+    pub(crate) fn level(&self) -> QueueLevel {
+        let bytes = QueueLevel::of(self.room.0.load(Ordering::Relaxed), WAITING_BYTES_MAX);
+        QueueLevel::of(self.waiting(), WAITING_MAX).merge(QueueLevel { items: 0, ..bytes })
     }
 
     /// The number of queued writes.

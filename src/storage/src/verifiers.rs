@@ -68,8 +68,8 @@ impl Verifiers {
         (Self(sender), Gatherer { reader, asked, stop })
     }
 
-    pub(crate) fn level(&self) -> vesta_telemetry::Level {
-        vesta_telemetry::Level::of(WAITING_MAX - self.0.capacity(), WAITING_MAX)
+    pub(crate) fn level(&self) -> vesta_telemetry::QueueLevel {
+        vesta_telemetry::QueueLevel::of(WAITING_MAX - self.0.capacity(), WAITING_MAX)
     }
 
     /// The verifier of an account for a hash function, if it has one.
@@ -77,7 +77,7 @@ impl Verifiers {
         let (reply, answer) = oneshot::channel();
         self.0.try_send(Asked { account: account.clone(), hash, reply }).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => {
-                crate::metrics::LOGIN_READS.overflowed();
+                crate::metrics::LOGIN_READS.record_overflow();
                 StoreError::Unavailable("too many reads are waiting".into())
             }
             mpsc::error::TrySendError::Closed(_) => StoreError::Unavailable("the store is closed".into()),

@@ -9,9 +9,9 @@ use prometheus_client::metrics::{MetricType, TypedMetric};
 
 use crate::{Trace, now, tracer};
 
-const SECONDS: [f64; 16] =
+const DURATION_BUCKETS: [f64; 16] =
     [0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0];
-const COUNTS: [f64; 10] = [1.0, 2.0, 5.0, 10.0, 25.0, 100.0, 250.0, 1_000.0, 2_500.0, 10_000.0];
+const COUNT_BUCKETS: [f64; 10] = [1.0, 2.0, 5.0, 10.0, 25.0, 100.0, 250.0, 1_000.0, 2_500.0, 10_000.0];
 
 /// A histogram, by default of durations in seconds. Clones share its buckets.
 #[derive(Clone, Debug)]
@@ -19,14 +19,14 @@ pub struct Histogram(HistogramWithExemplars<[(&'static str, String); 1]>);
 
 impl Default for Histogram {
     fn default() -> Self {
-        Self(HistogramWithExemplars::new(SECONDS.into_iter()))
+        Self(HistogramWithExemplars::new(DURATION_BUCKETS.into_iter()))
     }
 }
 
 impl Histogram {
     /// A histogram of counts, such as the recipients of a stanza.
     pub fn of_counts() -> Self {
-        Self(HistogramWithExemplars::new(COUNTS.into_iter()))
+        Self(HistogramWithExemplars::new(COUNT_BUCKETS.into_iter()))
     }
 
     /// Records a count.

@@ -24,28 +24,28 @@ pub struct Queue {
 
 /// A sample of all queues of one kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Level {
+pub struct QueueLevel {
     /// The items in all of them.
     pub items: usize,
     /// The utilization of the fullest queue, from 0 to 1.
     pub utilization: f64,
 }
 
-impl Level {
+impl QueueLevel {
     /// One queue that holds `items` of at most `limit`.
     pub fn of(items: usize, limit: usize) -> Self {
         Self { items, utilization: items as f64 / limit.max(1) as f64 }
     }
 
     /// Combines two samples: adds their items, and keeps the higher utilization.
-    pub fn and(self, other: Self) -> Self {
+    pub fn merge(self, other: Self) -> Self {
         Self { items: self.items + other.items, utilization: self.utilization.max(other.utilization) }
     }
 }
 
-impl FromIterator<Level> for Level {
-    fn from_iter<I: IntoIterator<Item = Level>>(levels: I) -> Self {
-        levels.into_iter().fold(Self::default(), Self::and)
+impl FromIterator<QueueLevel> for QueueLevel {
+    fn from_iter<I: IntoIterator<Item = QueueLevel>>(levels: I) -> Self {
+        levels.into_iter().fold(Self::default(), Self::merge)
     }
 }
 
@@ -66,13 +66,13 @@ impl Queue {
     }
 
     /// Publishes a sample.
-    pub fn report(&self, level: Level) {
+    pub fn report(&self, level: QueueLevel) {
         self.items.store(level.items as u64, Ordering::Relaxed);
         self.utilization.store(level.utilization.to_bits(), Ordering::Relaxed);
     }
 
     /// Counts an item that was refused or dropped because the queue was full.
-    pub fn overflowed(&self) {
+    pub fn record_overflow(&self) {
         self.dropped.fetch_add(1, Ordering::Relaxed);
     }
 }
@@ -115,8 +115,8 @@ mod tests {
     #[test]
     fn items_are_summed_and_utilization_is_that_of_the_fullest_queue() {
         static OUTBOX: Queue = Queue::new("outbox", "");
-        OUTBOX.report([Level::of(1, 100), Level::of(50, 100), Level::of(4, 100)].into_iter().collect());
-        OUTBOX.overflowed();
+        OUTBOX.report([QueueLevel::of(1, 100), QueueLevel::of(50, 100), QueueLevel::of(4, 100)].into_iter().collect());
+        OUTBOX.record_overflow();
         let (mut registry, mut text) = (Registry::default(), String::new());
         registry.register_collector(Box::new(Queues(vec![&OUTBOX])));
         prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();

@@ -43,7 +43,7 @@ impl Trace {
     }
 
     /// Samples the trace if an operator is tracing this account, given as a bare JID.
-    pub fn involving(self, account: &str) -> Self {
+    pub fn sample_if_traced(self, account: &str) -> Self {
         match self.is_some() && tracer().is_some_and(|tracer| tracer.is_traced(account, self.start)) {
             true => Self { sampling: Sampling::OnDemand, ..self },
             false => self,

@@ -23,7 +23,7 @@ pub struct TracerConfig {
     /// The fraction of traces that are sampled.
     pub ratio: f64,
     /// The age from which a trace counts as slow.
-    pub slow: Duration,
+    pub slow_threshold: Duration,
     /// The limit on each of: sampled traces, on-demand traces, spans of slow traces, and failed spans.
     pub per_second: u32,
 }
@@ -33,14 +33,14 @@ pub struct Tracer {
     config: TracerConfig,
     /// A trace whose random half is at most this is sampled.
     threshold: u64,
-    sampled: RateLimit,
-    on_demand: RateLimit,
-    slow: RateLimit,
-    failed: RateLimit,
+    sampled_limit: RateLimit,
+    on_demand_limit: RateLimit,
+    slow_limit: RateLimit,
+    failed_limit: RateLimit,
     /// The traced accounts, each with its expiry.
-    accounts: RwLock<Vec<(String, u64)>>,
+    traced_accounts: RwLock<Vec<(String, u64)>>,
     /// The latest expiry in `traced_accounts`. It avoids taking the lock while no account is traced.
-    accounts_until: AtomicU64,
+    latest_expiry: AtomicU64,
     export: Box<dyn Fn(FinishedSpan) + Send + Sync>,
 }
 
@@ -62,12 +62,12 @@ impl Tracer {
         Self {
             config,
             threshold: (config.ratio * u64::MAX as f64) as u64,
-            sampled: RateLimit::default(),
-            on_demand: RateLimit::default(),
-            slow: RateLimit::default(),
-            failed: RateLimit::default(),
-            accounts: RwLock::default(),
-            accounts_until: AtomicU64::new(0),
+            sampled_limit: RateLimit::default(),
+            on_demand_limit: RateLimit::default(),
+            slow_limit: RateLimit::default(),
+            failed_limit: RateLimit::default(),
+            traced_accounts: RwLock::default(),
+            latest_expiry: AtomicU64::new(0),
             export: Box::new(export),
         }
     }
@@ -78,30 +78,30 @@ impl Tracer {
     }
 
     pub(crate) fn sample(&self, random: u64, now: u64) -> Sampling {
-        match random <= self.threshold && self.sampled.admit(now, self.config.per_second) {
+        match random <= self.threshold && self.sampled_limit.admit(now, self.config.per_second) {
             true => Sampling::Ratio,
             false => Sampling::No,
         }
     }
 
     fn trace_until(&self, account: &str, until: u64) {
-        let mut accounts = self.accounts.write();
+        let mut accounts = self.traced_accounts.write();
         accounts.retain(|(other, _)| other != account);
         accounts.push((account.to_owned(), until));
         accounts.sort_by_key(|(_, until)| std::cmp::Reverse(*until));
         accounts.truncate(TRACED_ACCOUNTS_MAX);
-        self.accounts_until.store(accounts[0].1, Ordering::Relaxed);
+        self.latest_expiry.store(accounts[0].1, Ordering::Relaxed);
     }
 
     pub(crate) fn is_traced(&self, account: &str, now: u64) -> bool {
-        now < self.accounts_until.load(Ordering::Relaxed)
-            && self.accounts.read().iter().any(|(traced, until)| traced == account && now < *until)
-            && self.on_demand.admit(now, self.config.per_second)
+        now < self.latest_expiry.load(Ordering::Relaxed)
+            && self.traced_accounts.read().iter().any(|(traced, until)| traced == account && now < *until)
+            && self.on_demand_limit.admit(now, self.config.per_second)
     }
 
     /// Whether a trace of this age is exported.
     pub(crate) fn is_exemplar(&self, trace: Trace, age: Duration) -> bool {
-        trace.sampling != Sampling::No || age >= self.config.slow && self.slow.has_room(now(), self.config.per_second)
+        trace.sampling != Sampling::No || age >= self.config.slow_threshold && self.slow_limit.has_capacity(now(), self.config.per_second)
     }
 
     pub(crate) fn finish(
@@ -111,13 +111,13 @@ impl Tracer {
         (name, error): (&'static str, Option<&'static str>),
         attributes: &[(&'static str, Value)],
     ) {
-        let TracerConfig { slow, per_second, .. } = self.config;
-        let is_slow = u128::from(end.saturating_sub(trace.start)) >= slow.as_micros();
+        let TracerConfig { slow_threshold, per_second, .. } = self.config;
+        let is_slow = u128::from(end.saturating_sub(trace.start)) >= slow_threshold.as_micros();
         let reason = match trace.sampling {
             Sampling::Ratio => "ratio",
             Sampling::OnDemand => "on_demand",
-            Sampling::No if is_slow && self.slow.admit(end, per_second) => "slow",
-            Sampling::No if error.is_some() && self.failed.admit(end, per_second) => {
+            Sampling::No if is_slow && self.slow_limit.admit(end, per_second) => "slow",
+            Sampling::No if error.is_some() && self.failed_limit.admit(end, per_second) => {
                 // Attach the span to the root. The spans in between do not see the failure and are not exported, but the root is.
                 parent = parent.map(|_| 0);
                 "failed"
@@ -152,7 +152,7 @@ impl RateLimit {
         self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |state| Self::next(state, now, limit)).is_ok()
     }
 
-    fn has_room(&self, now: u64, limit: u32) -> bool {
+    fn has_capacity(&self, now: u64, limit: u32) -> bool {
         Self::next(self.0.load(Ordering::Relaxed), now, limit).is_some()
     }
 }
@@ -169,16 +169,16 @@ mod tests {
     const TRACE: Trace = Trace { start: START, random: 77, span: 5, sampling: Sampling::No };
     const CHILD: Span = Span { trace: TRACE, parent: Some(3), start: START };
 
-    fn recording(ratio: f64) -> (Tracer, Arc<Mutex<Vec<FinishedSpan>>>) {
+    fn recording_tracer(ratio: f64) -> (Tracer, Arc<Mutex<Vec<FinishedSpan>>>) {
         let spans = Arc::new(Mutex::new(Vec::new()));
-        let (config, exported) = (TracerConfig { ratio, slow: Duration::from_secs(1), per_second: 3 }, spans.clone());
+        let (config, exported) = (TracerConfig { ratio, slow_threshold: Duration::from_secs(1), per_second: 3 }, spans.clone());
         (Tracer::new(config, move |span| exported.lock().push(span)), spans)
     }
 
     #[test]
     fn ratio_and_rate_limit_decide_which_traces_are_sampled() {
-        assert_eq!(recording(0.0).0.sample(1, START), Sampling::No);
-        let (tracer, _) = recording(0.25);
+        assert_eq!(recording_tracer(0.0).0.sample(1, START), Sampling::No);
+        let (tracer, _) = recording_tracer(0.25);
         assert_eq!(tracer.sample(u64::MAX / 3, START), Sampling::No);
         let sampled = |now| (0..10).filter(|_| tracer.sample(u64::MAX / 5, now) == Sampling::Ratio).count();
         assert_eq!([sampled(START), sampled(START + 1), sampled(START + SECOND)], [3, 0, 3]);
@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn unsampled_span_is_exported_only_if_slow_or_failed() {
-        let (tracer, spans) = recording(0.0);
+        let (tracer, spans) = recording_tracer(0.0);
         tracer.finish(CHILD, START + SECOND - 1, ("fast", None), &[]);
         tracer.finish(CHILD, START + SECOND, ("slow", None), &[]);
         tracer.finish(CHILD, START + 1, ("failed", Some("gone")), &[]);
@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn flood_of_failures_is_limited_and_leaves_room_for_slow_spans() {
-        let (tracer, spans) = recording(0.0);
+        let (tracer, spans) = recording_tracer(0.0);
         let recent = Span { trace: Trace { start: START + SECOND, ..TRACE }, ..CHILD };
         (0..100).for_each(|_| tracer.finish(recent, START + SECOND, ("failed", Some("gone")), &[]));
         tracer.finish(CHILD, START + SECOND, ("slow", None), &[]);
@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn account_is_traced_until_its_time_ends_or_others_displace_it() {
-        let (tracer, _) = recording(0.0);
+        let (tracer, _) = recording_tracer(0.0);
         tracer.trace_until("romeo@example.com", START + 10);
         assert!(tracer.is_traced("romeo@example.com", START));
         assert!(!tracer.is_traced("juliet@example.com", START) && !tracer.is_traced("romeo@example.com", START + 10));

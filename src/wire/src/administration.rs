@@ -152,17 +152,17 @@ pub struct ClusterStatus {
     /// The database's status as the answering node sees it.
     pub database: DatabaseStatus,
     /// The number of shards with a replica move or leadership transfer pending or in progress. 0 means that rebalancing is complete.
-    pub unsettled: u32,
+    pub unsettled_shards: u32,
     /// The maximum number of routers, if one is set.
-    pub size: Option<u32>,
+    pub max_routers: Option<u32>,
     /// The feature level: the protocol version that all routers support.
-    pub level: u32,
+    pub feature_level: u32,
 }
 
 impl ClusterStatus {
     /// Whether every router is ready and not leaving, and every shard has its final replicas and leader.
     pub fn is_settled(&self) -> bool {
-        self.unsettled == 0 && self.routers.iter().all(|router| router.problem.is_none() && !router.leaves)
+        self.unsettled_shards == 0 && self.routers.iter().all(|router| router.problem.is_none() && !router.is_leaving)
     }
 }
 
@@ -178,7 +178,7 @@ pub struct RouterStatus {
     /// Whether the answering node reaches it.
     pub reachable: bool,
     /// Whether the router is leaving because it is decommissioned, surplus, or replaced by another of the same name.
-    pub leaves: bool,
+    pub is_leaving: bool,
     /// The router's zone, or empty if it reports none.
     pub zone: String,
     /// Why the router is unreachable or not ready, if it is.
@@ -208,7 +208,7 @@ pub struct GroupStatus {
     /// How many sessions the group holds; `None` where the answering node has no replica.
     pub sessions: Option<u64>,
     /// The voters after the pending membership change. Empty if none is pending.
-    pub next: Vec<NodeId>,
+    pub next_voters: Vec<NodeId>,
 }
 
 /// The database in [`ClusterStatus`].
@@ -217,7 +217,7 @@ pub struct DatabaseStatus {
     /// Whether the database is reachable.
     pub reachable: bool,
     /// A description of the database and its durability guarantees.
-    pub note: String,
+    pub description: String,
 }
 
 /// The administration interface that every router offers.
@@ -237,7 +237,7 @@ pub trait Administration: Send + Sync + 'static {
     /// Reports the cluster's status.
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError>;
     /// Runs a cluster command on the leader of `meta`.
-    async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError>;
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError>;
 
     /// Runs a command from the admin command registry. Request and response are JSON.
     async fn call(&self, _request: Bytes) -> Result<Bytes, AdministrationError> {

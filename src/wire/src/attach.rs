@@ -34,7 +34,7 @@ use vesta_xmpp::sasl::login::{Attempt, Verdict};
 use vesta_xmpp::sasl::{Answer, Question};
 use vesta_xmpp::{BareJid, Envelope, FullJid, StanzaError, StreamError};
 
-use crate::heard::{Entries, Heard};
+use crate::high_water::{ReceivedMessages, HighWaterMarks};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
 
 /// The version of the protocol between nodes and of the Raft log format. A node omits whatever a peer's older version does not support.
@@ -47,7 +47,7 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots; managers relay requests, call services and hold peers' streams; logins with any credential |
 pub const VERSION: u32 = 6;
 /// The oldest supported version, which is that of the previous release. Nodes with an older version are refused.
-pub const OLDEST: u32 = 5;
+pub const OLDEST_VERSION: u32 = 5;
 
 /// The first version with [`ToRouter::Relay`].
 pub const RELAY_VERSION: u32 = 6;
@@ -166,9 +166,9 @@ pub enum ToRouter {
         /// The last inbound frame that may have been sent to a leader. Frames after `accepted` may be partly processed.
         sent: Sequence,
         /// The messages that the manager has received for the session, for deduplication.
-        entries: Entries,
+        received_messages: ReceivedMessages,
         /// The high-water mark of the received stanzas for each room that the session is in.
-        heard: Heard,
+        high_water_marks: HighWaterMarks,
     },
     /// Confirms every [`ToManager::Deliver`] up to this receipt. The stanzas that must be retained are now held by two nodes.
     Taken {
@@ -207,7 +207,7 @@ pub enum ToRouter {
         /// The client's state.
         state: ClientState,
         /// Whether the client was already in this state. A leader that did not know the state lacks the previous leader's CSI buffer.
-        since_before: bool,
+        is_repeated: bool,
     },
     /// An event from a session's client.
     Inbound {
@@ -514,9 +514,9 @@ pub struct ResumedSession {
     /// The last delivery before stanza counting starts.
     pub sent_before: Sequence,
     /// The messages that have reached the client, for deduplication.
-    pub entries: Entries,
+    pub received_messages: ReceivedMessages,
     /// The high-water mark of the delivered messages for each room that the session is in.
-    pub heard: Heard,
+    pub high_water_marks: HighWaterMarks,
 }
 
 /// The result of announcing a session.
@@ -529,7 +529,7 @@ pub enum Announced {
         /// The last inbound frame that has been processed.
         accepted: Sequence,
         /// Whether the router lacks the session's unacked stanzas, in which case the manager restores them.
-        lacks: bool,
+        needs_restore: bool,
     },
     /// The shard does not know the session, or knows a newer epoch. The manager must close the stream.
     Unknown,

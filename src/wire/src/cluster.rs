@@ -21,7 +21,7 @@ pub struct Identity {
     /// The router's cluster and its Raft node id there. `None` while its disk is empty.
     pub member: Option<(ClusterId, NodeId)>,
     /// Whether the router is shutting down, and so should not be given any leadership.
-    pub stops: bool,
+    pub is_stopping: bool,
     /// Why the router is not ready, if it is not.
     pub problem: Option<String>,
 }
@@ -34,7 +34,7 @@ pub struct AdmitRequest {
     /// The address at which other routers reach this one.
     pub address: String,
     /// A random id, chosen once per empty disk, so that a repeated request is recognised.
-    pub disk: u64,
+    pub disk_id: u64,
     /// The join token from the cluster's database, which proves that the router uses that database.
     pub token: Secret,
     /// The router's zone, for replica placement. Empty if it has none.
@@ -56,13 +56,13 @@ pub enum Admission {
         node: NodeId,
     },
     /// The receiver does not lead `meta`, so ask the leader at this address. `None` if the leader is unknown: retry later.
-    Elsewhere(Option<String>),
+    Redirect(Option<String>),
     /// Refused, for this reason.
     Refused(String),
     /// The request's Raft node id was removed from the cluster, so the data on the router's disk is obsolete.
-    LetGo,
+    Removed,
     /// Temporarily refused for this reason. Retry later.
-    Later(String),
+    RetryLater(String),
 }
 
 /// A shard's target voters and leader.
@@ -110,7 +110,7 @@ pub trait ClusterDialer: Send + Sync + 'static {
     /// Asks the router at `address` to admit the caller to the cluster.
     async fn admit(&self, address: &str, request: AdmitRequest) -> Result<Admission, LinkError>;
     /// Sends the shards that the caller leads, and returns those that the other router leads.
-    async fn tell(&self, address: &str, leaders: Vec<Leader>) -> Result<Vec<Leader>, LinkError>;
+    async fn exchange_leaders(&self, address: &str, leaders: Vec<Leader>) -> Result<Vec<Leader>, LinkError>;
     /// Asks a shard's leader to change the voters or transfer leadership. Retry until it succeeds.
     async fn change_shard(
         &self,
@@ -118,7 +118,7 @@ pub trait ClusterDialer: Send + Sync + 'static {
         change: ShardChange,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError>;
     /// Forwards an administrator's cluster command to the leader of `meta`.
-    async fn order(
+    async fn run_cluster_command(
         &self,
         address: &str,
         command: ClusterCommand,
@@ -160,11 +160,11 @@ pub trait ClusterAcceptor: Send + Sync + 'static {
     /// Admits a router, if this node leads `meta`.
     async fn admit(&self, request: AdmitRequest) -> Admission;
     /// Records the shards that another router leads, and returns those that this node leads.
-    async fn tell(&self, leaders: Vec<Leader>) -> Vec<Leader>;
+    async fn exchange_leaders(&self, leaders: Vec<Leader>) -> Vec<Leader>;
     /// Changes a shard's voters or leader, if this node leads the shard.
     async fn change_shard(&self, change: ShardChange) -> Result<Outcome, AdministrationError>;
     /// Runs a cluster command, if this node leads `meta`.
-    async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError>;
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError>;
     /// Runs an account command, if this node leads the account's shard.
     async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError>;
     /// The sessions in the shards that this node leads.

@@ -17,17 +17,17 @@ const REMEDY: &str = "if that is meant, run the test with VESTA_UPDATE=1 and loo
 /// A record's meaning has changed, a record cannot be decoded, or the encoding differs from the recorded one. With `VESTA_UPDATE` set, the
 /// files are updated instead. The bytes of earlier versions are never changed.
 pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<u8>]) -> Vec<String>) {
-    let updates = std::env::var_os("VESTA_UPDATE").is_some();
+    let should_update = std::env::var_os("VESTA_UPDATE").is_some();
     let current = Path::new(folder).join(env!("CARGO_PKG_VERSION")).join(name);
-    if updates {
-        record(&current, written, &read(written));
+    if should_update {
+        write_records(&current, written, &read(written));
     }
     assert!(current.exists(), "{} is missing: {REMEDY}", current.display());
-    for file in recorded(folder, name) {
+    for file in recorded_files(folder, name) {
         let (bytes, meanings) = parse(&fs::read_to_string(&file).expect("the file is readable"));
         let now = read(&bytes);
-        if updates {
-            record(&file, &bytes, &now);
+        if should_update {
+            write_records(&file, &bytes, &now);
             continue;
         }
         for (now, before) in now.iter().zip(&meanings) {
@@ -39,7 +39,7 @@ pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<
 }
 
 /// Returns the file called `name` of each version that has one.
-fn recorded(folder: &str, name: &str) -> Vec<PathBuf> {
+fn recorded_files(folder: &str, name: &str) -> Vec<PathBuf> {
     let versions = fs::read_dir(folder).expect("the folder of formats");
     let files = versions.map(|version| version.expect("the folder can be listed").path().join(name));
     files.filter(|file| file.exists()).collect()
@@ -54,7 +54,7 @@ fn parse(text: &str) -> (Vec<Vec<u8>>, Vec<String>) {
     lines.chunks(2).map(record).unzip()
 }
 
-fn record(file: &Path, records: &[Vec<u8>], meanings: &[String]) {
+fn write_records(file: &Path, records: &[Vec<u8>], meanings: &[String]) {
     let mut text = String::new();
     for (bytes, meaning) in records.iter().zip(meanings) {
         bytes.iter().for_each(|byte| write!(text, "{byte:02x}").expect("writing to a String cannot fail"));

@@ -46,7 +46,7 @@ pub enum ToOwner {
         /// The ingress id. `None` for stanzas that the server generated.
         ingress: Option<IngressId>,
         /// Marks the shard's first frame after a refusal. All refused stanzas follow in order.
-        restarts: bool,
+        is_restart: bool,
         /// The stanza.
         stanza: Arc<Envelope>,
         /// The recipients if the stanza has no `to`: full JIDs of the shard's accounts.

@@ -81,8 +81,8 @@ mod tests {
     #[test]
     fn account_shard_is_deterministic_and_all_shards_are_used() {
         assert_eq!(shard_of("juliet@example.com", 64), shard_of("juliet@example.com", 64));
-        let spread: std::collections::HashSet<_> =
+        let used_shards: std::collections::HashSet<_> =
             (0..1000).map(|n| shard_of(&format!("user{n}@example.com"), 64)).collect();
-        assert_eq!(spread.len(), 64);
+        assert_eq!(used_shards.len(), 64);
     }
 }

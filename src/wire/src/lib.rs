@@ -26,12 +26,12 @@ mod convert;
 pub mod formats;
 pub mod forward;
 pub mod grpc;
-pub mod heard;
+pub mod high_water;
 pub mod ids;
 pub mod link;
 pub mod metrics;
 pub mod peers;
-pub mod postmarks;
+pub mod dedup_keys;
 pub mod raft;
 pub mod tls;
 

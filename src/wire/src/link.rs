@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use tokio::sync::mpsc;
-use vesta_telemetry::Level;
+use vesta_telemetry::QueueLevel;
 
 use crate::attach::{RouterInfo, ToManager, ToRouter};
 use crate::forward::{FromOwner, ToOwner};
@@ -30,8 +30,8 @@ pub type ForwardLink = Link<ToOwner, FromOwner>;
 pub type OwnerLink = Link<FromOwner, ToOwner>;
 
 /// How full one direction of a link, or any other channel, is.
-pub fn level<T>(sender: &mpsc::Sender<T>) -> Level {
-    Level::of(sender.max_capacity() - sender.capacity(), sender.max_capacity())
+pub fn fill_level<T>(sender: &mpsc::Sender<T>) -> QueueLevel {
+    QueueLevel::of(sender.max_capacity() - sender.capacity(), sender.max_capacity())
 }
 
 /// Creates both ends of an in-process link.

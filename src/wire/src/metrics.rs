@@ -6,13 +6,13 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
 
 #[derive(Default)]
-struct Sent {
+struct SentCounters {
     batches: Counter,
     frames: Counter,
     bytes: Counter,
 }
 
-static SENT: LazyLock<Sent> = LazyLock::new(Sent::default);
+static SENT: LazyLock<SentCounters> = LazyLock::new(SentCounters::default);
 
 /// Adds the counters to a registry.
 pub fn register(registry: &mut Registry) {

@@ -17,7 +17,7 @@ pub const PEERS_VERSION: u32 = 6;
 pub const PEER_SHARD: ShardId = ShardId(u32::MAX);
 
 /// Builds the ingress id of a peer's stanza. `source` identifies the stream, or is derived from the message's own id.
-pub fn ingress(source: u64, sequence: u64) -> IngressId {
+pub fn peer_ingress_id(source: u64, sequence: u64) -> IngressId {
     IngressId {
         session: SessionId { shard: PEER_SHARD, number: source },
         epoch: Epoch(0),
@@ -78,14 +78,14 @@ pub struct PeerReply {
     /// The number of this batch, or of the previous batch if this reply has no stanzas.
     pub batch: u64,
     /// Stanzas for the peer, in order.
-    pub stanzas: Vec<Queued>,
+    pub stanzas: Vec<QueuedStanza>,
     /// The requested key. Empty if the router has none for this peer.
     pub key: String,
 }
 
 /// A stanza for a peer.
 #[derive(Clone, Debug)]
-pub struct Queued {
+pub struct QueuedStanza {
     /// Identifies a message across retransmissions.
     pub id: Option<u128>,
     /// The position in the durable queue, or 0 if the stanza is not stored.

@@ -220,7 +220,7 @@ pub trait RaftDialer: Send + Sync + 'static {
 
     /// Whether a member's process has certainly exited: its machine is reachable but refuses the connection. `false` if that cannot be
     /// determined.
-    async fn has_ended(&self, _: &RouterInfo) -> bool {
+    async fn has_exited(&self, _: &RouterInfo) -> bool {
         false
     }
 }

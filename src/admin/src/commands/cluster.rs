@@ -98,11 +98,11 @@ async fn health(call: Call, _: Nothing) -> Result<Health> {
             (false, true) => "healthy",
             (false, false) => "changing",
         },
-        database: if status.database.reachable { status.database.note } else { "unavailable".into() },
+        database: if status.database.reachable { status.database.description } else { "unavailable".into() },
         version: status.version,
-        feature_level: status.level,
-        size: status.size,
-        shards_moving: status.unsettled,
+        feature_level: status.feature_level,
+        size: status.max_routers,
+        shards_moving: status.unsettled_shards,
         shards_without_leader: leaderless,
     })
 }
@@ -144,7 +144,7 @@ async fn routers(call: Call, _: Nothing) -> Result<Page<Router>> {
     let status = call.backend.cluster_status().await?;
     let routers = status.routers.iter().map(|it| Router {
         router: it.name.clone(),
-        status: match (it.reachable, it.leaves, &it.problem) {
+        status: match (it.reachable, it.is_leaving, &it.problem) {
             (false, ..) => "unreachable",
             (_, true, _) => "leaving",
             (.., Some(_)) => "not ready",
@@ -180,7 +180,7 @@ async fn shards(call: Call, paging: Paging) -> Result<Page<Shard>> {
         leader: group.leader.as_ref().map(name),
         term: group.term.0,
         replicas: group.voters.iter().map(name).collect(),
-        moving_to: group.next.iter().map(name).collect(),
+        moving_to: group.next_voters.iter().map(name).collect(),
         sessions: group.sessions,
     });
     Ok(paging.select(shards, |it| format!("{:04}", it.shard)))
@@ -250,7 +250,7 @@ struct OneRouter {
 }
 
 async fn decommission(call: Call, OneRouter { router }: OneRouter) -> Result<Done> {
-    call.backend.order(ClusterCommand::Decommission { router: router.clone() }).await?;
+    call.backend.run_cluster_command(ClusterCommand::Decommission { router: router.clone() }).await?;
     done(format!("{router} is handing over its shards."))
 }
 
@@ -261,7 +261,7 @@ struct Size {
 }
 
 async fn resize(call: Call, Size { routers }: Size) -> Result<Done> {
-    call.backend.order(ClusterCommand::Resize { size: routers }).await?;
+    call.backend.run_cluster_command(ClusterCommand::Resize { size: routers }).await?;
     done(routers.map_or_else(
         || "The cluster has no maximum size.".into(),
         |size| format!("The cluster has at most {size} routers."),

@@ -196,8 +196,8 @@ fn begin_trace(stanza: &Envelope, sender: &Jid) -> Trace {
     if !matches!(stanza.kind, StanzaType::Message(_)) || stanza.kind.is_error() {
         return Trace::NONE;
     }
-    let trace = Trace::begin().involving(sender.bare_str());
-    stanza.to.as_ref().map_or(trace, |to| trace.involving(to.bare_str()))
+    let trace = Trace::begin().sample_if_traced(sender.bare_str());
+    stanza.to.as_ref().map_or(trace, |to| trace.sample_if_traced(to.bare_str()))
 }
 
 /// Builds the error reply to a stanza that was rejected for an invalid address or attribute. Errors and results get no reply.

@@ -226,7 +226,7 @@ impl LoginQueue {
             .max();
         drop(state);
         let utilization = longest.unwrap_or_default().as_secs_f64() / self.limits.login_wait.as_secs_f64().max(0.001);
-        crate::metrics::LOGIN.report(vesta_telemetry::Level { items: waiting, utilization });
+        crate::metrics::LOGIN.report(vesta_telemetry::QueueLevel { items: waiting, utilization });
         self.metrics.logins_waiting.set(waiting as i64);
         self.metrics.logins_waiting_peak.set(peak as i64);
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use vesta_wire::forward::IngressId;
-use vesta_wire::peers::{PeerCall, ingress};
+use vesta_wire::peers::{PeerCall, peer_ingress_id};
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, Flags, Jid, StanzaType};
@@ -79,7 +79,7 @@ impl Receiver {
     pub(super) fn push(&mut self, key: Option<u64>, stanza: Envelope) {
         self.sequence += 1;
         self.bytes += stanza.weight();
-        self.waiting.push((key.map_or(ingress(self.stream, self.sequence), |key| ingress(key, 1)), Arc::new(stanza)));
+        self.waiting.push((key.map_or(peer_ingress_id(self.stream, self.sequence), |key| peer_ingress_id(key, 1)), Arc::new(stanza)));
     }
 
     /// Submits the pending stanzas to a router. The future yields the new value of `accepted`, or `None` if no router took the batch.

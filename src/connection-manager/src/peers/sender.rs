@@ -110,7 +110,7 @@ impl Sender {
 
 #[cfg(test)]
 mod tests {
-    use vesta_wire::peers::Queued;
+    use vesta_wire::peers::QueuedStanza;
     use vesta_xmpp::{BareJid, MessageType, StanzaType};
 
     use super::*;
@@ -119,7 +119,7 @@ mod tests {
     fn a_new_leaders_retransmission_is_not_written_again_and_waits_for_the_first_copy() {
         let (mut sender, mut out) = (Sender::new(Poll::default()), Vec::new());
         let terms = Terms::new(BareJid::parse("a.example@b.example").unwrap(), "certificate");
-        let queued = |position| Queued {
+        let queued = |position| QueuedStanza {
             id: None,
             position,
             stanza: Envelope::new(StanzaType::Message(MessageType::Chat)).into(),

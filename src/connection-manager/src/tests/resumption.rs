@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use vesta_wire::attach::{Announced, BoundSession, Digest, EndReason, Inbound, ResumedSession, ToManager, ToRouter};
-use vesta_wire::heard::Entries;
+use vesta_wire::high_water::ReceivedMessages;
 use vesta_wire::{Epoch, Sequence, Term};
 use vesta_xmpp::management::Refusal;
 use vesta_xmpp::stanza_error::Condition;
@@ -53,8 +53,8 @@ async fn let_go_on(router: &Router, request: vesta_wire::attach::RequestId, acce
         received_before: Sequence(1),
         delivered: Sequence(delivered),
         sent_before: Sequence(0),
-        entries: Entries::default(),
-        heard: Default::default(),
+        received_messages: ReceivedMessages::default(),
+        high_water_marks: Default::default(),
     };
     router.send(ToManager::Resumed { request, result: Ok(resumed) }).await;
 }
@@ -167,12 +167,12 @@ fn unacked_stanzas_are_restored_to_a_new_leader() {
         drop(juliet);
         is_detached(&mut router).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
-        let ToRouter::Announce { received, delivered, accepted, entries, .. } = router.next().await else {
+        let ToRouter::Announce { received, delivered, accepted, received_messages, .. } = router.next().await else {
             panic!("not announced")
         };
         assert_eq!((received, delivered, accepted), (Sequence(3), Sequence(1), Sequence(1)));
-        assert_eq!(entries, Entries::new(0, [97, 98, 99]));
-        let outcome = Announced::Continues { term: Term(2), accepted, lacks: true };
+        assert_eq!(received_messages, ReceivedMessages::new(0, [97, 98, 99]));
+        let outcome = Announced::Continues { term: Term(2), accepted, needs_restore: true };
         router.send(ToManager::Announced { session: session(7), epoch: Epoch(1), outcome }).await;
         assert_eq!(router.delivered(7).await, 1);
         let ToRouter::Restore { last, stanzas, .. } = router.next().await else { panic!("expected a Restore frame") };

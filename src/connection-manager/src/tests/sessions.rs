@@ -5,8 +5,8 @@ use std::time::Duration;
 use vesta_telemetry::Trace;
 
 use tokio::net::TcpStream;
-use vesta_wire::attach::{Announced, EndReason, Inbound, Leader, OLDEST, RouterInfo, Target, ToManager, ToRouter};
-use vesta_wire::heard::BroadcastEntry;
+use vesta_wire::attach::{Announced, EndReason, Inbound, Leader, OLDEST_VERSION, RouterInfo, Target, ToManager, ToRouter};
+use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Epoch, NodeId, Sequence, Term};
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::{Envelope, Jid, MessageType, DedupKey, StanzaType};
@@ -50,7 +50,7 @@ async fn answer(router: &Router, outcome: Announced) {
 }
 
 fn continues(term: u64, accepted: u64) -> Announced {
-    Announced::Continues { term: Term(term), accepted: Sequence(accepted), lacks: false }
+    Announced::Continues { term: Term(term), accepted: Sequence(accepted), needs_restore: false }
 }
 
 /// The manager must close the link, because an unsupported version may give frames a different meaning.
@@ -61,7 +61,7 @@ fn link_to_a_router_with_an_unsupported_old_version_is_closed() {
         let mut old = world.dialer.accept("verona").await;
         assert!(matches!(old.next().await, ToRouter::Hello { .. }));
         let (node, shards) = (NodeId(1), super::router::SHARDS);
-        old.send(ToManager::Welcome { version: OLDEST - 1, node, shards, routers: vec![], leaders: vec![] }).await;
+        old.send(ToManager::Welcome { version: OLDEST_VERSION - 1, node, shards, routers: vec![], leaders: vec![] }).await;
         // The manager dials again, because the router may have been upgraded.
         world.dialer.accept("verona").await.welcome(1, &["verona"]).await;
     });
@@ -140,9 +140,9 @@ fn p2_new_leader_is_told_which_messages_the_session_received() {
         router.deliver(7, 1, 2, Arc::new(Envelope { postmark, ..Envelope::clone(&chat("in no log")) })).await;
         router.send(ToManager::Leaders(vec![Leader { shard: SHARD, term: Term(4), node: Some(NodeId(1)) }])).await;
         loop {
-            if let ToRouter::Announce { entries, heard, term: Term(4), .. } = router.next().await {
-                assert_eq!(heard.0, BroadcastEntry::of(&said).as_slice());
-                return assert!(entries.unlogged().has(postmark));
+            if let ToRouter::Announce { received_messages, high_water_marks, term: Term(4), .. } = router.next().await {
+                assert_eq!(high_water_marks.0, BroadcastEntry::of(&said).as_slice());
+                return assert!(received_messages.unstored().contains(postmark));
             }
         }
     });
@@ -398,8 +398,8 @@ fn announcement_reply_from_an_earlier_term_is_ignored() {
             assert_eq!(announcement(&mut router).await, (0, 0));
         }
         // The first of the two leaders has accepted a frame that the second does not know.
-        answer(&router, Announced::Continues { term: Term(2), accepted: Sequence(1), lacks: false }).await;
-        answer(&router, Announced::Continues { term: Term(3), accepted: Sequence(0), lacks: false }).await;
+        answer(&router, Announced::Continues { term: Term(2), accepted: Sequence(1), needs_restore: false }).await;
+        answer(&router, Announced::Continues { term: Term(3), accepted: Sequence(0), needs_restore: false }).await;
         for n in 1..=2 {
             assert_eq!(router.stanza(7).await.0, n);
         }
@@ -577,7 +577,7 @@ fn csi_state_is_sent_to_the_leader_on_change_and_after_each_announcement() {
 
 async fn state(router: &mut Router) -> (ClientState, bool) {
     match router.next().await {
-        ToRouter::State { state, since_before, .. } => (state, since_before),
+        ToRouter::State { state, is_repeated, .. } => (state, is_repeated),
         other => panic!("no state: {other:?}"),
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vesta_telemetry::{Trace, trace_account};
 use vesta_wire::attach::{Announced, Leader, Target, ToManager};
-use vesta_wire::heard::BroadcastEntry;
+use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Epoch, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
 

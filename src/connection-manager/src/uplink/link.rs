@@ -74,8 +74,8 @@ impl RouterLink {
     }
 
     /// The fill level of the link's send queue, for the metrics.
-    pub(super) fn level(&self) -> vesta_telemetry::Level {
-        vesta_wire::link::level(&self.sender)
+    pub(super) fn level(&self) -> vesta_telemetry::QueueLevel {
+        vesta_wire::link::fill_level(&self.sender)
     }
 
     /// Reserves capacity for one frame without waiting.

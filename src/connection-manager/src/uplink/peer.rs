@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tracing::field::Empty;
 use tracing::{Instrument, Span, info_span};
 use vesta_wire::ShardId;
-use vesta_wire::attach::{OLDEST, RouterInfo, ToManager, ToRouter, VERSION};
+use vesta_wire::attach::{OLDEST_VERSION, RouterInfo, ToManager, ToRouter, VERSION};
 use vesta_wire::link::{LinkError, ManagerLink};
 
 use super::Uplink;
@@ -71,7 +71,7 @@ impl Uplink {
         let Ok(Some(ToManager::Welcome { version, node, shards, routers, leaders })) = welcome else {
             return Err(refused("said no welcome"));
         };
-        if version < OLDEST {
+        if version < OLDEST_VERSION {
             return Err(refused("is too old for this connection manager: upgrade it"));
         }
         let link = RouterLink::new(node, version, ends.sender.clone());

@@ -79,7 +79,7 @@ impl Routes {
     }
 
     /// The combined fill level of all links' send queues, for the metrics.
-    pub(super) fn level(&self) -> vesta_telemetry::Level {
+    pub(super) fn level(&self) -> vesta_telemetry::QueueLevel {
         self.links.values().map(|link| link.level()).collect()
     }
 

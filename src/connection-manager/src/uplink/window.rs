@@ -12,7 +12,7 @@ use vesta_xmpp::{Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, n
 /// The maximum number of events in flight to the router. At this many unaccepted events, reads from the client's socket pause.
 pub(crate) const STANZAS_MAX: usize = 256;
 // The whole window may be retransmitted, so it must fit in the recipients' deduplication window.
-const _: () = assert!(STANZAS_MAX as u64 <= vesta_wire::postmarks::SPAN);
+const _: () = assert!(STANZAS_MAX as u64 <= vesta_wire::dedup_keys::WINDOW_SIZE);
 /// The maximum bytes in flight to the router.
 pub(crate) const BYTES_MAX: usize = 1024 * 1024;
 /// The maximum number of in-flight requests whose responses may be large: an archive page has up to 512 KiB, and an outbox 4 MiB.

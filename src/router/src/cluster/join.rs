@@ -310,14 +310,14 @@ enum Asked {
 async fn ask_all(
     router: &Router,
     addresses: &[String],
-    disk: u64,
+    disk_id: u64,
     token: &Secret,
     member: Option<Member>,
 ) -> Result<Asked, JoinError> {
     let request = AdmitRequest {
         name: router.config.name.clone(),
         address: router.config.address.clone(),
-        disk,
+        disk_id,
         token: token.clone(),
         zone: router.config.zone.clone(),
         member,
@@ -344,11 +344,11 @@ async fn ask(router: &Router, request: &AdmitRequest, first: &str) -> Result<Opt
     for _ in 0..HOPS {
         match router.dialers.cluster.admit(&address, request.clone()).await {
             Ok(Admission::Admitted { cluster, node }) => return Ok(Some(Asked::Admitted((cluster, node)))),
-            Ok(Admission::Elsewhere(Some(next))) => address = next,
-            Ok(Admission::Elsewhere(None)) => return Ok(None),
-            Ok(Admission::Later(reason)) => return Ok(Some(Asked::Later(reason))),
+            Ok(Admission::Redirect(Some(next))) => address = next,
+            Ok(Admission::Redirect(None)) => return Ok(None),
+            Ok(Admission::RetryLater(reason)) => return Ok(Some(Asked::Later(reason))),
             Ok(Admission::Refused(reason)) => return Err(JoinError::Refused(reason)),
-            Ok(Admission::LetGo) => return Err(JoinError::LetGo(request.member.map_or(NodeId(0), |(_, node)| node))),
+            Ok(Admission::Removed) => return Err(JoinError::LetGo(request.member.map_or(NodeId(0), |(_, node)| node))),
             Err(error) => {
                 tracing::debug!(%error, "admission request failed");
                 return Ok(None);
@@ -361,35 +361,35 @@ async fn ask(router: &Router, request: &AdmitRequest, first: &str) -> Result<Opt
 impl Router {
     /// Admits a router to the cluster if this node leads `meta`. Records the current address of a router that is already a member.
     pub(crate) async fn admit(&self, request: AdmitRequest) -> Admission {
-        let Some((cluster, _)) = self.member() else { return Admission::Elsewhere(None) };
+        let Some((cluster, _)) = self.member() else { return Admission::Redirect(None) };
         if let Some((_, node)) = request.member.filter(|(theirs, _)| *theirs == cluster)
             && self.router(node).is_none_or(|known| *known.name == request.name)
         {
             self.announcements.record(node, &request.address);
         }
-        let Some(meta) = self.meta() else { return Admission::Elsewhere(None) };
+        let Some(meta) = self.meta() else { return Admission::Redirect(None) };
         if let Some((theirs, node)) = request.member {
             if theirs != cluster {
                 let reason = format!("its disk is of the cluster {:016x}, this one is {:016x}", theirs.0, cluster.0);
                 return Admission::Refused(reason);
             }
             if meta.read(|machine| machine.0.has_let_go(node)) {
-                return Admission::LetGo;
+                return Admission::Removed;
             }
             // An existing member presents no token. Its disk id identifies it.
-            let is_its_disk = |entry: &RouterEntry| entry.info.node == node && entry.disk == request.disk;
+            let is_its_disk = |entry: &RouterEntry| entry.info.node == node && entry.disk == request.disk_id;
             if !meta.read(|machine| machine.0.entries().any(is_its_disk)) {
                 return match meta.leads_now() {
                     true => Admission::Refused(format!("node {node} of this cluster has another disk")),
                     // The leader may have newer state.
-                    false => Admission::Elsewhere(self.leader_of_meta()),
+                    false => Admission::Redirect(self.leader_of_meta()),
                 };
             }
         } else {
             match Mark::leave_or_read(&*self.store, 0).await {
                 Ok(mark) if mark.token.matches(request.token.expose()) => {}
                 Ok(_) => return Admission::Refused("it uses another database than the cluster".into()),
-                Err(error) => return Admission::Later(format!("the cluster's database does not answer: {error}")),
+                Err(error) => return Admission::RetryLater(format!("the cluster's database does not answer: {error}")),
             }
         }
         let info = RouterInfo {
@@ -399,7 +399,7 @@ impl Router {
         };
         let entry = RouterEntry {
             info,
-            disk: request.disk,
+            disk: request.disk_id,
             zone: request.zone.into(),
             standing: Standing::Stays,
             version: request.version,
@@ -415,19 +415,19 @@ impl Router {
         }
         match outcome {
             Ok(MetaOutcome::Admitted(node)) => Admission::Admitted { cluster, node },
-            Ok(MetaOutcome::NameTaken(node)) => Admission::Later(format!(
+            Ok(MetaOutcome::NameTaken(node)) => Admission::RetryLater(format!(
                 "a router named {:?} (id {node}) with another disk answers, or did so a moment ago",
                 request.name
             )),
             Ok(MetaOutcome::Full) => {
-                Admission::Later("the cluster has reached its size limit; `vesta ctl cluster size` changes it".into())
+                Admission::RetryLater("the cluster has reached its size limit; `vesta ctl cluster size` changes it".into())
             }
             Ok(MetaOutcome::TooOld(level)) => Admission::Refused(format!(
                 "every router has been upgraded to feature level {level}, and this release knows {} only: run a newer one",
                 request.version
             )),
-            Ok(MetaOutcome::Refused | MetaOutcome::Done) | Err(ProposeError::Undecided) => Admission::Elsewhere(None),
-            Err(ProposeError::NotLeader(_)) => Admission::Elsewhere(self.leader_of_meta()),
+            Ok(MetaOutcome::Refused | MetaOutcome::Done) | Err(ProposeError::Undecided) => Admission::Redirect(None),
+            Err(ProposeError::NotLeader(_)) => Admission::Redirect(self.leader_of_meta()),
         }
     }
 

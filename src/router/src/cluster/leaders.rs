@@ -45,7 +45,7 @@ fn misses_a_leader(router: &Router) -> bool {
 
 /// Sends this router's leaderships to the other routers and learns theirs. Returns whether all of them answered.
 async fn tell(router: &Router, own: &[Leader], others: &[RouterInfo]) -> bool {
-    let told = join_all(others.iter().map(|other| router.dialers.cluster.tell(&other.address, own.to_vec()))).await;
+    let told = join_all(others.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.to_vec()))).await;
     let mut all = true;
     for theirs in told {
         match theirs {
@@ -64,6 +64,6 @@ pub fn own_leaders(router: &Router) -> Vec<Leader> {
 /// The shards that have a leader now, as reported by the leaders themselves.
 pub async fn led_by_all(router: &Arc<Router>, routers: &[RouterInfo]) -> HashSet<ShardId> {
     let own = own_leaders(router);
-    let told = join_all(routers.iter().map(|other| router.dialers.cluster.tell(&other.address, own.clone()))).await;
+    let told = join_all(routers.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.clone()))).await;
     told.into_iter().flatten().flatten().chain(own).map(|leader| leader.shard).collect()
 }

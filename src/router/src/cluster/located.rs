@@ -48,7 +48,7 @@ impl RaftDialer for Located {
         self.dialer.transfer(&self.now(to), request).await
     }
 
-    async fn has_ended(&self, member: &RouterInfo) -> bool {
-        self.dialer.has_ended(&self.now(member)).await
+    async fn has_exited(&self, member: &RouterInfo) -> bool {
+        self.dialer.has_exited(&self.now(member)).await
     }
 }

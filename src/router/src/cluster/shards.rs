@@ -261,7 +261,7 @@ async fn try_change(router: &Router, change: ShardChange) -> Result<Outcome, Adm
 /// Whether a router can take over leadership. An unreachable one would force an election, and a stopping one would transfer it again.
 async fn is_ready(router: &Router, heir: &RouterInfo) -> bool {
     let identity = router.dialers.cluster.identify(&heir.address).await;
-    identity.is_ok_and(|it| !it.stops && it.member.is_some_and(|(_, node)| node == heir.node))
+    identity.is_ok_and(|it| !it.is_stopping && it.member.is_some_and(|(_, node)| node == heir.node))
 }
 
 /// Transfers the leadership of `meta` and of every shard that this node leads to other voters, so that stopping it causes no wait for an

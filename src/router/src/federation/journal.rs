@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 use vesta_engine::StoreError;
 use vesta_engine::log::{LogEntry, LogId, LogQuery, LoggedMessage, Mark, View};
 use vesta_engine::store::{Change, Credentials};
-use vesta_wire::peers::Queued;
+use vesta_wire::peers::QueuedStanza;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::{BareJid, Envelope};
 
@@ -181,7 +181,7 @@ impl Journal {
             }));
             position = Some(self.last.0);
             if self.unread_after.is_none() && window.has_room() {
-                let queued = Queued { id: Some(id), position: self.last.0, stanza: arrived.stanza.clone() };
+                let queued = QueuedStanza { id: Some(id), position: self.last.0, stanza: arrived.stanza.clone() };
                 window.push(Item { queued, since: now, state: State::Writing });
             } else {
                 self.unread_after.get_or_insert(before);
@@ -209,7 +209,7 @@ impl Journal {
                 self.settle(vec![(entry.id, entry.id)], 1);
                 continue;
             };
-            let queued = Queued { id: Some(id), position: entry.id.0, stanza: Arc::new(stanza) };
+            let queued = QueuedStanza { id: Some(id), position: entry.id.0, stanza: Arc::new(stanza) };
             window.push(Item { queued, since: entry.id.at(), state: State::Ready });
         }
         if self.unread_after == Some(self.last) || (page.len() < PAGE as usize && self.writing == 0) {

@@ -178,7 +178,7 @@ impl dyn Leadership {
         match event {
             Event::Stanza(arrived) if self.peers().over.is_cancelled() => self.pass_on(arrived),
             Event::Stanza(arrived) => {
-                crate::metrics::queues::PEER.overflowed();
+                crate::metrics::queues::PEER.record_overflow();
                 self.peers().router.fail(arrived, &overloaded());
             }
             Event::Poll(caller, _) => caller.redirect(self.peers()),

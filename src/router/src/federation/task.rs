@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use vesta_common::pool::Permit;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_wire::attach::ToManager;
-use vesta_wire::peers::{PEERS_VERSION, PeerReply, Poll, Queued};
+use vesta_wire::peers::{PEERS_VERSION, PeerReply, Poll, QueuedStanza};
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
@@ -205,7 +205,7 @@ impl Task {
         } else {
             self.window.admits_unstored(&arrived.stanza)
         } {
-            crate::metrics::queues::PEER.overflowed();
+            crate::metrics::queues::PEER.record_overflow();
             return self.refuse(
                 arrived,
                 &StanzaError::new(Condition::ResourceConstraint).with_text("Too much is waiting for that server."),
@@ -218,7 +218,7 @@ impl Task {
         if !is_stored {
             let id = matches!(stanza.kind, StanzaType::Message(_)).then(|| mark.map_or_else(random, id));
             self.window.push(Item {
-                queued: Queued { id, position: 0, stanza: arrived.stanza },
+                queued: QueuedStanza { id, position: 0, stanza: arrived.stanza },
                 since: clock::now(),
                 state: State::Ready,
             });
@@ -319,7 +319,7 @@ impl Task {
         caller.reply(PeerReply { lease, ..PeerReply::default() });
     }
 
-    fn drop_stream(&mut self, at: usize) -> Option<Queued> {
+    fn drop_stream(&mut self, at: usize) -> Option<QueuedStanza> {
         let heaviest = self.window.release(self.streams.remove(at).id);
         self.lost_at = clock::instant();
         if heaviest.is_some() {
@@ -355,7 +355,7 @@ impl Task {
         }
     }
 
-    fn remove(&mut self, is_removed: impl FnMut(&Item) -> bool) -> Vec<Queued> {
+    fn remove(&mut self, is_removed: impl FnMut(&Item) -> bool) -> Vec<QueuedStanza> {
         let removed = self.window.remove(is_removed);
         let stored = || removed.stanzas.iter().filter(|it| it.position > 0);
         stored().for_each(|it| self.journal.usage.remove(&it.stanza));
@@ -383,7 +383,7 @@ impl Task {
         }
         // Rendezvous hashing keeps a sender at one instance of a component while others come and go.
         let ids: Vec<_> = self.streams.iter().map(|stream| stream.id).collect();
-        let chosen = |queued: &Queued| {
+        let chosen = |queued: &QueuedStanza| {
             let sender = queued.stanza.from.as_ref().map_or("", |from| from.bare_str());
             ids.iter().copied().max_by_key(|id| digest128(&[&id.to_be_bytes(), sender.as_bytes()]))
         };

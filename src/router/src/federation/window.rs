@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use vesta_engine::Timestamp;
 use vesta_engine::log::LogId;
-use vesta_wire::peers::Queued;
+use vesta_wire::peers::QueuedStanza;
 use vesta_xmpp::Envelope;
 
 use super::usage::{Amount, Usage};
@@ -27,7 +27,7 @@ pub(super) enum State {
 }
 
 pub(super) struct Item {
-    pub(super) queued: Queued,
+    pub(super) queued: QueuedStanza,
     pub(super) since: Timestamp,
     pub(super) state: State,
 }
@@ -35,7 +35,7 @@ pub(super) struct Item {
 /// The stanzas removed from the window, and the ranges of store positions that no longer contain a queued message.
 #[derive(Default)]
 pub(super) struct Removed {
-    pub(super) stanzas: Vec<Queued>,
+    pub(super) stanzas: Vec<QueuedStanza>,
     pub(super) ranges: Vec<(LogId, LogId)>,
 }
 
@@ -76,7 +76,7 @@ impl Window {
     }
 
     /// Returns the next batch of ready stanzas that match `is_for_stream`, and marks them as sent on `stream`.
-    pub(super) fn take(&mut self, stream: u64, batch: u64, is_its: impl Fn(&Queued) -> bool) -> Vec<Queued> {
+    pub(super) fn take(&mut self, stream: u64, batch: u64, is_its: impl Fn(&QueuedStanza) -> bool) -> Vec<QueuedStanza> {
         let (mut taken, mut bytes) = (Vec::new(), 0);
         let ready =
             self.items.iter_mut().take_while(|it| it.state != State::Writing).filter(|it| it.state == State::Ready);
@@ -92,7 +92,7 @@ impl Window {
     }
 
     /// Marks a stream's unacknowledged stanzas as ready to be sent again. Returns the largest of them.
-    pub(super) fn release(&mut self, stream: u64) -> Option<Queued> {
+    pub(super) fn release(&mut self, stream: u64) -> Option<QueuedStanza> {
         let its = self
             .items
             .iter_mut()
@@ -142,12 +142,12 @@ mod tests {
         let mut window = Window::default();
         for &(position, state) in items {
             let stanza = Envelope::new(StanzaType::Message(MessageType::Chat)).into();
-            window.push(Item { queued: Queued { id: None, position, stanza }, since: Timestamp(0), state });
+            window.push(Item { queued: QueuedStanza { id: None, position, stanza }, since: Timestamp(0), state });
         }
         window
     }
 
-    fn positions(stanzas: Vec<Queued>) -> Vec<u64> {
+    fn positions(stanzas: Vec<QueuedStanza>) -> Vec<u64> {
         stanzas.iter().map(|it| it.position).collect()
     }
 

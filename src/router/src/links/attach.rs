@@ -7,7 +7,7 @@ use tokio::sync::mpsc;
 use tracing::Instrument;
 use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
-use vesta_wire::attach::{Announced, Inbound, OLDEST, Relay, RelayKind, RequestId, ToManager, ToRouter, VERSION};
+use vesta_wire::attach::{Announced, Inbound, OLDEST_VERSION, Relay, RelayKind, RequestId, ToManager, ToRouter, VERSION};
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::RouterLink;
 use vesta_wire::{Epoch, Sequence, SessionId, Term};
@@ -33,7 +33,7 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
         tracing::error!(?peer, %manager, "refused a connection manager whose name differs from its certificate's; change its name or reissue the certificate");
         return;
     }
-    if version < OLDEST {
+    if version < OLDEST_VERSION {
         tracing::error!(%manager, version, "refused a connection manager whose version is too old; upgrade it");
         return;
     }
@@ -181,10 +181,10 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
                 leading.delivery.restore(session.number, epoch, last, stanzas);
             }
         }
-        ToRouter::State { session, epoch, state, since_before } => {
+        ToRouter::State { session, epoch, state, is_repeated } => {
             let Some(leading) = router.holding(session.shard) else { return };
             let key = SessionKey { number: session.number, epoch: epoch.0 };
-            if leading.delivery.set_state(session.number, epoch, state, since_before) {
+            if leading.delivery.set_state(session.number, epoch, state, is_repeated) {
                 leading.failover.refresh(key);
             }
             let activity = if state == ClientState::Active { Activity::Active } else { Activity::Inactive };
@@ -197,9 +197,9 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
             }
         }
         ToRouter::Announce {
-            term, session, epoch, jid, received, delivered, accepted, sent, entries, heard, ..
+            term, session, epoch, jid, received, delivered, accepted, sent, received_messages, high_water_marks, ..
         } => {
-            let progress = Progress { received, delivered, accepted, sent, entries, heard };
+            let progress = Progress { received, delivered, accepted, sent, entries: received_messages, heard };
             announce(router, handle, term, (session, epoch), &jid, progress);
         }
         ToRouter::Taken { receipt, refused } => {
@@ -318,7 +318,7 @@ fn announce(
     }
     match leading.delivery.announced(key, handle.clone(), progress) {
         Some(Announcement { accepted, lacks }) => {
-            answer(Announced::Continues { term: leading.state.term(), accepted, lacks });
+            answer(Announced::Continues { term: leading.state.term(), accepted, needs_restore });
             if leading.state.is_taken_for_lost(key) {
                 leading.submit_or_refuse(jid, Work::Failover(Event::Attach(key)));
             }

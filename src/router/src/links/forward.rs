@@ -106,7 +106,7 @@ impl Task {
         let number = peer.last_number + 1;
         let place = Place { node: Some(node), term: self.router.leader(shard).term };
         let is_sent = self.lanes.with(shard, |lane| {
-            let restarts = lane.restarts(node);
+            let is_restart = lane.restarts(node);
             let Some(pending) = lane.next_for(place) else { return false };
             let (ingress, stanza, recipients, term) = match &pending.forward {
                 Forward::One(arrived) => (arrived.ingress, arrived.stanza.clone(), Vec::new(), Term(0)),
@@ -117,7 +117,7 @@ impl Task {
             let Ok(permit) = sender.try_reserve() else { return false };
             peer.copies.sent(&stanza);
             let trace = pending.forward.guard().trace();
-            permit.send(ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace });
+            permit.send(ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace });
             if let Some(pending) = lane.take_next() {
                 lane.sent(place, number, pending.leaves());
             }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use vesta_wire::attach::{Leader, OLDEST};
+use vesta_wire::attach::{Leader, OLDEST_VERSION};
 use vesta_wire::forward::{FromOwner, ToOwner};
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::OwnerLink;
@@ -23,7 +23,7 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
         tracing::warn!(?peer, "closing a router's link that did not begin with a hello frame");
         return;
     };
-    if version < OLDEST {
+    if version < OLDEST_VERSION {
         tracing::error!(%node, ?peer, version, "refused a router whose version is too old; upgrade it");
         return;
     }
@@ -54,14 +54,14 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
 
 /// Submits a forwarded stanza to its shard's local leader. An early return drops the ack guard, which refuses the frame.
 fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwner) {
-    let ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace } = frame else { return };
+    let ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace } = frame else { return };
     let failed = |error: StanzaError| answers.send(FromOwner::Failed { number, error });
     let to = router.engine().recipient(&stanza);
     if to.is_none() && recipients.is_empty() {
         return failed(Condition::BadRequest.into());
     }
     let guard = AckGuard::of_router(answers, number, shard, trace);
-    if !answers.takes(shard, restarts) {
+    if !answers.takes(shard, is_restart) {
         return;
     }
     let Some(leading) = router.leading(shard) else { return };

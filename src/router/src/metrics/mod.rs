@@ -278,7 +278,7 @@ impl RouterMetrics {
     /// Counts a session that was ended because its outbox was full.
     pub fn overflowed(&self) {
         self.overflowed.inc();
-        queues::OUTBOX.overflowed();
+        queues::OUTBOX.record_overflow();
     }
 
     /// Counts a duplicate stanza.
@@ -304,7 +304,7 @@ impl RouterMetrics {
     /// Counts an event that was refused because its account's queue was full.
     pub fn refused(&self, reason: &'static str) {
         self.refused.get_or_create(&Reason { reason }).inc();
-        queues::ACCOUNT.overflowed();
+        queues::ACCOUNT.record_overflow();
     }
 
     /// Records whether all acknowledged data survives a failure: a database `crash`, or a `failover` after the loss of its machine.

@@ -5,7 +5,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use vesta_engine::Timestamp;
-use vesta_telemetry::Level;
+use vesta_telemetry::QueueLevel;
 
 use crate::clock;
 
@@ -60,6 +60,6 @@ impl PeerMetrics {
         let oldest = queues.iter().filter_map(|(.., oldest)| *oldest).min();
         self.oldest.set(oldest.map_or(0, |since| clock::now().0.saturating_sub(since.0) / 1000) as i64);
         super::queues::PEER
-            .report(queues.iter().map(|(_, messages, _)| Level::of(*messages as usize, limit)).collect());
+            .report(queues.iter().map(|(_, messages, _)| QueueLevel::of(*messages as usize, limit)).collect());
     }
 }

@@ -19,7 +19,7 @@ use openraft::storage::IOFlushed;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tracing::error;
-use vesta_telemetry::Level;
+use vesta_telemetry::QueueLevel;
 use vesta_wire::raft::GroupId;
 
 use super::codec;
@@ -222,7 +222,7 @@ struct Writer {
 impl Writer {
     fn run(mut self, mut queue: mpsc::Receiver<Order>, on_failure: &FailureHandler) {
         loop {
-            queues::RAFT_DISK.report(Level::of(queue.len(), QUEUE));
+            queues::RAFT_DISK.report(QueueLevel::of(queue.len(), QUEUE));
             let (writes, stop) = gather(&mut queue);
             if let Err(error) = self.write(&writes, stop) {
                 error!(%error, "cannot write the Raft log; check the disk's free space and health");

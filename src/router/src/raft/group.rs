@@ -250,8 +250,8 @@ impl<M: Machine> Group<M> {
     }
 
     /// The fill level of the proposal queue.
-    pub fn proposal_level(&self) -> vesta_telemetry::Level {
-        vesta_wire::link::level(&self.inner.proposals)
+    pub fn proposal_level(&self) -> vesta_telemetry::QueueLevel {
+        vesta_wire::link::fill_level(&self.inner.proposals)
     }
 
     /// The replica's current status.
@@ -324,7 +324,7 @@ impl<M: Machine> AnyReplica for Group<M> {
     async fn has_ended(&self, member: NodeId) -> bool {
         let Some(router) = self.membership().members.into_iter().find(|it| it.node == member) else { return false };
         for _ in 0..QUESTIONS {
-            if self.inner.dialer.has_ended(&router).await {
+            if self.inner.dialer.has_exited(&router).await {
                 return true;
             }
             tokio::time::sleep(BETWEEN_QUESTIONS).await;

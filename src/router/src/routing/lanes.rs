@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 use tokio::sync::Notify;
-use vesta_telemetry::Level;
+use vesta_telemetry::QueueLevel;
 use vesta_wire::ShardId;
 use vesta_xmpp::Jid;
 
@@ -84,8 +84,8 @@ impl Lanes {
     }
 
     /// The fill levels of the pending stanzas and of the deferred presence probes.
-    pub fn levels(&self) -> (Level, Level) {
-        (Level::of(self.total.load(Ordering::Relaxed), PENDING_MAX), Level::of(self.questions.lock().len(), CROWD))
+    pub fn levels(&self) -> (QueueLevel, QueueLevel) {
+        (QueueLevel::of(self.total.load(Ordering::Relaxed), PENDING_MAX), QueueLevel::of(self.questions.lock().len(), CROWD))
     }
 
     pub fn is_crowded(&self) -> bool {
@@ -103,7 +103,7 @@ impl Lanes {
         if questions.len() < CROWD {
             questions.insert((from, to));
         } else {
-            queues::PRESENCE_PROBE.overflowed();
+            queues::PRESENCE_PROBE.record_overflow();
         }
     }
 
@@ -119,7 +119,7 @@ impl Lanes {
     /// Queues a stanza or broadcast, or returns it if the lanes are full.
     pub fn push(&self, shard: ShardId, forward: Forward) -> Result<(), Forward> {
         if self.total.load(Ordering::SeqCst) >= PENDING_MAX {
-            queues::FORWARD.overflowed();
+            queues::FORWARD.record_overflow();
             return Err(forward);
         }
         self.with(shard, |lane| lane.push(Pending::new(forward)));

@@ -13,7 +13,7 @@ use smallvec::SmallVec;
 use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 use vesta_engine::SessionKey;
-use vesta_telemetry::Level;
+use vesta_telemetry::QueueLevel;
 use vesta_wire::attach::{Relay, RelayKind, Target, ToManager, VERSION};
 use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::hash::HashMap;
@@ -105,14 +105,14 @@ impl ManagerHandle {
     }
 
     /// The fill level of the queues of frames that await sending or a receipt.
-    pub fn level(&self) -> Level {
+    pub fn level(&self) -> QueueLevel {
         let unconfirmed = self.on_the_way.as_ref().map_or(0, |it| it.lock().stanzas.len());
-        let unsent = self.waiting.lock().control.len() + vesta_wire::link::level(&self.sender).items;
-        Level::of(unconfirmed, ON_THE_WAY_MAX).and(Level::of(unsent, CONTROL_MAX))
+        let unsent = self.waiting.lock().control.len() + vesta_wire::link::fill_level(&self.sender).items;
+        QueueLevel::of(unconfirmed, ON_THE_WAY_MAX).merge(QueueLevel::of(unsent, CONTROL_MAX))
     }
 
     fn overflow(&self) {
-        queues::MANAGER_LINK.overflowed();
+        queues::MANAGER_LINK.record_overflow();
         self.broken.cancel();
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use vesta_wire::heard::BroadcastEntry;
+use vesta_wire::high_water::BroadcastEntry;
 use vesta_xmpp::{Envelope, Flags, DedupKey};
 
 #[derive(Clone, Copy, Debug)]
@@ -29,7 +29,7 @@ impl MessageId {
             Self::Logged(entry) => stanza.account_stored_id() == entry,
             Self::Unlogged(postmark) => stanza.unstored_dedup_key().is_some_and(|it| it.matches(postmark)),
             // Compare the stored id first, because comparing the source requires computing a hash.
-            Self::Broadcast(entry) => stanza.logged == entry.logged && BroadcastEntry::of(stanza) == Some(entry),
+            Self::Broadcast(entry) => stanza.logged == entry.stored_id && BroadcastEntry::of(stanza) == Some(entry),
         }
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vesta_wire::ShardId;
 use vesta_wire::administration::{AccountAction, AccountCommand, Administration, AdministrationError, Outcome};
-use vesta_wire::attach::{OLDEST, ToManager, ToRouter};
+use vesta_wire::attach::{OLDEST_VERSION, ToManager, ToRouter};
 use vesta_wire::cluster::ClusterAcceptor;
 use vesta_wire::forward::ToOwner;
 use vesta_wire::{ManagerName, NodeId};
@@ -119,7 +119,7 @@ async fn new_cluster_on_the_same_database_uses_a_higher_generation() {
 #[tokio::test(start_paused = true)]
 async fn a_peer_that_speaks_too_old_a_version_is_refused() {
     let world = World::of_three().await;
-    let version = OLDEST - 1;
+    let version = OLDEST_VERSION - 1;
     let mut manager = world.wires.attach("cm-old", NAMES[0]).expect("it can be reached");
     let name = ManagerName { name: "cm-old".into(), incarnation: 1 };
     manager.sender.send(ToRouter::Hello { manager: name, version }).await.expect("a new link has room");

@@ -33,7 +33,7 @@ impl Sender {
         Self { link, recipient: recipient.clone(), answers: VecDeque::new() }
     }
 
-    async fn send(&self, number: u64, id: &str, restarts: bool) {
+    async fn send(&self, number: u64, id: &str, is_restart: bool) {
         let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat)).with_to(self.recipient.clone());
         stanza.id = Some(id.into());
         let session = SessionId { shard: ShardId(0), number: 1 };
@@ -41,7 +41,7 @@ impl Sender {
         let ingress = Some(IngressId { session, epoch: Epoch(1), sequence, part: 0 });
         let shard = shard(&self.recipient);
         let (stanza, recipients, term) = (Arc::new(stanza), Vec::new(), Term(0));
-        let frame = ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace: Trace::NONE };
+        let frame = ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace: Trace::NONE };
         self.link.sender.send(frame).await.expect("the link is up");
     }
 
@@ -59,7 +59,7 @@ impl Sender {
                 number,
                 shard: at,
                 ingress: None,
-                restarts: false,
+                is_restart: false,
                 stanza: Arc::new(stanza),
                 recipients: vec![recipient.clone().into()],
                 term: Term(term),

@@ -16,7 +16,7 @@ use vesta_wire::attach::{
     BoundSession, Digest, EndReason, Inbound, Leader, RequestId, Resumable, ResumedSession, ToManager, ToRouter,
     VERSION,
 };
-use vesta_wire::heard::{Entries, Heard};
+use vesta_wire::high_water::{ReceivedMessages, HighWaterMarks};
 use vesta_wire::{ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
 use vesta_xmpp::management::Refusal;
 use vesta_xmpp::stream_error::StreamCondition;
@@ -61,8 +61,8 @@ pub(super) struct Session {
     window: VecDeque<Inbound>,
     accepted: u64,
     received: u64,
-    entries: Entries,
-    heard: Heard,
+    entries: ReceivedMessages,
+    heard: HighWaterMarks,
     inbox: VecDeque<Envelope>,
     /// The stanzas that its client has not acknowledged, if it uses stream management (XEP-0198).
     unacked_queue: Option<VecDeque<Arc<Envelope>>>,
@@ -83,8 +83,8 @@ impl Session {
             window: VecDeque::new(),
             accepted: 0,
             received: 0,
-            entries: Entries::default(),
-            heard: Heard::default(),
+            entries: ReceivedMessages::default(),
+            heard: HighWaterMarks::default(),
             inbox: VecDeque::new(),
             unacked_queue: None,
             is_detached: false,
@@ -398,8 +398,8 @@ impl Manager {
         let mut session = Session::new(resumed.bound.clone(), StreamId(self.streams));
         session.accepted = resumed.accepted.0;
         session.received = resumed.delivered.0;
-        session.entries = resumed.entries.clone();
-        session.heard = resumed.heard.clone();
+        session.entries = resumed.received_messages.clone();
+        session.heard = resumed.high_water_marks.clone();
         session.unacked_queue = Some(VecDeque::new());
         self.sessions.insert(resumed.bound.session, session);
     }

@@ -64,7 +64,7 @@ impl Scene {
             number: self.frames_sent,
             shard: shard(&self.room),
             ingress: Some(ingress),
-            restarts: false,
+            is_restart: false,
             stanza: Arc::new(stanza),
             recipients: Vec::new(),
             term: Term(0),

@@ -110,10 +110,10 @@ async fn router_that_lost_its_disk_rejoins_under_a_new_node_id() {
 #[tokio::test(start_paused = true)]
 async fn router_with_a_false_membership_claim_is_refused() {
     let world = World::of_three().await;
-    let claim = |node, disk| AdmitRequest {
+    let claim = |node, disk_id| AdmitRequest {
         name: "intruder".into(),
         address: "nowhere".into(),
-        disk,
+        disk_id,
         token: Secret::new([]),
         zone: String::new(),
         member: state(&world).cluster().map(|cluster| (cluster, node)),

@@ -296,8 +296,8 @@ impl ClusterDialer for Wire {
         Ok(vec![name.to_owned()])
     }
 
-    async fn tell(&self, address: &str, leaders: Vec<Leader>) -> Result<Vec<Leader>, LinkError> {
-        Ok(self.acceptor(address)?.tell(leaders).await)
+    async fn exchange_leaders(&self, address: &str, leaders: Vec<Leader>) -> Result<Vec<Leader>, LinkError> {
+        Ok(self.acceptor(address)?.exchange_leaders(leaders).await)
     }
 
     async fn change_shard(
@@ -316,12 +316,12 @@ impl ClusterDialer for Wire {
         Ok(self.acceptor(address)?.hand_over(sessions).await)
     }
 
-    async fn order(
+    async fn run_cluster_command(
         &self,
         address: &str,
         command: ClusterCommand,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
-        Ok(self.acceptor(address)?.order(command).await)
+        Ok(self.acceptor(address)?.run_cluster_command(command).await)
     }
 
     async fn administer(
@@ -500,7 +500,7 @@ impl World {
     pub(super) async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
         loop {
             for router in self.living() {
-                match Acceptor(router).order(command.clone()).await {
+                match Acceptor(router).run_cluster_command(command.clone()).await {
                     Err(AdministrationError::NoLeader) => {}
                     outcome => return outcome,
                 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use clap::{Subcommand, ValueEnum, value_parser};
-use vesta_wire::tls::{NodeIdentity, Pem, Role, authority, issue};
+use vesta_wire::tls::{NodeIdentity, Pem, Role, create_ca, issue};
 
 use super::{Failure, output};
 use crate::clock;
@@ -80,7 +80,7 @@ impl CertificatesAction {
         match self {
             CertificatesAction::Ca { out, if_missing: true, .. } if out.join("authority.pem").exists() => Ok(()),
             CertificatesAction::Ca { out, days, .. } => {
-                write(&out, "authority", &authority(validity(days)).map_err(|error| refused(&error))?)
+                write(&out, "authority", &create_ca(validity(days)).map_err(|error| refused(&error))?)
             }
             CertificatesAction::Issue { role, name, ca, out, days, if_missing } => {
                 let role = Role::from(role);

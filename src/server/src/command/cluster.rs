@@ -67,7 +67,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
         Action::Status { json: false } => print_status(&with_wait_notice(server.cluster_status()).await?),
         Action::Status { json: true } => output::json(&to_json(&with_wait_notice(server.cluster_status()).await?)),
         Action::Decommission { router, wait } => {
-            with_wait_notice(server.order(ClusterCommand::Decommission { router: router.clone() })).await?;
+            with_wait_notice(server.run_cluster_command(ClusterCommand::Decommission { router: router.clone() })).await?;
             output::line(format_args!(
                 "{router} is being relieved of its shards and ends then; `vesta ctl cluster status` shows how far it is."
             ));
@@ -80,13 +80,13 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
                     number.parse().map_err(|_| Failure::Usage(format!("{number:?} is neither a number nor `any`")))?,
                 ),
             };
-            with_wait_notice(server.order(ClusterCommand::Resize { size })).await?;
+            with_wait_notice(server.run_cluster_command(ClusterCommand::Resize { size })).await?;
             match size {
                 Some(size) => output::line(format_args!("The cluster is to have {size} routers at most.")),
                 None => output::line("The cluster takes as many routers as come."),
             }
             let has_size = |status: &ClusterStatus| size.is_none_or(|size| status.routers.len() == size as usize);
-            wait.until(server, |status| status.size == size && has_size(status)).await?;
+            wait.until(server, |status| status.max_routers == size && has_size(status)).await?;
         }
         // `Ctl::run` handles recovery, because it needs no running server.
         Action::Recover { .. } => {}
@@ -131,9 +131,9 @@ impl Wait {
 }
 
 fn summary(status: &ClusterStatus) -> String {
-    let size = status.size.map_or_else(String::new, |size| format!(" of at most {size}"));
+    let size = status.max_routers.map_or_else(String::new, |size| format!(" of at most {size}"));
     let not_ready = status.routers.iter().filter(|router| router.problem.is_some()).count();
-    let state = match (not_ready, status.unsettled) {
+    let state = match (not_ready, status.unsettled_shards) {
         (0, 0) => "every shard is in its place".to_owned(),
         (0, moving) => format!("{moving} shards are on their way"),
         (not_ready, 0) => format!("{not_ready} not ready"),
@@ -143,8 +143,8 @@ fn summary(status: &ClusterStatus) -> String {
 }
 
 fn print_status(status: &ClusterStatus) {
-    let ClusterStatus { cluster, version, level, .. } = status;
-    output::line(format_args!("cluster {cluster} (Vesta {version}, feature level {level})"));
+    let ClusterStatus { cluster, version, feature_level, .. } = status;
+    output::line(format_args!("cluster {cluster} (Vesta {version}, feature level {feature_level})"));
     output::heading("routers");
     status.routers.iter().for_each(|router| output::line(format_args!("  {}", router_line(router, status))));
     output::line(format_args!("  {}", summary(status)));
@@ -160,7 +160,7 @@ fn print_status(status: &ClusterStatus) {
     output::heading("groups");
     status.groups.iter().for_each(|group| output::line(format_args!("  {}", group_line(group))));
     let state = if status.database.reachable { "answers" } else { "DOES NOT ANSWER" };
-    output::heading(format_args!("database {state}: {}", status.database.note));
+    output::heading(format_args!("database {state}: {}", status.database.description));
 }
 
 /// How many shards a router has a replica of, and how many it leads.
@@ -174,7 +174,7 @@ fn load(router: &RouterStatus, status: &ClusterStatus) -> (usize, usize) {
 
 fn router_line(router: &RouterStatus, status: &ClusterStatus) -> String {
     let (holds, leads) = load(router, status);
-    let state = match (router.reachable, router.leaves) {
+    let state = match (router.reachable, router.is_leaving) {
         (true, false) => "up",
         (false, false) => "unreachable",
         (true, true) => "leaves",
@@ -189,7 +189,7 @@ fn group_line(group: &GroupStatus) -> String {
     let name = group.shard.map_or_else(|| "meta".to_owned(), |shard| format!("shard {shard}"));
     let leader = group.leader.map_or_else(|| "NO LEADER".to_owned(), |node| format!("leader {node}"));
     let list = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
-    let next = if group.next.is_empty() { String::new() } else { format!(" to become {}", list(&group.next)) };
+    let next = if group.next_voters.is_empty() { String::new() } else { format!(" to become {}", list(&group.next_voters)) };
     let sessions = group.sessions.map_or_else(String::new, |count| format!(", {count} sessions"));
     format!("{name:<10} {leader} in term {}, voters {}{next}{sessions}", group.term.0, list(&group.voters))
 }
@@ -200,28 +200,28 @@ fn to_json(status: &ClusterStatus) -> Value {
         let (replicas, leads) = load(router, status);
         json!({
             "name": router.name, "id": router.node.0, "address": router.address, "zone": router.zone,
-            "reachable": router.reachable, "ready": router.problem.is_none(), "problem": router.problem, "leaving": router.leaves,
+            "reachable": router.reachable, "ready": router.problem.is_none(), "problem": router.problem, "leaving": router.is_leaving,
             "replicas": replicas, "leads": leads,
         })
     };
     let group = |group: &GroupStatus| {
         json!({
             "shard": group.shard.map(|shard| shard.0), "leader": group.leader.map(|node| node.0), "term": group.term.0,
-            "voters": ids(&group.voters), "next_voters": ids(&group.next), "sessions": group.sessions,
+            "voters": ids(&group.voters), "next_voters": ids(&group.next_voters), "sessions": group.sessions,
         })
     };
     let managers = status.managers.iter().map(|manager| json!({ "name": manager.name, "sessions": manager.sessions }));
     json!({
         "cluster": status.cluster,
         "version": status.version,
-        "feature_level": status.level,
-        "size": status.size,
+        "feature_level": status.feature_level,
+        "size": status.max_routers,
         "settled": status.is_settled(),
-        "unsettled_shards": status.unsettled,
+        "unsettled_shards": status.unsettled_shards,
         "routers": status.routers.iter().map(router).collect::<Vec<_>>(),
         "connection_managers": managers.collect::<Vec<_>>(),
         "meta": status.groups.iter().find(|it| it.shard.is_none()).map(group),
         "shards": status.groups.iter().filter(|it| it.shard.is_some()).map(group).collect::<Vec<_>>(),
-        "database": { "reachable": status.database.reachable, "durability": status.database.note },
+        "database": { "reachable": status.database.reachable, "durability": status.database.description },
     })
 }

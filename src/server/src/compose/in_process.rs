@@ -59,7 +59,7 @@ impl ClusterDialer for Alone {
     async fn resolve(&self, name: &str) -> Result<Vec<String>, LinkError> {
         Err(nobody(name))
     }
-    async fn tell(&self, address: &str, _: Vec<Leader>) -> Result<Vec<Leader>, LinkError> {
+    async fn exchange_leaders(&self, address: &str, _: Vec<Leader>) -> Result<Vec<Leader>, LinkError> {
         Err(nobody(address))
     }
     async fn change_shard(
@@ -69,7 +69,7 @@ impl ClusterDialer for Alone {
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         Err(nobody(address))
     }
-    async fn order(&self, address: &str, _: ClusterCommand) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+    async fn run_cluster_command(&self, address: &str, _: ClusterCommand) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         Err(nobody(address))
     }
     async fn identify(&self, address: &str) -> Result<Identity, LinkError> {

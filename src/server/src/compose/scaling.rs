@@ -79,7 +79,7 @@ fn is_surplus(statefulset: &str, pod: &str, ordinals: &Range<u64>) -> bool {
 }
 
 async fn order(parts: &RouterParts, command: ClusterCommand) -> Result<(), String> {
-    parts.administration.order(command).await.map(drop).map_err(|error| error.to_string())
+    parts.administration.run_cluster_command(command).await.map(drop).map_err(|error| error.to_string())
 }
 
 /// Called after a stop signal. If this router is being removed, waits until its shards have moved, for at most `timeout`.

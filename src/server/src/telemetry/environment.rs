@@ -82,7 +82,7 @@ impl Export {
             logs,
             tracer: TracerConfig {
                 ratio: ratio.unwrap_or(0.0),
-                slow: settings.trace_slow_after.0,
+                slow_threshold: settings.trace_slow_after.0,
                 per_second: settings.traces_per_second,
             },
             metrics_interval: interval.unwrap_or(settings.metrics_interval.0).max(Duration::from_secs(1)),

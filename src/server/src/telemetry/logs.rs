@@ -106,7 +106,7 @@ impl<W: Write> Write for HarmlessLines<W> {
 #[cfg(test)]
 mod tests {
     use tracing_subscriber::layer::SubscriberExt;
-    use vesta_common::text::is_obeyed;
+    use vesta_common::text::is_terminal_control;
 
     use super::*;
     use crate::telemetry::tests::Lines;
@@ -133,7 +133,7 @@ mod tests {
 
     fn assert_one_harmless_line(output: &str, allowed: &str) {
         let line = output.strip_suffix('\n').expect("the line is ended");
-        let obeyed: Vec<_> = line.chars().filter(|&c| is_obeyed(c) && !allowed.contains(c)).collect();
+        let obeyed: Vec<_> = line.chars().filter(|&c| is_terminal_control(c) && !allowed.contains(c)).collect();
         assert!(obeyed.is_empty(), "{obeyed:?} in {line:?}");
     }
 

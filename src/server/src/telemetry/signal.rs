@@ -14,7 +14,7 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
-use vesta_telemetry::{Level, Queue};
+use vesta_telemetry::{QueueLevel, Queue};
 
 static SPANS: Queue = Queue::new("telemetry_spans", "Spans waiting for export. When full, further spans are dropped.");
 static LOGS: Queue =
@@ -96,16 +96,16 @@ impl Signal {
         if waiting > self.limit {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
             self.dropped.inc();
-            self.queue.overflowed();
+            self.queue.record_overflow();
             return false;
         }
-        self.queue.report(Level::of(waiting, self.limit));
+        self.queue.report(QueueLevel::of(waiting, self.limit));
         true
     }
 
     /// Releases the queue space of exported or dropped items, and records the outcome.
     fn settle_waiting(&self, items: usize, result: &OTelSdkResult) {
-        self.queue.report(Level::of(self.waiting.fetch_sub(items, Ordering::Relaxed) - items, self.limit));
+        self.queue.report(QueueLevel::of(self.waiting.fetch_sub(items, Ordering::Relaxed) - items, self.limit));
         self.settle(items, result.as_ref().err());
     }
 

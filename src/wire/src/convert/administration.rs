@@ -150,11 +150,11 @@ impl From<ClusterStatus> for proto::ClusterStatus {
             groups: status.groups.into_iter().map(Into::into).collect(),
             database: Some(cluster_status::Database {
                 reachable: status.database.reachable,
-                note: status.database.note,
+                note: status.database.description,
             }),
-            unsettled: status.unsettled,
-            size: status.size,
-            level: status.level,
+            unsettled: status.unsettled_shards,
+            size: status.max_routers,
+            level: status.feature_level,
         }
     }
 }
@@ -170,10 +170,10 @@ impl TryFrom<proto::ClusterStatus> for ClusterStatus {
             routers: status.routers.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
             managers: status.managers.into_iter().map(Into::into).collect(),
             groups: status.groups.into_iter().map(Into::into).collect(),
-            database: DatabaseStatus { reachable: database.reachable, note: database.note },
-            unsettled: status.unsettled,
-            size: status.size,
-            level: status.level,
+            database: DatabaseStatus { reachable: database.reachable, description: database.note },
+            unsettled_shards: status.unsettled,
+            max_routers: status.size,
+            feature_level: status.level,
         })
     }
 }
@@ -183,7 +183,7 @@ impl From<RouterStatus> for cluster_status::RouterStatus {
         Self {
             router: Some(proto::Router { node: router.node.0, name: router.name, address: router.address }),
             reachable: router.reachable,
-            leaves: router.leaves,
+            leaves: router.is_leaving,
             zone: router.zone,
             problem: router.problem,
         }
@@ -200,7 +200,7 @@ impl TryFrom<cluster_status::RouterStatus> for RouterStatus {
             name: router.name.to_string(),
             address: router.address.to_string(),
             reachable: status.reachable,
-            leaves: status.leaves,
+            is_leaving: status.leaves,
             zone: status.zone,
             problem: status.problem,
         })
@@ -227,7 +227,7 @@ impl From<GroupStatus> for cluster_status::GroupStatus {
             term: group.term.0,
             voters: group.voters.into_iter().map(|node| node.0).collect(),
             sessions: group.sessions,
-            next: group.next.into_iter().map(|node| node.0).collect(),
+            next: group.next_voters.into_iter().map(|node| node.0).collect(),
         }
     }
 }
@@ -240,7 +240,7 @@ impl From<cluster_status::GroupStatus> for GroupStatus {
             term: Term(group.term),
             voters: group.voters.into_iter().map(NodeId).collect(),
             sessions: group.sessions,
-            next: group.next.into_iter().map(NodeId).collect(),
+            next_voters: group.next.into_iter().map(NodeId).collect(),
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::attach::{
     Announced, BoundSession, Digest, EndReason, Inbound, RequestId, Resumable, ResumedSession, StreamDetails, Target,
     ToManager, ToRouter,
 };
-use crate::heard::Entries;
+use crate::high_water::ReceivedMessages;
 use crate::proto::{to_manager, to_router};
 use crate::{Epoch, ManagerName, NodeId, Sequence, ShardId, StreamId, Term, proto};
 
@@ -74,8 +74,8 @@ impl From<ToRouter> for proto::ToRouter {
                 delivered,
                 accepted,
                 sent,
-                entries,
-                heard,
+                received_messages,
+                high_water_marks,
             } => Frame::Announce(Box::new(to_router::Announce {
                 term: term.0,
                 session: Some(session.into()),
@@ -86,11 +86,11 @@ impl From<ToRouter> for proto::ToRouter {
                 accepted: accepted.0,
                 sent: sent.0,
                 delivered: delivered.0,
-                logged: entries.up_to(),
-                logged_later: entries.younger().collect(),
-                logged_waited: entries.waited().collect(),
-                unlogged: Some(entries.unlogged().into()),
-                heard: heard.into(),
+                logged: received_messages.up_to(),
+                logged_later: received_messages.newer_ids().collect(),
+                logged_waited: received_messages.offline_ids().collect(),
+                unlogged: Some(received_messages.unstored().into()),
+                heard: high_water_marks.into(),
             })),
             ToRouter::Inbound { session, epoch, sequence, event } => Frame::Inbound(to_router::Inbound {
                 session: Some(session.into()),
@@ -125,11 +125,11 @@ impl From<ToRouter> for proto::ToRouter {
             ToRouter::Detached { session, epoch } => {
                 Frame::Detached(to_router::Detached { session: Some(session.into()), epoch: epoch.0 })
             }
-            ToRouter::State { session, epoch, state, since_before } => Frame::State(to_router::State {
+            ToRouter::State { session, epoch, state, is_repeated } => Frame::State(to_router::State {
                 session: Some(session.into()),
                 epoch: epoch.0,
                 inactive: state == ClientState::Inactive,
-                since_before,
+                since_before: is_repeated,
             }),
             ToRouter::Taken { receipt, refused } => Frame::Taken(to_router::Taken { receipt, refused }),
             ToRouter::PeerCall { request, queue, call } => {
@@ -154,7 +154,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
             },
             Frame::Ask(ask) => ToRouter::Ask {
                 request: RequestId(ask.request),
-                question: question(bare_jid(&ask.account, "ask.account")?, ask.question)?,
+                question: question_from_proto(bare_jid(&ask.account, "ask.account")?, ask.question)?,
                 trace: trace::decode(ask.trace),
             },
             Frame::Login(login) => {
@@ -188,10 +188,10 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 delivered: Sequence(announce.delivered),
                 accepted: Sequence(announce.accepted),
                 sent: Sequence(announce.sent),
-                entries: Entries::new(announce.logged, announce.logged_later)
-                    .with_waited(announce.logged_waited)
-                    .with_unlogged(announce.unlogged.unwrap_or_default().try_into()?),
-                heard: announce.heard.into(),
+                received_messages: ReceivedMessages::new(announce.logged, announce.logged_later)
+                    .with_offline_ids(announce.logged_waited)
+                    .with_unstored(announce.unlogged.unwrap_or_default().try_into()?),
+                high_water_marks: announce.heard.into(),
             },
             Frame::Inbound(inbound) => ToRouter::Inbound {
                 session: required(inbound.session, "inbound.session")?,
@@ -211,7 +211,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 request: RequestId(resume.request),
                 account: bare_jid(&resume.account, "resume.account")?,
                 session: resume.session,
-                digest: digest(&resume.digest, "resume.digest")?,
+                digest: digest_from_bytes(&resume.digest, "resume.digest")?,
                 handled: resume.handled,
                 stream: StreamId(resume.stream),
                 login: resume.login,
@@ -231,7 +231,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 session: required(state.session, "state.session")?,
                 epoch: Epoch(state.epoch),
                 state: if state.inactive { ClientState::Inactive } else { ClientState::Active },
-                since_before: state.since_before,
+                is_repeated: state.since_before,
             },
             Frame::Taken(taken) => ToRouter::Taken { receipt: taken.receipt, refused: taken.refused },
             Frame::PeerCall(call) => super::peers::call_from_proto(*call)?,
@@ -258,9 +258,9 @@ impl From<Question> for to_router::ask::Question {
     }
 }
 
-fn question(account: BareJid, question: Option<to_router::ask::Question>) -> Result<Question, Malformed> {
+fn question_from_proto(account: BareJid, question_from_proto: Option<to_router::ask::Question>) -> Result<Question, Malformed> {
     use to_router::ask;
-    Ok(match question.ok_or(Malformed("ask.question"))? {
+    Ok(match question_from_proto.ok_or(Malformed("ask.question"))? {
         ask::Question::Salt(salt) => Question::Salt { account, hash: hash_from_proto(salt.hash())? },
         ask::Question::Proof(proof) => Question::Proof {
             account,
@@ -318,7 +318,7 @@ impl TryFrom<to_router::inbound::Event> for Inbound {
             Event::Rejected(rejected) => Ok(Inbound::Rejected(rejected.answer.map(TryInto::try_into).transpose()?)),
             Event::Ended(reason) => end_reason_from_proto(reason).map(Inbound::Ended),
             Event::Resumable(resumable) => Ok(Inbound::Resumable(Resumable {
-                digest: digest(&resumable.digest, "resumable.digest")?,
+                digest: digest_from_bytes(&resumable.digest, "resumable.digest")?,
                 seconds: resumable.seconds,
                 sent_before: Sequence(resumable.sent_before),
             })),
@@ -326,7 +326,7 @@ impl TryFrom<to_router::inbound::Event> for Inbound {
     }
 }
 
-fn digest(bytes: &[u8], field: &'static str) -> Result<Digest, Malformed> {
+fn digest_from_bytes(bytes: &[u8], field: &'static str) -> Result<Digest, Malformed> {
     bytes.try_into().map(Digest).map_err(|_| Malformed(field))
 }
 
@@ -439,7 +439,7 @@ impl TryFrom<proto::ToManager> for ToManager {
                 routers: welcome.routers.into_iter().map(Into::into).collect(),
                 leaders: welcome.leaders.into_iter().map(Into::into).collect(),
             },
-            Frame::Leaders(news) => ToManager::Leaders(news.leaders.into_iter().map(Into::into).collect()),
+            Frame::Leaders(update) => ToManager::Leaders(update.leaders.into_iter().map(Into::into).collect()),
             Frame::Verdict(verdict) => super::login::verdict_from_proto(*verdict)?,
             Frame::Answered(answered) => ToManager::Answered {
                 request: RequestId(answered.request),
@@ -488,9 +488,9 @@ impl TryFrom<proto::ToManager> for ToManager {
                 epoch: Epoch(close.epoch),
                 error: required(close.error, "close.error")?,
             },
-            Frame::TraceAccount(order) => ToManager::TraceAccount {
-                account: bare_jid(&order.account, "trace_account.account")?,
-                seconds: order.seconds,
+            Frame::TraceAccount(request) => ToManager::TraceAccount {
+                account: bare_jid(&request.account, "trace_account.account")?,
+                seconds: request.seconds,
             },
             Frame::PeerReply(reply) => super::peers::reply_from_proto(reply)?,
             Frame::Dial(queue) => ToManager::Dial(bare_jid(&queue, "dial")?),
@@ -561,11 +561,11 @@ impl From<ResumedSession> for to_manager::resumed::Session {
             received_before: resumed.received_before.0,
             delivered: resumed.delivered.0,
             sent_before: resumed.sent_before.0,
-            logged: resumed.entries.up_to(),
-            logged_later: resumed.entries.younger().collect(),
-            logged_waited: resumed.entries.waited().collect(),
-            unlogged: Some(resumed.entries.unlogged().into()),
-            heard: resumed.heard.into(),
+            logged: resumed.received_messages.up_to(),
+            logged_later: resumed.received_messages.newer_ids().collect(),
+            logged_waited: resumed.received_messages.offline_ids().collect(),
+            unlogged: Some(resumed.received_messages.unstored().into()),
+            heard: resumed.high_water_marks.into(),
             term: resumed.bound.term.0,
         }
     }
@@ -587,10 +587,10 @@ impl TryFrom<to_manager::resumed::Session> for ResumedSession {
             received_before: Sequence(resumed.received_before),
             delivered: Sequence(resumed.delivered),
             sent_before: Sequence(resumed.sent_before),
-            entries: Entries::new(resumed.logged, resumed.logged_later)
-                .with_waited(resumed.logged_waited)
-                .with_unlogged(resumed.unlogged.unwrap_or_default().try_into()?),
-            heard: resumed.heard.into(),
+            received_messages: ReceivedMessages::new(resumed.logged, resumed.logged_later)
+                .with_offline_ids(resumed.logged_waited)
+                .with_unstored(resumed.unlogged.unwrap_or_default().try_into()?),
+            high_water_marks: resumed.heard.into(),
         })
     }
 }
@@ -623,8 +623,8 @@ impl From<Announced> for to_manager::announced::Outcome {
     fn from(outcome: Announced) -> Self {
         use to_manager::announced;
         match outcome {
-            Announced::Continues { term, accepted, lacks } => {
-                Self::Continues(announced::Continues { accepted: accepted.0, lacks, term: term.0 })
+            Announced::Continues { term, accepted, needs_restore } => {
+                Self::Continues(announced::Continues { accepted: accepted.0, lacks: needs_restore, term: term.0 })
             }
             Announced::Unknown => Self::Unknown(announced::Unknown {}),
             Announced::NotLeader(leader) => Self::NotLeader(leader.into()),
@@ -636,8 +636,8 @@ impl From<to_manager::announced::Outcome> for Announced {
     fn from(outcome: to_manager::announced::Outcome) -> Self {
         use to_manager::announced::{self, Outcome};
         match outcome {
-            Outcome::Continues(announced::Continues { accepted, lacks, term }) => {
-                Announced::Continues { term: Term(term), accepted: Sequence(accepted), lacks }
+            Outcome::Continues(announced::Continues { accepted, lacks: needs_restore, term }) => {
+                Announced::Continues { term: Term(term), accepted: Sequence(accepted), needs_restore }
             }
             Outcome::Unknown(_) => Announced::Unknown,
             Outcome::NotLeader(leader) => Announced::NotLeader(leader.into()),

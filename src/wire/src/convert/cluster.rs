@@ -22,7 +22,7 @@ impl From<Identity> for proto::Identity {
         Self {
             name: identity.name,
             member: identity.member.map(member_to_proto),
-            stops: identity.stops,
+            stops: identity.is_stopping,
             problem: identity.problem,
         }
     }
@@ -33,7 +33,7 @@ impl From<proto::Identity> for Identity {
         Self {
             name: identity.name,
             member: identity.member.map(member_from_proto),
-            stops: identity.stops,
+            is_stopping: identity.stops,
             problem: identity.problem,
         }
     }
@@ -44,7 +44,7 @@ impl From<AdmitRequest> for proto::AdmitRequest {
         Self {
             name: request.name,
             address: request.address,
-            disk: request.disk,
+            disk: request.disk_id,
             token: Bytes::copy_from_slice(request.token.expose()),
             zone: request.zone,
             member: request.member.map(member_to_proto),
@@ -58,7 +58,7 @@ impl From<proto::AdmitRequest> for AdmitRequest {
         Self {
             name: request.name,
             address: request.address,
-            disk: request.disk,
+            disk_id: request.disk,
             token: Secret::new(request.token),
             zone: request.zone,
             member: request.member.map(member_from_proto),
@@ -74,10 +74,10 @@ impl From<Admission> for proto::Admission {
             Admission::Admitted { cluster, node } => {
                 Result::Admitted(admission::Admitted { cluster: cluster.0, node: node.0 })
             }
-            Admission::Elsewhere(address) => Result::Elsewhere(admission::Elsewhere { address }),
+            Admission::Redirect(address) => Result::Elsewhere(admission::Elsewhere { address }),
             Admission::Refused(reason) => Result::Refused(admission::Refused { reason }),
-            Admission::LetGo => Result::LetGo(admission::LetGo {}),
-            Admission::Later(reason) => Result::Later(admission::Later { reason }),
+            Admission::Removed => Result::LetGo(admission::LetGo {}),
+            Admission::RetryLater(reason) => Result::Later(admission::Later { reason }),
         };
         Self { result: Some(result) }
     }
@@ -92,10 +92,10 @@ impl TryFrom<proto::Admission> for Admission {
             Result::Admitted(admitted) => {
                 Admission::Admitted { cluster: ClusterId(admitted.cluster), node: NodeId(admitted.node) }
             }
-            Result::Elsewhere(elsewhere) => Admission::Elsewhere(elsewhere.address),
+            Result::Elsewhere(elsewhere) => Admission::Redirect(elsewhere.address),
             Result::Refused(refused) => Admission::Refused(refused.reason),
-            Result::LetGo(_) => Admission::LetGo,
-            Result::Later(later) => Admission::Later(later.reason),
+            Result::LetGo(_) => Admission::Removed,
+            Result::Later(later) => Admission::RetryLater(later.reason),
         })
     }
 }

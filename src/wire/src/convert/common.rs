@@ -6,8 +6,8 @@ use vesta_xmpp::{IqType, MessageType, PresenceType, StanzaError, StanzaType, Str
 
 use super::Malformed;
 use crate::attach::{Leader, RouterInfo};
-use crate::heard::{BroadcastEntry, Heard};
-use crate::postmarks::{OfSender, Postmarks};
+use crate::high_water::{BroadcastEntry, HighWaterMarks};
+use crate::dedup_keys::{SenderWindow, DedupKeys};
 use crate::{NodeId, SessionId, ShardId, Term, proto};
 
 impl From<SessionId> for proto::SessionId {
@@ -112,36 +112,36 @@ impl From<proto::StreamError> for StreamError {
     }
 }
 
-impl From<&Postmarks> for proto::Postmarks {
-    fn from(Postmarks { senders, origins }: &Postmarks) -> Self {
-        let one = |&OfSender { sender, newest, come }| proto::postmarks::OfSender { sender, newest, come: come.into() };
-        Self { senders: senders.iter().map(one).collect(), origins: origins.clone().into() }
+impl From<&DedupKeys> for proto::Postmarks {
+    fn from(DedupKeys { senders, origins }: &DedupKeys) -> Self {
+        let convert_window = |&SenderWindow { sender, newest, received }| proto::postmarks::OfSender { sender, newest, come: received.into() };
+        Self { senders: senders.iter().map(convert_window).collect(), origins: origins.clone().into() }
     }
 }
 
-impl TryFrom<proto::Postmarks> for Postmarks {
+impl TryFrom<proto::Postmarks> for DedupKeys {
     type Error = Malformed;
 
     fn try_from(proto::Postmarks { senders, origins }: proto::Postmarks) -> Result<Self, Malformed> {
-        let one = |proto::postmarks::OfSender { sender, newest, come }| {
-            Ok(OfSender { sender, newest, come: come.try_into().map_err(|_| Malformed("postmarks.come"))? })
+        let convert_window = |proto::postmarks::OfSender { sender, newest, come }| {
+            Ok(SenderWindow { sender, newest, received: come.try_into().map_err(|_| Malformed("postmarks.come"))? })
         };
-        Ok(Self { senders: senders.into_iter().map(one).collect::<Result<_, Malformed>>()?, origins: origins.into() })
+        Ok(Self { senders: senders.into_iter().map(convert_window).collect::<Result<_, Malformed>>()?, origins: origins.into() })
     }
 }
 
-impl From<Heard> for Vec<proto::to_router::Heard> {
-    fn from(heard: Heard) -> Self {
-        heard
+impl From<HighWaterMarks> for Vec<proto::to_router::Heard> {
+    fn from(marks: HighWaterMarks) -> Self {
+        marks
             .0
             .into_iter()
-            .map(|BroadcastEntry { source: room, logged }| proto::to_router::Heard { room, logged })
+            .map(|BroadcastEntry { source: room, stored_id }| proto::to_router::Heard { room, logged: stored_id })
             .collect()
     }
 }
 
-impl From<Vec<proto::to_router::Heard>> for Heard {
+impl From<Vec<proto::to_router::Heard>> for HighWaterMarks {
     fn from(rooms: Vec<proto::to_router::Heard>) -> Self {
-        Self(rooms.into_iter().map(|it| BroadcastEntry { source: it.room, logged: it.logged }).collect())
+        Self(rooms.into_iter().map(|it| BroadcastEntry { source: it.room, stored_id: it.logged }).collect())
     }
 }

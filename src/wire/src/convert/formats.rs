@@ -22,7 +22,7 @@ use crate::attach::{
     Target, ToManager, ToRouter, VERSION,
 };
 use crate::forward::{FromOwner, IngressId, ToOwner};
-use crate::heard::{BroadcastEntry, Entries, Heard};
+use crate::high_water::{BroadcastEntry, ReceivedMessages, HighWaterMarks};
 use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, Receiver, Vote};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term, formats, proto};
 
@@ -30,7 +30,7 @@ const SHARD: ShardId = ShardId(5);
 const SESSION: SessionId = SessionId { shard: SHARD, number: 17 };
 const DIGEST: Digest = Digest([7; 32]);
 
-fn check<T, P>(name: &str, frames: Vec<T>)
+fn check_format<T, P>(name: &str, frames: Vec<T>)
 where
     T: Debug + Into<P> + TryFrom<P, Error = Malformed>,
     P: Message + Default,
@@ -96,7 +96,7 @@ fn manager_to_router_wire_format_stays_compatible() {
         Inbound::Ended(EndReason::Failed),
         Inbound::Ended(EndReason::Draining),
     ];
-    let inbound = |(place, event)| ToRouter::Inbound { session: SESSION, epoch, sequence: Sequence(place), event };
+    let inbound = |(number, event)| ToRouter::Inbound { session: SESSION, epoch, sequence: Sequence(number), event };
     let mut frames = vec![ToRouter::Hello {
         manager: ManagerName { name: "cm-1".into(), incarnation: 0x0123_4567_89ab_cdef },
         version: VERSION,
@@ -124,8 +124,8 @@ fn manager_to_router_wire_format_stays_compatible() {
     frames.extend([
         ToRouter::Delivered { session: SESSION, epoch, sequence: Sequence(6) },
         ToRouter::Taken { receipt: 12, refused: vec![10, 11] },
-        ToRouter::State { session: SESSION, epoch, state: ClientState::Inactive, since_before: true },
-        ToRouter::State { session: SESSION, epoch, state: ClientState::Active, since_before: false },
+        ToRouter::State { session: SESSION, epoch, state: ClientState::Inactive, is_repeated: true },
+        ToRouter::State { session: SESSION, epoch, state: ClientState::Active, is_repeated: false },
         ToRouter::Detached { session: SESSION, epoch },
         ToRouter::Announce {
             term: Term(3),
@@ -137,10 +137,10 @@ fn manager_to_router_wire_format_stays_compatible() {
             delivered: Sequence(6),
             accepted: Sequence(8),
             sent: Sequence(11),
-            entries: Entries::new(9, [12])
-                .with_waited([5])
-                .with_unlogged([DedupKey { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
-            heard: Heard(vec![BroadcastEntry { source: 0x0123_4567, logged: 10 }]),
+            received_messages: ReceivedMessages::new(9, [12])
+                .with_offline_ids([5])
+                .with_unstored([DedupKey { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
+            high_water_marks: HighWaterMarks(vec![BroadcastEntry { source: 0x0123_4567, stored_id: 10 }]),
         },
         ToRouter::Restore { session: SESSION, epoch, last: Sequence(7), stanzas: vec![Arc::new(message())] },
         ToRouter::Resume {
@@ -155,7 +155,7 @@ fn manager_to_router_wire_format_stays_compatible() {
         },
         ToRouter::Ping,
     ]);
-    check::<_, proto::ToRouter>("to-router", frames);
+    check_format::<_, proto::ToRouter>("to-router", frames);
 }
 
 #[test]
@@ -169,10 +169,10 @@ fn router_to_manager_wire_format_stays_compatible() {
         received_before: Sequence(1),
         delivered: Sequence(6),
         sent_before: Sequence(1),
-        heard: Heard(vec![BroadcastEntry { source: 0x0123_4567, logged: 10 }]),
-        entries: Entries::new(9, [12])
-            .with_waited([5])
-            .with_unlogged([DedupKey { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
+        high_water_marks: HighWaterMarks(vec![BroadcastEntry { source: 0x0123_4567, stored_id: 10 }]),
+        received_messages: ReceivedMessages::new(9, [12])
+            .with_offline_ids([5])
+            .with_unstored([DedupKey { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
     };
     let refused = StanzaError::new(Condition::ResourceConstraint).with_text("too many");
     let answers = [
@@ -186,7 +186,7 @@ fn router_to_manager_wire_format_stays_compatible() {
         Err(Refusal::TooMany(HandledCountTooHigh { handled: 5, sent: 4 })),
     ];
     let announced = [
-        Announced::Continues { term: Term(3), accepted: Sequence(8), lacks: true },
+        Announced::Continues { term: Term(3), accepted: Sequence(8), needs_restore: true },
         Announced::Unknown,
         Announced::NotLeader(leader()),
     ];
@@ -224,40 +224,40 @@ fn router_to_manager_wire_format_stays_compatible() {
         },
         ToManager::Pong,
     ]);
-    check::<_, proto::ToManager>("to-manager", frames);
+    check_format::<_, proto::ToManager>("to-manager", frames);
 }
 
 #[test]
 fn router_to_router_wire_format_stays_compatible() {
     let ingress = IngressId { session: SESSION, epoch: Epoch(1), sequence: Sequence(3), part: 2 };
-    let stanza = |ingress, restarts| ToOwner::Stanza {
+    let stanza = |ingress, is_restart| ToOwner::Stanza {
         number: 40,
         shard: SHARD,
         ingress,
-        restarts,
+        is_restart,
         stanza: Arc::new(message()),
         recipients: Vec::new(),
         term: Term(0),
         trace: Trace::NONE,
     };
-    let spread = ToOwner::Stanza {
+    let fan_out = ToOwner::Stanza {
         number: 41,
         shard: SHARD,
         ingress: None,
-        restarts: false,
+        is_restart: false,
         stanza: Arc::new(Envelope { to: None, ..message() }),
         recipients: vec![jid().into()],
         term: Term(3),
         trace: Trace::NONE,
     };
     let hello = ToOwner::Hello { node: NodeId(2), version: VERSION };
-    check::<_, proto::ToOwner>("to-owner", vec![hello, stanza(Some(ingress), false), stanza(None, true), spread]);
+    check_format::<_, proto::ToOwner>("to-owner", vec![hello, stanza(Some(ingress), false), stanza(None, true), fan_out]);
     let answers = vec![
         FromOwner::Done { numbers: 40..=42 },
         FromOwner::NotLeader { number: 43, leader: leader() },
         FromOwner::Failed { number: 44, error: StanzaError::new(Condition::ServiceUnavailable) },
     ];
-    check::<_, proto::FromOwner>("from-owner", answers);
+    check_format::<_, proto::FromOwner>("from-owner", answers);
 }
 
 #[test]
@@ -272,5 +272,5 @@ fn raft_entry_wire_format_stays_compatible() {
         entries: (8..).zip(payloads).map(|(index, payload)| Entry { id: id(index), payload }).collect(),
         committed: Some(id(6)),
     };
-    check::<_, proto::AppendRequest>("append", vec![request]);
+    check_format::<_, proto::AppendRequest>("append", vec![request]);
 }

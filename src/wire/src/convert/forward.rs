@@ -39,13 +39,13 @@ impl From<ToOwner> for proto::ToOwner {
         use to_owner::Frame;
         let frame = match frame {
             ToOwner::Hello { node, version } => Frame::Hello(to_owner::Hello { node: node.0, version }),
-            ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace } => {
+            ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace } => {
                 Frame::Stanza(to_owner::Stanza {
                     number,
                     shard: shard.0,
                     ingress: ingress.map(Into::into),
                     stanza: Some(stanza.into()),
-                    restarts,
+                    restarts: is_restart,
                     recipients: recipients.iter().map(Jid::to_string).collect(),
                     term: term.0,
                     trace: trace::encode(trace),
@@ -67,7 +67,7 @@ impl TryFrom<proto::ToOwner> for ToOwner {
                 number: stanza.number,
                 shard: ShardId(stanza.shard),
                 ingress: stanza.ingress.map(TryInto::try_into).transpose()?,
-                restarts: stanza.restarts,
+                is_restart: stanza.restarts,
                 stanza: required(stanza.stanza, "stanza.stanza")?,
                 recipients: stanza
                     .recipients

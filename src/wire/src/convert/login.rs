@@ -11,7 +11,7 @@ use super::{Malformed, bare_jid};
 use crate::attach::{RequestId, ToManager};
 use crate::proto::{self, login_attempt, login_verdict};
 
-fn exposed(secret: &Secret) -> Bytes {
+fn secret_bytes(secret: &Secret) -> Bytes {
     Bytes::copy_from_slice(secret.expose())
 }
 
@@ -19,7 +19,7 @@ fn hash_name(hash: Hash) -> String {
     Mechanism::Scram { hash, plus: false }.name().into()
 }
 
-fn hash(name: &str) -> Result<Hash, Malformed> {
+fn hash_from_name(name: &str) -> Result<Hash, Malformed> {
     match Mechanism::from_name(name) {
         Some(Mechanism::Scram { hash, .. }) => Ok(hash),
         _ => Err(Malformed("login.hash")),
@@ -31,7 +31,7 @@ fn task_to_proto(task: Upgrade) -> proto::UpgradeTask {
 }
 
 fn task_from_proto(task: proto::UpgradeTask) -> Result<Upgrade, Malformed> {
-    Ok(Upgrade { hash: hash(&task.hash)?, salt: task.salt.into(), iterations: task.iterations })
+    Ok(Upgrade { hash: hash_from_name(&task.hash)?, salt: task.salt.into(), iterations: task.iterations })
 }
 
 pub(super) fn attempt_to_proto(request: RequestId, attempt: Attempt) -> proto::LoginAttempt {
@@ -41,24 +41,24 @@ pub(super) fn attempt_to_proto(request: RequestId, attempt: Attempt) -> proto::L
         Credential::Question(Question::Proof { hash, auth_message, proof, .. }) => Proto::Proof(login_attempt::Proof {
             hash: hash_name(hash),
             auth_message: auth_message.into(),
-            proof: exposed(&proof),
+            proof: secret_bytes(&proof),
         }),
-        Credential::Question(Question::Password { password, .. }) => Proto::Password(exposed(&password)),
-        Credential::Bearer(token) => Proto::Bearer(exposed(&token)),
+        Credential::Question(Question::Password { password, .. }) => Proto::Password(secret_bytes(&password)),
+        Credential::Bearer(token) => Proto::Bearer(secret_bytes(&token)),
         Credential::Certificate => Proto::Certificate(true),
         Credential::Anonymous => Proto::Anonymous(true),
         Credential::Token(TokenProof { mechanism, binding, proof, count, invalidate }) => {
             Proto::Token(login_attempt::Token {
                 mechanism: mechanism.name().into(),
                 binding: binding.into(),
-                proof: exposed(&proof),
+                proof: secret_bytes(&proof),
                 count,
                 invalidate,
             })
         }
         Credential::Upgrade { task, salted_password } => Proto::Upgrade(login_attempt::Upgrade {
             task: Some(task_to_proto(task)),
-            salted_password: exposed(&salted_password),
+            salted_password: secret_bytes(&salted_password),
         }),
     };
     proto::LoginAttempt {
@@ -76,10 +76,10 @@ pub(super) fn attempt_from_proto(attempt: Option<proto::LoginAttempt>) -> Result
     let attempt = attempt.ok_or(Malformed("login.attempt"))?;
     let account = bare_jid(&attempt.account, "login.account")?;
     let credential = match attempt.credential.ok_or(Malformed("login.credential"))? {
-        Proto::Salt(name) => Credential::Question(Question::Salt { account: account.clone(), hash: hash(&name)? }),
+        Proto::Salt(name) => Credential::Question(Question::Salt { account: account.clone(), hash: hash_from_name(&name)? }),
         Proto::Proof(it) => Credential::Question(Question::Proof {
             account: account.clone(),
-            hash: hash(&it.hash)?,
+            hash: hash_from_name(&it.hash)?,
             auth_message: it.auth_message.into(),
             proof: Secret::new(it.proof),
         }),
@@ -105,7 +105,7 @@ pub(super) fn attempt_from_proto(attempt: Option<proto::LoginAttempt>) -> Result
         },
     };
     let agent = attempt.agent.map(|login_attempt::Agent { id, software, device }| UserAgent { id, software, device });
-    let upgrades = attempt.upgrades.iter().filter_map(|name| hash(name).ok()).collect();
+    let upgrades = attempt.upgrades.iter().filter_map(|name| hash_from_name(name).ok()).collect();
     let token_request = HashedToken::from_name(&attempt.token_request);
     Ok((RequestId(attempt.request), Box::new(Attempt { account, credential, agent, token_request, upgrades })))
 }
@@ -117,7 +117,7 @@ pub(super) fn verdict_to_proto(request: RequestId, verdict: Verdict, generation:
         Verdict::Granted(Grant { account, signature, token, upgrades }) => Proto::Granted(login_verdict::Grant {
             account: account.to_string(),
             signature: signature.into(),
-            token: token.as_ref().map(|token| exposed(&token.secret)).unwrap_or_default(),
+            token: token.as_ref().map(|token| secret_bytes(&token.secret)).unwrap_or_default(),
             token_expiry: token.map_or(0, |token| token.expiry.0),
             upgrades: upgrades.into_iter().map(task_to_proto).collect(),
         }),

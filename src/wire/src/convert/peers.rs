@@ -5,7 +5,7 @@ use vesta_xmpp::BareJid;
 
 use super::{Malformed, bare_jid, required};
 use crate::attach::{RequestId, ToManager, ToRouter};
-use crate::peers::{PeerCall, PeerReply, Poll, Queued};
+use crate::peers::{PeerCall, PeerReply, Poll, QueuedStanza};
 use crate::proto::peer_call::{self, Call, submit};
 use crate::proto::{self, peer_reply};
 
@@ -92,7 +92,7 @@ pub(super) fn reply_to_proto(
     request: RequestId,
     PeerReply { lease, batch, stanzas, key }: PeerReply,
 ) -> proto::PeerReply {
-    let queued = |Queued { id, position, stanza }| peer_reply::Queued {
+    let queued = |QueuedStanza { id, position, stanza }| peer_reply::Queued {
         id: id.map(|id| Bytes::copy_from_slice(&id.to_be_bytes())).unwrap_or_default(),
         position,
         stanza: Some(stanza.into()),
@@ -105,7 +105,7 @@ pub(super) fn reply_from_proto(
 ) -> Result<ToManager, Malformed> {
     let queued = |it: peer_reply::Queued| {
         let id = it.id.as_ref().try_into().ok().map(u128::from_be_bytes);
-        Ok(Queued { id, position: it.position, stanza: required(it.stanza, "peer_reply.stanza")? })
+        Ok(QueuedStanza { id, position: it.position, stanza: required(it.stanza, "peer_reply.stanza")? })
     };
     let stanzas = stanzas.into_iter().map(queued).collect::<Result<_, Malformed>>()?;
     Ok(ToManager::PeerReply { request: RequestId(request), reply: Box::new(PeerReply { lease, batch, stanzas, key }) })

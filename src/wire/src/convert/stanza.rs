@@ -50,7 +50,7 @@ mod tag {
     pub(super) const FLAGS: u32 = 7;
     pub(super) const ATTRIBUTES: u32 = 8;
     pub(super) const CONTENT: u32 = 9;
-    pub(super) const LOGGED: u32 = 10;
+    pub(super) const STORED_ID: u32 = 10;
     pub(super) const SENDER: u32 = 11;
     pub(super) const SEQUENCE: u32 = 12;
     pub(super) const ORIGIN: u32 = 13;
@@ -72,7 +72,7 @@ struct Fields<'a> {
 
 impl WireEnvelope {
     /// Whether the stanza has no `to`. Its frame then lists the recipients.
-    pub(crate) fn is_for_many(&self) -> bool {
+    pub(crate) fn is_fan_out(&self) -> bool {
         self.envelope.to.is_none()
     }
 
@@ -90,16 +90,16 @@ fn jid_bytes(jid: &Jid) -> &[u8] {
     jid.as_str().as_bytes()
 }
 
-fn payload<'a>(namespace: &'a str, name: &'a str) -> [(u32, &'a [u8]); 2] {
+fn payload_fields<'a>(namespace: &'a str, name: &'a str) -> [(u32, &'a [u8]); 2] {
     [(tag::NAMESPACE, namespace.as_bytes()), (tag::NAME, name.as_bytes())]
 }
 
-fn numbers(logged: u64, postmark: DedupKey) -> [(u32, u64); 4] {
+fn number_fields(stored_id: u64, dedup_key: DedupKey) -> [(u32, u64); 4] {
     [
-        (tag::LOGGED, logged),
-        (tag::SENDER, postmark.sender),
-        (tag::SEQUENCE, postmark.sequence),
-        (tag::ORIGIN, postmark.origin),
+        (tag::STORED_ID, stored_id),
+        (tag::SENDER, dedup_key.sender),
+        (tag::SEQUENCE, dedup_key.sequence),
+        (tag::ORIGIN, dedup_key.origin),
     ]
 }
 
@@ -113,10 +113,10 @@ impl<'a> Fields<'a> {
                 (tag::ID, envelope.id.as_deref().map(str::as_bytes)),
                 (tag::LANG, envelope.lang.as_deref().map(str::as_bytes)),
             ],
-            payload: envelope.payload.as_ref().map(|it| payload(&it.namespace, &it.name)),
+            payload: envelope.payload.as_ref().map(|it| payload_fields(&it.namespace, &it.name)),
             flags: envelope.flags.0,
             bytes: [(tag::ATTRIBUTES, &envelope.attributes), (tag::CONTENT, &envelope.content)],
-            numbers: numbers(envelope.logged, envelope.postmark),
+            numbers: number_fields(envelope.logged, envelope.postmark),
         }
     }
 }
@@ -128,18 +128,18 @@ impl Fields<'_> {
         }
         for (tag, text) in self.texts {
             if let Some(text) = text {
-                write(tag, text, out);
+                write_field(tag, text, out);
             }
         }
         if let Some(payload) = self.payload {
             encode_key(tag::PAYLOAD, WireType::LengthDelimited, out);
-            encode_varint(length_of_all(payload) as u64, out);
-            write_all(payload, out);
+            encode_varint(fields_length(payload) as u64, out);
+            write_fields(payload, out);
         }
         if self.flags != 0 {
             encoding::uint32::encode(tag::FLAGS, &self.flags, out);
         }
-        write_all(self.bytes, out);
+        write_fields(self.bytes, out);
         self.numbers().for_each(|(tag, number)| encoding::uint64::encode(tag, &number, out));
     }
 
@@ -149,34 +149,34 @@ impl Fields<'_> {
 
     fn length(&self) -> usize {
         let kind = if self.kind == 0 { 0 } else { encoding::int32::encoded_len(tag::KIND, &self.kind) };
-        let texts = self.texts.iter().filter_map(|(tag, text)| text.map(|text| length(*tag, text.len())));
-        let payload = self.payload.map_or(0, |payload| length(tag::PAYLOAD, length_of_all(payload)));
+        let texts = self.texts.iter().filter_map(|(tag, text)| text.map(|text| field_length(*tag, text.len())));
+        let payload = self.payload.map_or(0, |payload| field_length(tag::PAYLOAD, fields_length(payload)));
         let flags = if self.flags == 0 { 0 } else { encoding::uint32::encoded_len(tag::FLAGS, &self.flags) };
         let numbers = self.numbers().map(|(tag, number)| encoding::uint64::encoded_len(tag, &number));
-        kind + texts.sum::<usize>() + payload + flags + length_of_all(self.bytes) + numbers.sum::<usize>()
+        kind + texts.sum::<usize>() + payload + flags + fields_length(self.bytes) + numbers.sum::<usize>()
     }
 }
 
-fn write(tag: u32, bytes: &[u8], out: &mut impl BufMut) {
+fn write_field(tag: u32, bytes: &[u8], out: &mut impl BufMut) {
     encode_key(tag, WireType::LengthDelimited, out);
     encode_varint(bytes.len() as u64, out);
     out.put_slice(bytes);
 }
 
-fn write_all(fields: [(u32, &[u8]); 2], out: &mut impl BufMut) {
+fn write_fields(fields: [(u32, &[u8]); 2], out: &mut impl BufMut) {
     for (tag, bytes) in fields {
         if !bytes.is_empty() {
-            write(tag, bytes, out);
+            write_field(tag, bytes, out);
         }
     }
 }
 
-fn length(tag: u32, bytes: usize) -> usize {
+fn field_length(tag: u32, bytes: usize) -> usize {
     key_len(tag) + encoded_len_varint(bytes as u64) + bytes
 }
 
-fn length_of_all(fields: [(u32, &[u8]); 2]) -> usize {
-    fields.iter().filter(|(_, bytes)| !bytes.is_empty()).map(|(tag, bytes)| length(*tag, bytes.len())).sum()
+fn fields_length(fields: [(u32, &[u8]); 2]) -> usize {
+    fields.iter().filter(|(_, bytes)| !bytes.is_empty()).map(|(tag, bytes)| field_length(*tag, bytes.len())).sum()
 }
 
 impl Default for WireEnvelope {
@@ -218,30 +218,30 @@ impl Message for WireEnvelope {
         ctx: DecodeContext,
     ) -> Result<(), DecodeError> {
         self.length = None;
-        let it = Arc::make_mut(&mut self.envelope);
+        let envelope = Arc::make_mut(&mut self.envelope);
         match tag {
-            tag::KIND => read(encoding::int32::merge, wire_type, buf, ctx).map(|kind| {
+            tag::KIND => read_field(encoding::int32::merge, wire_type, buf, ctx).map(|kind| {
                 let kind = proto::StanzaType::try_from(kind).ok().and_then(stanza_type_from_proto);
                 self.has_kind = kind.is_some();
-                it.kind = kind.unwrap_or(it.kind);
+                envelope.kind = kind.unwrap_or(envelope.kind);
             }),
-            tag::FROM | tag::TO => read(encoding::bytes::merge, wire_type, buf, ctx).map(|text: Bytes| {
-                let address = if tag == tag::FROM { &mut it.from } else { &mut it.to };
+            tag::FROM | tag::TO => read_field(encoding::bytes::merge, wire_type, buf, ctx).map(|text: Bytes| {
+                let address = if tag == tag::FROM { &mut envelope.from } else { &mut envelope.to };
                 *address = std::str::from_utf8(&text).ok().and_then(|text| Jid::from_prepared(text).ok());
                 self.has_bad_address |= address.is_none();
             }),
-            tag::ID => read(encoding::string::merge, wire_type, buf, ctx).map(|id| it.id = Some(id.into())),
-            tag::LANG => read(encoding::string::merge, wire_type, buf, ctx).map(|lang| it.lang = Some(lang.into())),
-            tag::PAYLOAD => read(encoding::message::merge, wire_type, buf, ctx).map(|payload: proto::ElementName| {
-                it.payload = Some(Name { namespace: payload.namespace.into(), name: payload.name.into() });
+            tag::ID => read_field(encoding::string::merge, wire_type, buf, ctx).map(|id| envelope.id = Some(id.into())),
+            tag::LANG => read_field(encoding::string::merge, wire_type, buf, ctx).map(|lang| envelope.lang = Some(lang.into())),
+            tag::PAYLOAD => read_field(encoding::message::merge, wire_type, buf, ctx).map(|payload: proto::ElementName| {
+                envelope.payload = Some(Name { namespace: payload.namespace.into(), name: payload.name.into() });
             }),
-            tag::FLAGS => encoding::uint32::merge(wire_type, &mut it.flags.0, buf, ctx),
-            tag::ATTRIBUTES => encoding::bytes::merge(wire_type, &mut it.attributes, buf, ctx),
-            tag::CONTENT => encoding::bytes::merge(wire_type, &mut it.content, buf, ctx),
-            tag::LOGGED => encoding::uint64::merge(wire_type, &mut it.logged, buf, ctx),
-            tag::SENDER => encoding::uint64::merge(wire_type, &mut it.postmark.sender, buf, ctx),
-            tag::SEQUENCE => encoding::uint64::merge(wire_type, &mut it.postmark.sequence, buf, ctx),
-            tag::ORIGIN => encoding::uint64::merge(wire_type, &mut it.postmark.origin, buf, ctx),
+            tag::FLAGS => encoding::uint32::merge(wire_type, &mut envelope.flags.0, buf, ctx),
+            tag::ATTRIBUTES => encoding::bytes::merge(wire_type, &mut envelope.attributes, buf, ctx),
+            tag::CONTENT => encoding::bytes::merge(wire_type, &mut envelope.content, buf, ctx),
+            tag::STORED_ID => encoding::uint64::merge(wire_type, &mut envelope.logged, buf, ctx),
+            tag::SENDER => encoding::uint64::merge(wire_type, &mut envelope.postmark.sender, buf, ctx),
+            tag::SEQUENCE => encoding::uint64::merge(wire_type, &mut envelope.postmark.sequence, buf, ctx),
+            tag::ORIGIN => encoding::uint64::merge(wire_type, &mut envelope.postmark.origin, buf, ctx),
             _ => encoding::skip_field(wire_type, tag, buf, ctx),
         }
     }
@@ -252,7 +252,7 @@ impl Message for WireEnvelope {
 }
 
 /// Decodes one field's value with one of prost's `merge` functions.
-fn read<T: Default, B: Buf>(
+fn read_field<T: Default, B: Buf>(
     merge: impl FnOnce(WireType, &mut T, &mut B, DecodeContext) -> Result<(), DecodeError>,
     wire_type: WireType,
     buf: &mut B,
@@ -278,8 +278,8 @@ impl From<Envelope> for WireEnvelope {
 impl TryFrom<WireEnvelope> for Arc<Envelope> {
     type Error = Malformed;
 
-    fn try_from(came: WireEnvelope) -> Result<Self, Malformed> {
-        match came {
+    fn try_from(decoded: WireEnvelope) -> Result<Self, Malformed> {
+        match decoded {
             WireEnvelope { has_kind: false, .. } => Err(Malformed("envelope.kind")),
             WireEnvelope { has_bad_address: true, .. } => Err(Malformed("envelope.from or envelope.to")),
             WireEnvelope { envelope, .. } => Ok(envelope),
@@ -290,7 +290,7 @@ impl TryFrom<WireEnvelope> for Arc<Envelope> {
 impl TryFrom<WireEnvelope> for Envelope {
     type Error = Malformed;
 
-    fn try_from(came: WireEnvelope) -> Result<Self, Malformed> {
-        came.try_into().map(Arc::unwrap_or_clone)
+    fn try_from(decoded: WireEnvelope) -> Result<Self, Malformed> {
+        decoded.try_into().map(Arc::unwrap_or_clone)
     }
 }

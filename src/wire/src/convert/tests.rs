@@ -26,13 +26,13 @@ use crate::attach::{
     Target, ToManager, ToRouter,
 };
 use crate::forward::{FromOwner, IngressId, ToOwner};
-use crate::heard::{BroadcastEntry, Entries, Heard};
+use crate::high_water::{BroadcastEntry, ReceivedMessages, HighWaterMarks};
 use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, Receiver, Vote};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term, proto};
 
 /// Asserts that `value` survives an encode and decode. The `Debug` comparison covers everything but secrets, and comparing the re-encoded
 /// message covers those too.
-fn crosses<T, P>(value: T)
+fn assert_round_trips<T, P>(value: T)
 where
     T: Clone + Debug + Into<P> + TryFrom<P, Error = Malformed>,
     P: Message + Default + PartialEq,
@@ -49,12 +49,12 @@ fn jid() -> impl Strategy<Value = Jid> {
         .prop_map(|text| Jid::from_prepared(&text).expect("a prepared JID"))
 }
 
-fn bare() -> impl Strategy<Value = BareJid> {
+fn bare_jid() -> impl Strategy<Value = BareJid> {
     jid().prop_map(|jid| jid.to_bare())
 }
 
-fn full() -> impl Strategy<Value = FullJid> {
-    (bare(), "[a-z/]{1,8}").prop_map(|(bare, resource)| {
+fn full_jid() -> impl Strategy<Value = FullJid> {
+    (bare_jid(), "[a-z/]{1,8}").prop_map(|(bare, resource)| {
         FullJid::from_prepared(&format!("{bare}/{resource}")).expect("a prepared full JID")
     })
 }
@@ -77,8 +77,8 @@ fn bytes() -> impl Strategy<Value = Vec<u8>> {
 fn envelope() -> impl Strategy<Value = Envelope> {
     let payload = option::of((text(), text()).prop_map(|(namespace, name)| Name { namespace, name }));
     let addresses = (option::of(jid()), option::of(jid()));
-    let words = (option::of(text()), option::of(text()));
-    (stanza_type(), addresses, words, payload, any::<(u32, u64, u64, u64, u64)>(), bytes(), bytes()).prop_map(
+    let id_and_lang = (option::of(text()), option::of(text()));
+    (stanza_type(), addresses, id_and_lang, payload, any::<(u32, u64, u64, u64, u64)>(), bytes(), bytes()).prop_map(
         |(kind, (from, to), (id, lang), payload, (flags, logged, sender, sequence, origin), attributes, content)| {
             Envelope {
                 kind,
@@ -135,14 +135,14 @@ fn stream_error() -> impl Strategy<Value = StreamError> {
 fn question() -> impl Strategy<Value = Question> {
     let hash = || select(vec![Hash::Sha1, Hash::Sha256, Hash::Sha512]);
     prop_oneof![
-        (bare(), hash()).prop_map(|(account, hash)| Question::Salt { account, hash }),
-        (bare(), hash(), bytes(), bytes()).prop_map(|(account, hash, auth_message, proof)| Question::Proof {
+        (bare_jid(), hash()).prop_map(|(account, hash)| Question::Salt { account, hash }),
+        (bare_jid(), hash(), bytes(), bytes()).prop_map(|(account, hash, auth_message, proof)| Question::Proof {
             account,
             hash,
             auth_message,
             proof: Secret::new(proof),
         }),
-        (bare(), bytes())
+        (bare_jid(), bytes())
             .prop_map(|(account, password)| Question::Password { account, password: Secret::new(password) }),
     ]
 }
@@ -183,7 +183,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
             question,
             trace
         }),
-        (request(), bare(), option::of("[a-z]{1,8}"), any::<u64>()).prop_map(|(request, account, resource, stream)| {
+        (request(), bare_jid(), option::of("[a-z]{1,8}"), any::<u64>()).prop_map(|(request, account, resource, stream)| {
             ToRouter::Bind {
                 details: crate::attach::StreamDetails { generation: Some(stream), ..Default::default() },
                 request,
@@ -193,12 +193,12 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
                 trace: Trace::NONE,
             }
         }),
-        (request(), bare(), envelope()).prop_map(|(request, account, stanza)| ToRouter::Register {
+        (request(), bare_jid(), envelope()).prop_map(|(request, account, stanza)| ToRouter::Register {
             request,
             account,
             stanza: Arc::new(stanza)
         }),
-        (session(), full(), any::<u64>(), any::<(u64, u64, u64, u64)>(), vec(any::<(u64, u64)>(), 0..3)).prop_map(
+        (session(), full_jid(), any::<u64>(), any::<(u64, u64, u64, u64)>(), vec(any::<(u64, u64)>(), 0..3)).prop_map(
             |((session, epoch, received), jid, stream, (term, accepted, delivered, logged), heard)| {
                 ToRouter::Announce {
                     term: Term(term),
@@ -210,11 +210,11 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
                     delivered: Sequence(delivered),
                     accepted: Sequence(accepted),
                     sent: Sequence(!accepted),
-                    entries: Entries::new(logged / 2, [logged])
-                        .with_waited([logged / 3])
-                        .with_unlogged([DedupKey { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
-                    heard: Heard(
-                        heard.into_iter().map(|(room, logged)| BroadcastEntry { source: room, logged }).collect(),
+                    received_messages: ReceivedMessages::new(logged / 2, [logged])
+                        .with_offline_ids([logged / 3])
+                        .with_unstored([DedupKey { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
+                    high_water_marks: HighWaterMarks(
+                        heard.into_iter().map(|(room, stored_id)| BroadcastEntry { source: room, stored_id }).collect(),
                     ),
                 }
             }
@@ -226,7 +226,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
             event,
         }),
         session().prop_map(|(session, epoch, sequence)| ToRouter::Delivered { session, epoch, sequence }),
-        (request(), bare(), digest(), any::<(u64, u32, u64)>()).prop_map(
+        (request(), bare_jid(), digest(), any::<(u64, u32, u64)>()).prop_map(
             |(request, account, digest, (session, handled, stream))| ToRouter::Resume {
                 login: Default::default(),
                 generation: Some(stream),
@@ -246,7 +246,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
         }),
         session().prop_map(|(session, epoch, _)| ToRouter::Detached { session, epoch }),
         (session(), select(vec![ClientState::Active, ClientState::Inactive]), any::<bool>()).prop_map(
-            |((session, epoch, _), state, since_before)| ToRouter::State { session, epoch, state, since_before }
+            |((session, epoch, _), state, is_repeated)| ToRouter::State { session, epoch, state, is_repeated }
         ),
         (any::<u64>(), vec(any::<u64>(), 0..3)).prop_map(|(receipt, refused)| ToRouter::Taken { receipt, refused }),
         Just(ToRouter::Ping),
@@ -256,10 +256,10 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
 
 fn announced() -> impl Strategy<Value = Announced> {
     prop_oneof![
-        any::<(u64, u64, bool)>().prop_map(|(term, accepted, lacks)| Announced::Continues {
+        any::<(u64, u64, bool)>().prop_map(|(term, accepted, needs_restore)| Announced::Continues {
             term: Term(term),
             accepted: Sequence(accepted),
-            lacks
+            needs_restore
         }),
         Just(Announced::Unknown),
         leader().prop_map(Announced::NotLeader),
@@ -267,7 +267,7 @@ fn announced() -> impl Strategy<Value = Announced> {
 }
 
 fn bound() -> impl Strategy<Value = BoundSession> {
-    (session(), full(), any::<u64>()).prop_map(|((session, epoch, _), jid, term)| BoundSession {
+    (session(), full_jid(), any::<u64>()).prop_map(|((session, epoch, _), jid, term)| BoundSession {
         session,
         epoch,
         jid,
@@ -277,17 +277,17 @@ fn bound() -> impl Strategy<Value = BoundSession> {
 
 fn resumed() -> impl Strategy<Value = ResumedSession> {
     (bound(), any::<(u32, u64, u64, u64, u64, u64)>()).prop_map(
-        |(bound, (seconds, accepted, received_before, delivered, sent_before, logged))| ResumedSession {
+        |(bound, (seconds, accepted, received_before, delivered, sent_before, stored_id))| ResumedSession {
             bound,
             seconds,
             accepted: Sequence(accepted),
             received_before: Sequence(received_before),
             delivered: Sequence(delivered),
             sent_before: Sequence(sent_before),
-            heard: Heard(vec![BroadcastEntry { source: 1, logged }]),
-            entries: Entries::new(logged / 2, [logged])
-                .with_waited([logged / 3])
-                .with_unlogged([DedupKey { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
+            high_water_marks: HighWaterMarks(vec![BroadcastEntry { source: 1, stored_id }]),
+            received_messages: ReceivedMessages::new(stored_id / 2, [stored_id])
+                .with_offline_ids([stored_id / 3])
+                .with_unstored([DedupKey { sender: 1, sequence: stored_id, origin: 2 }].into_iter().collect()),
         },
     )
 }
@@ -350,7 +350,7 @@ fn to_manager() -> impl Strategy<Value = ToManager> {
         session().prop_map(|(session, epoch, sequence)| ToManager::Accepted { session, epoch, sequence }),
         (session(), stream_error()).prop_map(|((session, epoch, _), error)| ToManager::Close { session, epoch, error }),
         relay().prop_map(ToManager::Relay),
-        (bare(), any::<u32>()).prop_map(|(account, seconds)| ToManager::TraceAccount { account, seconds }),
+        (bare_jid(), any::<u32>()).prop_map(|(account, seconds)| ToManager::TraceAccount { account, seconds }),
         Just(ToManager::Pong),
     ]
 }
@@ -376,9 +376,9 @@ fn to_owner() -> impl Strategy<Value = ToOwner> {
     prop_oneof![
         any::<(u64, u32)>().prop_map(|(node, version)| ToOwner::Hello { node: NodeId(node), version }),
         (any::<(u64, u32, bool, u64)>(), option::of(ingress), envelope(), vec(jid(), 0..3)).prop_map(
-            |((number, shard, restarts, term), ingress, stanza, recipients)| {
+            |((number, shard, is_restart, term), ingress, stanza, recipients)| {
                 let (shard, stanza, term) = (ShardId(shard), Arc::new(stanza), Term(term));
-                ToOwner::Stanza { number, shard, ingress, restarts, stanza, recipients, term, trace: Trace::NONE }
+                ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace: Trace::NONE }
             }
         ),
     ]
@@ -413,27 +413,27 @@ fn append() -> impl Strategy<Value = AppendRequest> {
 proptest! {
     #[test]
     fn frames_to_a_router_round_trip(frame in to_router()) {
-        crosses::<_, proto::ToRouter>(frame);
+        assert_round_trips::<_, proto::ToRouter>(frame);
     }
 
     #[test]
     fn frames_to_a_manager_round_trip(frame in to_manager()) {
-        crosses::<_, proto::ToManager>(frame);
+        assert_round_trips::<_, proto::ToManager>(frame);
     }
 
     #[test]
     fn frames_to_a_shard_owner_round_trip(frame in to_owner()) {
-        crosses::<_, proto::ToOwner>(frame);
+        assert_round_trips::<_, proto::ToOwner>(frame);
     }
 
     #[test]
     fn frames_from_a_shard_owner_round_trip(frame in from_owner()) {
-        crosses::<_, proto::FromOwner>(frame);
+        assert_round_trips::<_, proto::FromOwner>(frame);
     }
 
     #[test]
-    fn log_entries_cross(request in append()) {
-        crosses::<_, proto::AppendRequest>(request);
+    fn log_entries_round_trip(request in append()) {
+        assert_round_trips::<_, proto::AppendRequest>(request);
     }
 
     #[test]
@@ -468,14 +468,14 @@ fn decoded_stanza_shares_the_receive_buffer() {
     envelope.content = vec![b'x'; 1000].into();
     let sent: WireEnvelope = envelope.into();
     let received = bytes::Bytes::from(sent.encode_to_vec());
-    let within = received.as_ptr_range();
+    let buffer_range = received.as_ptr_range();
     let envelope = Envelope::try_from(WireEnvelope::decode(received.clone()).expect("encoded")).expect("well-formed");
-    assert!(within.contains(&envelope.content.as_ptr()));
+    assert!(buffer_range.contains(&envelope.content.as_ptr()));
 }
 
 /// `Envelope` as the protobuf code generator would define it.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Generated {
+struct GeneratedEnvelope {
     #[prost(int32, tag = "1")]
     kind: i32,
     #[prost(string, optional, tag = "2")]
@@ -517,7 +517,7 @@ proptest! {
     #[test]
     fn custom_envelope_codec_matches_the_generated_protobuf_type(envelope in envelope()) {
         let sent = WireEnvelope::from(envelope.clone()).encode_to_vec();
-        let generated = Generated::decode(sent.as_slice()).expect("the generator's type reads it");
+        let generated = GeneratedEnvelope::decode(sent.as_slice()).expect("the generator's type reads it");
         prop_assert_eq!(generated.from.as_deref(), envelope.from.as_ref().map(Jid::as_str));
         prop_assert_eq!(&generated.content, &envelope.content);
         let again = generated.encode_to_vec();
@@ -531,7 +531,7 @@ proptest! {
 #[test]
 fn an_envelope_without_kind_or_with_a_bad_address_is_malformed() {
     let read = |kind, to: &str| {
-        let bytes = Generated { kind, to: Some(to.into()), ..Generated::default() }.encode_to_vec();
+        let bytes = GeneratedEnvelope { kind, to: Some(to.into()), ..GeneratedEnvelope::default() }.encode_to_vec();
         Envelope::try_from(WireEnvelope::decode(bytes.as_slice()).expect("encoded")).is_ok()
     };
     assert_eq!([read(1, "a@b"), read(0, "a@b"), read(99, "a@b"), read(1, "a@")], [true, false, false, false]);

@@ -12,7 +12,7 @@ use tokio_rustls::TlsAcceptor;
 use tonic::transport::server::Connected;
 
 use super::access::Peer;
-use super::server::Door;
+use super::server::ListenerState;
 use super::{CONNECT_TIMEOUT, READ_BYTES};
 use crate::tls::{NodeIdentity, Security};
 
@@ -20,16 +20,16 @@ use crate::tls::{NodeIdentity, Security};
 pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Accepts TCP connections and sends each to `accepted` once its peer is identified.
-pub(super) async fn accept(listener: TcpListener, security: Security, accepted: mpsc::Sender<Connection>, door: Door) {
-    let stop = door.stop.clone();
+pub(super) async fn accept(listener: TcpListener, security: Security, accepted: mpsc::Sender<Connection>, state: ListenerState) {
+    let stop = state.stop.clone();
     let listen = async {
         loop {
-            let room = door.room().await;
+            let permit = state.acquire_permit().await;
             match listener.accept().await {
                 Ok((stream, address)) => {
-                    let greeting = greet(stream, security.clone(), room, accepted.clone());
-                    door.tasks.spawn(door.stop.clone().run_until_cancelled_owned(async move {
-                        if let Err(error) = greeting.await {
+                    let authentication = authenticate(stream, security.clone(), permit, accepted.clone());
+                    state.tasks.spawn(state.stop.clone().run_until_cancelled_owned(async move {
+                        if let Err(error) = authentication.await {
                             tracing::warn!(%address, %error, "refused a connection to the cluster port; if it came from a node, check that node's certificate");
                         }
                     }));
@@ -48,15 +48,15 @@ pub(super) async fn accept(listener: TcpListener, security: Security, accepted: 
 }
 
 /// Identifies the peer and sends the connection to `accepted`.
-async fn greet(
+async fn authenticate(
     stream: TcpStream,
     security: Security,
-    room: OwnedSemaphorePermit,
+    permit: OwnedSemaphorePermit,
     accepted: mpsc::Sender<Connection>,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let connection = match security {
-        Security::PlainText => Connection::new(stream, Peer::Anybody, room),
+        Security::PlainText => Connection::new(stream, Peer::Unauthenticated, permit),
         Security::MutualTls(tls) => {
             let stream = BufReader::with_capacity(READ_BYTES, stream);
             let handshake = TlsAcceptor::from(tls.keys().server.clone()).accept(stream);
@@ -64,7 +64,7 @@ async fn greet(
             let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
             let certificate = certificate.ok_or_else(|| io::Error::other("no certificate was shown"))?;
             let node = NodeIdentity::from_certificate(certificate).map_err(io::Error::other)?;
-            Connection::new(stream, Peer::Node(node), room)
+            Connection::new(stream, Peer::Node(node), permit)
         }
     };
     accepted.send(connection).await.map_err(|_| io::Error::other("the node is stopping"))
@@ -79,16 +79,16 @@ pub(super) struct Connection {
     stream: Pin<Box<dyn Duplex>>,
     peer: Peer,
     /// The connection's slot in the listener's limit, released on drop.
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Connection {
     pub(super) fn new(
         stream: impl AsyncRead + AsyncWrite + Send + 'static,
         peer: Peer,
-        room: OwnedSemaphorePermit,
+        permit: OwnedSemaphorePermit,
     ) -> Self {
-        Self { stream: Box::pin(stream), peer, _room: room }
+        Self { stream: Box::pin(stream), peer, _permit: permit }
     }
 }
 

@@ -12,14 +12,14 @@ pub(super) enum Peer {
     /// A local user with permission to open the administration socket.
     LocalUser,
     /// An unauthenticated peer on a plaintext connection, for development.
-    Anybody,
+    Unauthenticated,
 }
 
 /// Returns an interceptor that restricts a service to nodes with one of `roles`.
-pub(super) fn only(roles: &'static [Role]) -> impl Fn(Request<()>) -> Result<Request<()>, Status> + Clone {
+pub(super) fn require_role(roles: &'static [Role]) -> impl Fn(Request<()>) -> Result<Request<()>, Status> + Clone {
     move |request| match request.extensions().get::<Peer>() {
         Some(Peer::Node(node)) if roles.contains(&node.role) => Ok(request),
-        Some(Peer::LocalUser | Peer::Anybody) => Ok(request),
+        Some(Peer::LocalUser | Peer::Unauthenticated) => Ok(request),
         Some(Peer::Node(node)) => {
             tracing::warn!(peer = %node, "refused a call that the peer's role does not permit; check the role in its certificate");
             Err(Status::permission_denied(format!("a node of the role {} may not call this service", node.role)))

@@ -8,7 +8,7 @@ use tonic::{Code, Request, Response, Status};
 use vesta_xmpp::BareJid;
 
 use super::connect::{connect, connect_socket};
-use super::dialer::within;
+use super::dialer::with_timeout;
 use super::{ADMINISTRATION_TIMEOUT, MESSAGE_BYTES_MAX};
 use crate::administration::{
     AccountCommand, Administration, AdministrationAddress, AdministrationError, ClusterCommand, ClusterStatus, Outcome,
@@ -57,8 +57,8 @@ impl Service for AdministrationService {
         Ok(Response::new(proto::Json { text: self.administration.call(request.into_inner().text).await? }))
     }
 
-    async fn order(&self, request: Request<proto::ClusterCommand>) -> Result<Response<proto::Outcome>, Status> {
-        Ok(Response::new(self.administration.order(request.into_inner().try_into()?).await?.into()))
+    async fn run_cluster_command(&self, request: Request<proto::ClusterCommand>) -> Result<Response<proto::Outcome>, Status> {
+        Ok(Response::new(self.administration.run_cluster_command(request.into_inner().try_into()?).await?.into()))
     }
 }
 
@@ -87,8 +87,8 @@ impl AdministrationClient {
 impl Administration for AdministrationClient {
     async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
         let mut client = self.client.clone();
-        let reply = within(ADMINISTRATION_TIMEOUT, client.administer(proto::AccountCommand::from(command))).await;
-        Ok(reply.map_err(|status| failure(&status))?.try_into()?)
+        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.administer(proto::AccountCommand::from(command))).await;
+        Ok(reply.map_err(|status| status_to_error(&status))?.try_into()?)
     }
 
     async fn users(
@@ -99,7 +99,7 @@ impl Administration for AdministrationClient {
     ) -> Result<Vec<UserRecord>, AdministrationError> {
         let request = proto::UsersRequest { host: host.to_owned(), after: after.map(BareJid::to_string), limit };
         let mut client = self.client.clone();
-        let reply = within(ADMINISTRATION_TIMEOUT, client.users(request)).await.map_err(|status| failure(&status))?;
+        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.users(request)).await.map_err(|status| status_to_error(&status))?;
         Ok(user_records(reply)?)
     }
 
@@ -107,31 +107,31 @@ impl Administration for AdministrationClient {
         let request = proto::SessionsRequest { host: host.map(str::to_owned), limit };
         let mut client = self.client.clone();
         let reply =
-            within(ADMINISTRATION_TIMEOUT, client.sessions(request)).await.map_err(|status| failure(&status))?;
+            with_timeout(ADMINISTRATION_TIMEOUT, client.sessions(request)).await.map_err(|status| status_to_error(&status))?;
         Ok(session_records(reply)?)
     }
 
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError> {
         let mut client = self.client.clone();
-        let reply = within(ADMINISTRATION_TIMEOUT, client.status(proto::StatusRequest {})).await;
-        Ok(reply.map_err(|status| failure(&status))?.try_into()?)
+        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.status(proto::StatusRequest {})).await;
+        Ok(reply.map_err(|status| status_to_error(&status))?.try_into()?)
     }
 
     async fn call(&self, text: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
         let mut client = self.client.clone();
-        match within(ADMINISTRATION_TIMEOUT, client.call(proto::Json { text })).await {
+        match with_timeout(ADMINISTRATION_TIMEOUT, client.call(proto::Json { text })).await {
             Ok(reply) => Ok(reply.text),
             Err(status) if status.code() == Code::Unimplemented => {
                 Err(AdministrationError::Unavailable("the server is too old for this command; upgrade it".into()))
             }
-            Err(status) => Err(failure(&status)),
+            Err(status) => Err(status_to_error(&status)),
         }
     }
 
-    async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
         let mut client = self.client.clone();
-        let reply = within(ADMINISTRATION_TIMEOUT, client.order(proto::ClusterCommand::from(command))).await;
-        Ok(reply.map_err(|status| failure(&status))?.try_into()?)
+        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.order(proto::ClusterCommand::from(command))).await;
+        Ok(reply.map_err(|status| status_to_error(&status))?.try_into()?)
     }
 }
 
@@ -156,20 +156,20 @@ impl From<Malformed> for AdministrationError {
 
 /// Extracts the router's own error from a status. Returns `None` if the call failed before the router could answer.
 pub(super) fn administration_error(status: &Status) -> Option<AdministrationError> {
-    let words = status.message().to_owned();
+    let message = status.message().to_owned();
     match status.code() {
         Code::AlreadyExists => Some(AdministrationError::Exists),
-        Code::NotFound => Some(AdministrationError::NotFound(words)),
-        Code::InvalidArgument => Some(AdministrationError::Invalid(words)),
+        Code::NotFound => Some(AdministrationError::NotFound(message)),
+        Code::InvalidArgument => Some(AdministrationError::Invalid(message)),
         Code::FailedPrecondition => Some(AdministrationError::NoLeader),
-        Code::Aborted => Some(AdministrationError::Unavailable(words)),
+        Code::Aborted => Some(AdministrationError::Unavailable(message)),
         _ => None,
     }
 }
 
-fn failure(status: &Status) -> AdministrationError {
+fn status_to_error(status: &Status) -> AdministrationError {
     administration_error(status).unwrap_or_else(|| match status.message() {
         "" => AdministrationError::Unavailable(format!("the router did not answer: {}", status.code())),
-        words => AdministrationError::Unavailable(words.to_owned()),
+        message => AdministrationError::Unavailable(message.to_owned()),
     })
 }

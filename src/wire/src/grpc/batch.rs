@@ -29,7 +29,7 @@ pub(super) trait Batch: Send + 'static {
         None
     }
     /// Whether a frame only acknowledges other frames. Such a frame may wait briefly to share a batch.
-    fn acknowledges(_: &Self::Frame) -> bool {
+    fn is_ack(_: &Self::Frame) -> bool {
         false
     }
 }
@@ -77,11 +77,11 @@ pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32
     let mut last = None;
     while bytes < BATCH_BYTES {
         let Some(mut frame) = outbox.pop_front() else { break };
-        if let Some(place) = B::stanza(&mut frame)
-            && let Some(stanza) = place.as_ref().filter(|stanza| stanza.is_for_many())
+        if let Some(field) = B::stanza(&mut frame)
+            && let Some(stanza) = field.as_ref().filter(|stanza| stanza.is_fan_out())
         {
             if last.as_ref().is_some_and(|last| stanza.is_same(last)) {
-                *place = None;
+                *field = None;
             } else {
                 last = Some(stanza.clone());
             }
@@ -94,13 +94,13 @@ pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32
 }
 
 /// Splits a batch and restores the stanzas that were omitted from its frames.
-pub(super) fn open<B: Batch>(batch: B) -> (Vec<B::Frame>, u32) {
+pub(super) fn unpack<B: Batch>(batch: B) -> (Vec<B::Frame>, u32) {
     let (mut frames, credits) = batch.into_parts();
     let mut last = None;
-    for place in frames.iter_mut().filter_map(B::stanza) {
-        match place {
-            None => place.clone_from(&last),
-            Some(stanza) if stanza.is_for_many() => last = Some(stanza.clone()),
+    for field in frames.iter_mut().filter_map(B::stanza) {
+        match field {
+            None => field.clone_from(&last),
+            Some(stanza) if stanza.is_fan_out() => last = Some(stanza.clone()),
             Some(_) => {}
         }
     }
@@ -137,7 +137,7 @@ mod tests {
     /// A room sends a message to occupants on three shards, with a stanza for a single recipient in between.
     #[test]
     fn consecutive_frames_share_one_copy_of_a_fan_out_stanza() {
-        let said = |text: &'static str| {
+        let groupchat = |text: &'static str| {
             let mut stanza = Envelope::new(StanzaType::Message(MessageType::Groupchat));
             stanza.content = text.as_bytes().into();
             Arc::new(stanza)
@@ -153,20 +153,20 @@ mod tests {
                 trace: Trace::NONE,
             })
         };
-        let (thrice, own) = (said("Thrice the brinded cat hath mew'd"), said("Hist!"));
-        let own = Arc::new(Envelope::clone(&own).with_to(Jid::parse("hag@example.com/pda").expect("a JID")));
-        let stanzas = [&thrice, &thrice, &own, &thrice, &said("Thrice")];
+        let (fan_out, direct) = (groupchat("Thrice the brinded cat hath mew'd"), groupchat("Hist!"));
+        let direct = Arc::new(Envelope::clone(&direct).with_to(Jid::parse("hag@example.com/pda").expect("a JID")));
+        let stanzas = [&fan_out, &fan_out, &direct, &fan_out, &groupchat("Thrice")];
         let mut outbox: VecDeque<_> = stanzas.iter().zip(0..).map(|(stanza, shard)| deliver(shard, stanza)).collect();
         let batch: proto::ToManagerBatch = next_batch(&mut outbox, 0);
         let bytes = batch.encode_to_vec();
         assert_eq!(bytes.windows(4).filter(|it| it == b"mew'").count(), 1);
         let batch = proto::ToManagerBatch::decode(&*bytes).expect("a batch");
-        let (frames, _) = open(batch);
-        let came: Vec<_> = frames.into_iter().map(|frame| ToManager::try_from(frame).expect("a frame")).collect();
-        let came = came.iter().map(|frame| match frame {
+        let (frames, _) = unpack(batch);
+        let decoded: Vec<_> = frames.into_iter().map(|frame| ToManager::try_from(frame).expect("a frame")).collect();
+        let decoded = decoded.iter().map(|frame| match frame {
             ToManager::Deliver { stanza, .. } => stanza,
             other => panic!("{other:?}"),
         });
-        assert!(came.eq(stanzas));
+        assert!(decoded.eq(stanzas));
     }
 }

@@ -9,7 +9,7 @@ use tonic::{Request, Response, Status};
 use super::access::peer_name;
 use super::administration::administration_error;
 use super::connect::call_error;
-use super::dialer::{GrpcDialer, within};
+use super::dialer::{GrpcDialer, with_timeout};
 use super::{ADMINISTRATION_TIMEOUT, CALL_TIMEOUT, CHANGE_TIMEOUT, MESSAGE_BYTES_MAX};
 use crate::administration::{AccountCommand, AdministrationError, ClusterCommand, Outcome, SessionRecord};
 use crate::attach::Leader;
@@ -43,7 +43,7 @@ impl Cluster for ClusterService {
     }
 
     async fn tell(&self, request: Request<proto::Leaderships>) -> Result<Response<proto::Leaderships>, Status> {
-        Ok(Response::new(self.acceptor.tell(request.into_inner().into()).await.into()))
+        Ok(Response::new(self.acceptor.exchange_leaders(request.into_inner().into()).await.into()))
     }
 
     async fn change_shard(&self, request: Request<proto::ShardChange>) -> Result<Response<proto::Outcome>, Status> {
@@ -59,7 +59,7 @@ impl Cluster for ClusterService {
     }
 
     async fn order(&self, request: Request<proto::ClusterCommand>) -> Result<Response<proto::Outcome>, Status> {
-        Ok(Response::new(self.acceptor.order(request.into_inner().try_into()?).await?.into()))
+        Ok(Response::new(self.acceptor.run_cluster_command(request.into_inner().try_into()?).await?.into()))
     }
 
     async fn administer(&self, request: Request<proto::AccountCommand>) -> Result<Response<proto::Outcome>, Status> {
@@ -81,9 +81,9 @@ impl Cluster for ClusterService {
 impl ClusterDialer for GrpcDialer {
     async fn resolve(&self, name: &str) -> Result<Vec<String>, LinkError> {
         let unknown = |reason: String| LinkError::Unreachable { address: name.to_owned(), reason };
-        let found = tokio::time::timeout(CALL_TIMEOUT, tokio::net::lookup_host(name)).await;
-        let found = found.map_err(|_| unknown("the name is not resolved in time".into()))?;
-        Ok(found.map_err(|error| unknown(error.to_string()))?.map(|address| address.to_string()).collect())
+        let resolved = tokio::time::timeout(CALL_TIMEOUT, tokio::net::lookup_host(name)).await;
+        let resolved = resolved.map_err(|_| unknown("the name is not resolved in time".into()))?;
+        Ok(resolved.map_err(|error| unknown(error.to_string()))?.map(|address| address.to_string()).collect())
     }
 
     async fn identify(&self, address: &str) -> Result<Identity, LinkError> {
@@ -97,7 +97,7 @@ impl ClusterDialer for GrpcDialer {
         reply.try_into().map_err(|malformed: crate::convert::Malformed| malformed.into_refusal(address))
     }
 
-    async fn tell(&self, address: &str, leaders: Vec<Leader>) -> Result<Vec<Leader>, LinkError> {
+    async fn exchange_leaders(&self, address: &str, leaders: Vec<Leader>) -> Result<Vec<Leader>, LinkError> {
         let mut client = cluster_client(self, address)?;
         Ok(self.call(address, client.tell(proto::Leaderships::from(leaders))).await?.into())
     }
@@ -108,16 +108,16 @@ impl ClusterDialer for GrpcDialer {
         change: ShardChange,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
-        outcome(address, within(CHANGE_TIMEOUT, client.change_shard(proto::ShardChange::from(change))).await)
+        command_result(address, with_timeout(CHANGE_TIMEOUT, client.change_shard(proto::ShardChange::from(change))).await)
     }
 
-    async fn order(
+    async fn run_cluster_command(
         &self,
         address: &str,
         command: ClusterCommand,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
-        outcome(address, within(ADMINISTRATION_TIMEOUT, client.order(proto::ClusterCommand::from(command))).await)
+        command_result(address, with_timeout(ADMINISTRATION_TIMEOUT, client.order(proto::ClusterCommand::from(command))).await)
     }
 
     async fn administer(
@@ -126,7 +126,7 @@ impl ClusterDialer for GrpcDialer {
         command: AccountCommand,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
-        outcome(address, within(ADMINISTRATION_TIMEOUT, client.administer(proto::AccountCommand::from(command))).await)
+        command_result(address, with_timeout(ADMINISTRATION_TIMEOUT, client.administer(proto::AccountCommand::from(command))).await)
     }
 
     async fn hand_over(
@@ -135,7 +135,7 @@ impl ClusterDialer for GrpcDialer {
         sessions: SessionHandOver,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
-        outcome(address, within(CALL_TIMEOUT, client.hand_over(proto::SessionHandOver::from(sessions))).await)
+        command_result(address, with_timeout(CALL_TIMEOUT, client.hand_over(proto::SessionHandOver::from(sessions))).await)
     }
 
     async fn call_peer(&self, address: &str, text: bytes::Bytes) -> Result<bytes::Bytes, LinkError> {
@@ -152,7 +152,7 @@ impl ClusterDialer for GrpcDialer {
 }
 
 /// Separates the command's result (the inner one) from a failure of the call itself (the outer one).
-fn outcome(
+fn command_result(
     address: &str,
     reply: Result<proto::Outcome, Status>,
 ) -> Result<Result<Outcome, AdministrationError>, LinkError> {

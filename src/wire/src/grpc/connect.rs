@@ -105,11 +105,11 @@ impl Service<Uri> for Connector {
 
     fn call(&mut self, _: Uri) -> Self::Future {
         let target = self.0.clone();
-        Box::pin(async move { Ok(TokioIo::new(reach(target).await?)) })
+        Box::pin(async move { Ok(TokioIo::new(open_stream(target).await?)) })
     }
 }
 
-async fn reach(target: Target) -> Result<Box<dyn Duplex>, ConnectError> {
+async fn open_stream(target: Target) -> Result<Box<dyn Duplex>, ConnectError> {
     match target {
         Target::Socket(path) => Ok(Box::new(UnixStream::connect(path).await?)),
         Target::Router { address, name, security } => {
@@ -117,28 +117,28 @@ async fn reach(target: Target) -> Result<Box<dyn Duplex>, ConnectError> {
             stream.set_nodelay(true)?;
             match security {
                 Security::PlainText => Ok(Box::new(stream)),
-                Security::MutualTls(tls) => secure(stream, &tls.keys(), name.as_deref()).await,
+                Security::MutualTls(tls) => tls_handshake(stream, &tls.keys(), name.as_deref()).await,
             }
         }
     }
 }
 
-async fn secure(stream: TcpStream, keys: &NodeKeys, name: Option<&str>) -> Result<Box<dyn Duplex>, ConnectError> {
+async fn tls_handshake(stream: TcpStream, keys: &NodeKeys, name: Option<&str>) -> Result<Box<dyn Duplex>, ConnectError> {
     let stream = TlsConnector::from(keys.client.clone())
         .connect(server_name(), BufReader::with_capacity(READ_BYTES, stream))
         .await
-        .map_err(|error| if is_tls(&error) { ConnectError::Refused(error.to_string()) } else { error.into() })?;
+        .map_err(|error| if is_tls_error(&error) { ConnectError::Refused(error.to_string()) } else { error.into() })?;
     let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
     let certificate = certificate.ok_or_else(|| ConnectError::Refused("it showed no certificate".to_owned()))?;
-    let reached =
+    let peer =
         NodeIdentity::from_certificate(certificate).map_err(|error| ConnectError::Refused(error.to_string()))?;
-    if reached.role != Role::SessionRouter || name.is_some_and(|name| !reached.allows(name)) {
-        return Err(ConnectError::Refused(format!("it is {reached}, not the router {}", name.unwrap_or_default())));
+    if peer.role != Role::SessionRouter || name.is_some_and(|name| !peer.allows_name(name)) {
+        return Err(ConnectError::Refused(format!("it is {peer}, not the router {}", name.unwrap_or_default())));
     }
     Ok(Box::new(stream))
 }
 
-fn is_tls(error: &io::Error) -> bool {
+fn is_tls_error(error: &io::Error) -> bool {
     error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>())
 }
 

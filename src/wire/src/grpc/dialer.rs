@@ -14,7 +14,7 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::CALL_TIMEOUT;
-use super::appends::Appends;
+use super::appends::AppendLinks;
 use super::batch::Batch;
 use super::connect::{call_error, connect, connect_lazy};
 use super::pump::pump;
@@ -37,23 +37,23 @@ struct Shared {
     security: Security,
     tasks: TaskTracker,
     stop: CancellationToken,
-    channels: Mutex<HashMap<Callee, Channel>>,
-    appends: Appends,
+    channels: Mutex<HashMap<ChannelKey, Channel>>,
+    appends: AppendLinks,
 }
 
 /// An address and, if known, the name of the router expected there.
-type Callee = (String, Option<Arc<str>>);
+type ChannelKey = (String, Option<Arc<str>>);
 
 impl GrpcDialer {
     /// Creates a dialer that authenticates with `security`. The links' tasks run on `tasks`. `stop` ends them, even with frames in flight.
     pub fn new(security: Security, tasks: TaskTracker, stop: CancellationToken) -> Self {
         Self {
-            shared: Arc::new(Shared { security, tasks, stop, channels: Mutex::default(), appends: Appends::default() }),
+            shared: Arc::new(Shared { security, tasks, stop, channels: Mutex::default(), appends: AppendLinks::default() }),
         }
     }
 
     /// The links that carry AppendEntries.
-    pub(super) fn appends(&self) -> &Appends {
+    pub(super) fn appends(&self) -> &AppendLinks {
         &self.shared.appends
     }
 
@@ -98,7 +98,7 @@ impl GrpcDialer {
         let channel = connect(&router.address, known_name(router), &self.shared.security).await?;
         let (wire, batches) = mpsc::channel(1);
         let opening = open(channel.clone(), Request::new(ReceiverStream::new(batches)));
-        let incoming = within(CALL_TIMEOUT, opening).await.map_err(|status| call_error(&router.address, &status))?;
+        let incoming = with_timeout(CALL_TIMEOUT, opening).await.map_err(|status| call_error(&router.address, &status))?;
         let (near, far) = link::pair();
         let (stop, name) = (self.shared.stop.clone(), router.address.clone());
         self.shared.tasks.spawn(async move {
@@ -118,12 +118,12 @@ impl GrpcDialer {
         address: &str,
         call: impl Future<Output = Result<Response<T>, Status>>,
     ) -> Result<T, LinkError> {
-        within(CALL_TIMEOUT, call).await.map_err(|status| call_error(address, &status))
+        with_timeout(CALL_TIMEOUT, call).await.map_err(|status| call_error(address, &status))
     }
 }
 
 /// Awaits a call's response, and fails with `DEADLINE_EXCEEDED` after `limit`.
-pub(super) async fn within<T>(
+pub(super) async fn with_timeout<T>(
     limit: Duration,
     call: impl Future<Output = Result<Response<T>, Status>>,
 ) -> Result<T, Status> {

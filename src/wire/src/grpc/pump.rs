@@ -29,15 +29,15 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::CALL_TIMEOUT;
-use super::batch::{BATCH_FRAMES_MAX, Batch, next_batch, open};
+use super::batch::{BATCH_FRAMES_MAX, Batch, next_batch, unpack};
 use crate::convert::Malformed;
 use crate::link::{FRAMES_MAX, Link};
 
 /// How many credits are granted to the peer at once.
-const STEP: usize = FRAMES_MAX / 4;
+const CREDIT_STEP: usize = FRAMES_MAX / 4;
 /// How long an ack waits for another frame to share a batch with. Timers are coarse, so the wait may be twice as long. A client's `<a/>`
 /// depends on three consecutive acks (`Taken`, `Done`, `Accepted`), and on a fourth for a message to a room.
-const ACKNOWLEDGE_WITHIN: Duration = Duration::from_millis(1);
+const ACK_DELAY: Duration = Duration::from_millis(1);
 
 /// Why a link ended without either owner closing it.
 #[derive(Debug, thiserror::Error)]
@@ -71,35 +71,35 @@ where
     R: TryFrom<In::Frame, Error = Malformed>,
 {
     let Link { sender: to_owner, receiver: mut from_owner } = far;
-    let mut places = Places::default();
+    let mut slots = ReservedSlots::default();
     let mut credits = 0;
     let mut taken = Vec::new();
     let mut outbox = Outbox::<Out>::default();
-    let mut company = pin!(sleep(ACKNOWLEDGE_WITHIN));
+    let mut ack_timer = pin!(sleep(ACK_DELAY));
     let mut owner_left = false;
     let mut call_timer = pin!(sleep(CALL_TIMEOUT));
     loop {
         if owner_left && from_owner.is_empty() && outbox.frames.is_empty() {
             break;
         }
-        let room = outbox.room(credits);
+        let capacity = outbox.free_capacity(credits);
         tokio::select! {
             () = stop.cancelled() => return Ok(()),
             batch = incoming.next() => {
                 let Some(batch) = batch else { return Ok(()) };
-                let (frames, granted) = open(batch?);
+                let (frames, granted) = unpack(batch?);
                 credits += granted as usize;
-                places.fill(frames)?;
+                slots.deliver(frames)?;
             }
-            more = to_owner.reserve_many(STEP), if !owner_left => match more {
-                Ok(more) => places.add(more),
+            more = to_owner.reserve_many(CREDIT_STEP), if !owner_left => match more {
+                Ok(more) => slots.add(more),
                 Err(_) => {
                     owner_left = true;
                     from_owner.close();
                     call_timer.as_mut().reset(Instant::now() + CALL_TIMEOUT);
                 }
             },
-            count = from_owner.recv_many(&mut taken, room), if room > 0 => {
+            count = from_owner.recv_many(&mut taken, capacity), if capacity > 0 => {
                 let is_first = outbox.frames.is_empty();
                 if count == 0 {
                     if is_first {
@@ -122,24 +122,24 @@ where
                         outbox.add(Out::Frame::from(frame));
                     }
                 } else if is_first {
-                    company.as_mut().reset(Instant::now() + ACKNOWLEDGE_WITHIN);
+                    ack_timer.as_mut().reset(Instant::now() + ACK_DELAY);
                 }
             }
-            () = &mut company, if outbox.waits() => outbox.is_due = true,
+            () = &mut ack_timer, if outbox.has_delayed_acks() => outbox.is_due = true,
             () = &mut call_timer, if owner_left => break,
-            slot = wire.reserve(), if outbox.is_due || places.to_grant > 0 => {
+            slot = wire.reserve(), if outbox.is_due || slots.to_grant > 0 => {
                 let Ok(slot) = slot else { return Ok(()) };
-                slot.send(outbox.take(std::mem::take(&mut places.to_grant)));
+                slot.send(outbox.take(std::mem::take(&mut slots.to_grant)));
             }
         }
     }
     drop(wire);
-    part(incoming, &stop).await;
+    await_peer_close(incoming, &stop).await;
     Ok(())
 }
 
 /// Waits until the peer has seen this side's end of stream. Resetting the stream earlier would lose frames in flight.
-async fn part<In>(mut incoming: impl Stream<Item = Result<In, Status>> + Unpin, stop: &CancellationToken) {
+async fn await_peer_close<In>(mut incoming: impl Stream<Item = Result<In, Status>> + Unpin, stop: &CancellationToken) {
     let ended = async { while let Some(Ok(_)) = incoming.next().await {} };
     tokio::select! {
         () = ended => {}
@@ -163,18 +163,18 @@ impl<B: Batch> Default for Outbox<B> {
 
 impl<B: Batch> Outbox<B> {
     /// How many frames may be added. Zero once the outbox is due, so that nothing delays sending it.
-    fn room(&self, credits: usize) -> usize {
+    fn free_capacity(&self, credits: usize) -> usize {
         if self.is_due { 0 } else { credits.min(BATCH_FRAMES_MAX - self.frames.len()) }
     }
 
     fn add(&mut self, frame: B::Frame) {
-        self.is_due |= !B::acknowledges(&frame);
+        self.is_due |= !B::is_ack(&frame);
         self.frames.push_back(frame);
         self.is_due |= self.frames.len() == BATCH_FRAMES_MAX;
     }
 
     /// Whether acks are waiting for another frame to share a batch with.
-    fn waits(&self) -> bool {
+    fn has_delayed_acks(&self) -> bool {
         !self.is_due && !self.frames.is_empty()
     }
 
@@ -187,26 +187,26 @@ impl<B: Batch> Outbox<B> {
 }
 
 /// Slots in the owner's channel that are reserved for the peer's frames.
-struct Places<'a, R> {
+struct ReservedSlots<'a, R> {
     reserved: VecDeque<PermitIterator<'a, R>>,
     /// How many slots have not yet been granted to the peer as credits.
     to_grant: u32,
 }
 
-impl<R> Default for Places<'_, R> {
+impl<R> Default for ReservedSlots<'_, R> {
     fn default() -> Self {
         Self { reserved: VecDeque::new(), to_grant: 0 }
     }
 }
 
-impl<'a, R> Places<'a, R> {
+impl<'a, R> ReservedSlots<'a, R> {
     fn add(&mut self, more: PermitIterator<'a, R>) {
         self.reserved.push_back(more);
-        self.to_grant += STEP as u32;
+        self.to_grant += CREDIT_STEP as u32;
     }
 
     /// Passes frames to the owner, using one reserved slot for each.
-    fn fill<F>(&mut self, frames: Vec<F>) -> Result<(), LinkBroken>
+    fn deliver<F>(&mut self, frames: Vec<F>) -> Result<(), LinkBroken>
     where
         R: TryFrom<F, Error = Malformed>,
     {
@@ -215,8 +215,8 @@ impl<'a, R> Places<'a, R> {
             while self.reserved.front().is_some_and(|step| step.len() == 0) {
                 self.reserved.pop_front();
             }
-            let place = self.reserved.front_mut().and_then(Iterator::next).ok_or(LinkBroken::NoCredit)?;
-            place.send(frame);
+            let slot = self.reserved.front_mut().and_then(Iterator::next).ok_or(LinkBroken::NoCredit)?;
+            slot.send(frame);
         }
         Ok(())
     }
@@ -234,19 +234,19 @@ mod tests {
     use crate::{Epoch, Sequence, SessionId, ShardId};
 
     /// A manager's link whose peer is simulated by the test.
-    struct Played {
+    struct TestLink {
         owner: ManagerLink,
         sent: mpsc::Receiver<proto::ToRouterBatch>,
         incoming: mpsc::Sender<Result<proto::ToManagerBatch, Status>>,
         ended: tokio::task::JoinHandle<Result<(), LinkBroken>>,
     }
 
-    fn play() -> Played {
+    fn start_link() -> TestLink {
         let (owner, far) = link::pair::<ToRouter, ToManager>();
         let (wire, sent) = mpsc::channel(1);
         let (incoming, received) = mpsc::channel(1);
         let pumping = pump(far, wire, ReceiverStream::new(received), CancellationToken::new());
-        Played { owner, sent, incoming, ended: TaskTracker::new().spawn(pumping) }
+        TestLink { owner, sent, incoming, ended: TaskTracker::new().spawn(pumping) }
     }
 
     fn pongs(count: usize) -> proto::ToManagerBatch {
@@ -254,7 +254,7 @@ mod tests {
         proto::ToManagerBatch { frames: vec![pong; count], credits: 0 }
     }
 
-    async fn granted(sent: &mut mpsc::Receiver<proto::ToRouterBatch>, expected: usize) {
+    async fn expect_credits(sent: &mut mpsc::Receiver<proto::ToRouterBatch>, expected: usize) {
         let mut sum = 0;
         while sum < expected {
             sum += sent.recv().await.expect("a batch").credits as usize;
@@ -264,88 +264,88 @@ mod tests {
 
     #[tokio::test]
     async fn credits_are_granted_and_replenished_as_frames_are_read() {
-        let mut played = play();
-        granted(&mut played.sent, FRAMES_MAX).await;
-        played.incoming.send(Ok(pongs(FRAMES_MAX))).await.expect("the pump runs");
-        for _ in 0..STEP {
-            played.owner.receiver.recv().await.expect("a frame");
+        let mut test_link = start_link();
+        expect_credits(&mut test_link.sent, FRAMES_MAX).await;
+        test_link.incoming.send(Ok(pongs(FRAMES_MAX))).await.expect("the pump runs");
+        for _ in 0..CREDIT_STEP {
+            test_link.owner.receiver.recv().await.expect("a frame");
         }
-        granted(&mut played.sent, STEP).await;
+        expect_credits(&mut test_link.sent, CREDIT_STEP).await;
     }
 
     #[tokio::test]
     async fn more_frames_than_granted_break_the_link() {
-        let mut played = play();
-        granted(&mut played.sent, FRAMES_MAX).await;
-        played.incoming.send(Ok(pongs(FRAMES_MAX + 1))).await.expect("the pump runs");
-        assert!(matches!(played.ended.await.expect("no panic"), Err(LinkBroken::NoCredit)));
+        let mut test_link = start_link();
+        expect_credits(&mut test_link.sent, FRAMES_MAX).await;
+        test_link.incoming.send(Ok(pongs(FRAMES_MAX + 1))).await.expect("the pump runs");
+        assert!(matches!(test_link.ended.await.expect("no panic"), Err(LinkBroken::NoCredit)));
     }
 
     #[tokio::test]
     async fn nothing_is_sent_without_credits_and_no_more_than_they_allow() {
-        let mut played = play();
-        granted(&mut played.sent, FRAMES_MAX).await;
+        let mut test_link = start_link();
+        expect_credits(&mut test_link.sent, FRAMES_MAX).await;
         for _ in 0..10 {
-            played.owner.sender.send(ToRouter::Ping).await.expect("the link is up");
+            test_link.owner.sender.send(ToRouter::Ping).await.expect("the link is up");
         }
-        assert_eq!(sent_for(3, &mut played).await, 3);
-        assert_eq!(sent_for(2, &mut played).await, 2);
+        assert_eq!(grant_and_count_sent(3, &mut test_link).await, 3);
+        assert_eq!(grant_and_count_sent(2, &mut test_link).await, 2);
         // The owner drops the link. Its queued frames still wait for credits.
         let (owner, _) = link::pair();
-        drop(std::mem::replace(&mut played.owner, owner));
-        assert_eq!(sent_for(100, &mut played).await, 5);
-        assert!(played.sent.recv().await.is_none());
+        drop(std::mem::replace(&mut test_link.owner, owner));
+        assert_eq!(grant_and_count_sent(100, &mut test_link).await, 5);
+        assert!(test_link.sent.recv().await.is_none());
     }
 
     /// Grants `credits` and returns how many of the ten frames are then sent.
-    async fn sent_for(credits: u32, played: &mut Played) -> usize {
+    async fn grant_and_count_sent(credits: u32, test_link: &mut TestLink) -> usize {
         let grant = proto::ToManagerBatch { frames: vec![], credits };
-        played.incoming.send(Ok(grant)).await.expect("the pump runs");
+        test_link.incoming.send(Ok(grant)).await.expect("the pump runs");
         let mut frames = 0;
         while frames < credits.min(5) as usize {
-            frames += played.sent.recv().await.expect("a batch").frames.len();
+            frames += test_link.sent.recv().await.expect("a batch").frames.len();
         }
         frames
     }
 
     #[tokio::test(start_paused = true)]
     async fn ack_is_batched_with_the_next_frame_or_sent_alone_after_a_delay() {
-        let mut played = play();
-        granted(&mut played.sent, FRAMES_MAX).await;
+        let mut test_link = start_link();
+        expect_credits(&mut test_link.sent, FRAMES_MAX).await;
         let grant = proto::ToManagerBatch { frames: vec![], credits: 10 };
-        played.incoming.send(Ok(grant)).await.expect("the pump runs");
+        test_link.incoming.send(Ok(grant)).await.expect("the pump runs");
         let session = SessionId { shard: ShardId(0), number: 1 };
-        let delivered = |place| ToRouter::Delivered { session, epoch: Epoch(1), sequence: Sequence(place) };
-        let begun = Instant::now();
-        played.owner.sender.send(delivered(1)).await.expect("the link is up");
+        let delivered = |number| ToRouter::Delivered { session, epoch: Epoch(1), sequence: Sequence(number) };
+        let started = Instant::now();
+        test_link.owner.sender.send(delivered(1)).await.expect("the link is up");
         for _ in 0..10 {
             yield_now().await;
         }
-        assert!(played.sent.try_recv().is_err(), "the ack is delayed");
-        played.owner.sender.send(ToRouter::Ping).await.expect("the link is up");
-        assert_eq!(played.sent.recv().await.expect("a batch").frames.len(), 2);
-        assert!(begun.elapsed() < ACKNOWLEDGE_WITHIN);
-        played.owner.sender.send(delivered(2)).await.expect("the link is up");
-        assert_eq!(played.sent.recv().await.expect("a batch").frames.len(), 1);
-        assert!(begun.elapsed() >= ACKNOWLEDGE_WITHIN);
+        assert!(test_link.sent.try_recv().is_err(), "the ack is delayed");
+        test_link.owner.sender.send(ToRouter::Ping).await.expect("the link is up");
+        assert_eq!(test_link.sent.recv().await.expect("a batch").frames.len(), 2);
+        assert!(started.elapsed() < ACK_DELAY);
+        test_link.owner.sender.send(delivered(2)).await.expect("the link is up");
+        assert_eq!(test_link.sent.recv().await.expect("a batch").frames.len(), 1);
+        assert!(started.elapsed() >= ACK_DELAY);
         // The owner drops the link, so no further frame can follow.
-        let begun = Instant::now();
-        played.owner.sender.send(delivered(3)).await.expect("the link is up");
+        let started = Instant::now();
+        test_link.owner.sender.send(delivered(3)).await.expect("the link is up");
         let (owner, _) = link::pair();
-        drop(std::mem::replace(&mut played.owner, owner));
-        assert_eq!(played.sent.recv().await.expect("a batch").frames.len(), 1);
-        assert!(played.sent.recv().await.is_none());
-        assert!(begun.elapsed() < ACKNOWLEDGE_WITHIN);
+        drop(std::mem::replace(&mut test_link.owner, owner));
+        assert_eq!(test_link.sent.recv().await.expect("a batch").frames.len(), 1);
+        assert!(test_link.sent.recv().await.is_none());
+        assert!(started.elapsed() < ACK_DELAY);
     }
 
     #[tokio::test]
     async fn a_malformed_frame_breaks_the_link() {
-        let mut played = play();
-        granted(&mut played.sent, FRAMES_MAX).await;
+        let mut test_link = start_link();
+        expect_credits(&mut test_link.sent, FRAMES_MAX).await;
         let batch = proto::ToManagerBatch { frames: vec![proto::ToManager { frame: None }], credits: 0 };
-        played.incoming.send(Ok(batch)).await.expect("the pump runs");
-        assert!(matches!(played.ended.await.expect("no panic"), Err(LinkBroken::Malformed(_))));
-        assert!(played.owner.receiver.recv().await.is_none());
-        played.owner.sender.closed().await;
+        test_link.incoming.send(Ok(batch)).await.expect("the pump runs");
+        assert!(matches!(test_link.ended.await.expect("no panic"), Err(LinkBroken::Malformed(_))));
+        assert!(test_link.owner.receiver.recv().await.is_none());
+        test_link.owner.sender.closed().await;
     }
 }

@@ -13,7 +13,7 @@ use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::access::peer_name;
 use super::connect::call_error;
-use super::dialer::{GrpcDialer, within};
+use super::dialer::{GrpcDialer, with_timeout};
 use super::server::LinkTasks;
 use super::{CALL_TIMEOUT, CONNECT_TIMEOUT, MESSAGE_BYTES_MAX, SNAPSHOT_TIMEOUT, appends};
 use crate::attach::RouterInfo;
@@ -29,7 +29,7 @@ use crate::raft::{
 };
 
 /// Bytes of a snapshot's state in one message.
-const PIECE_BYTES: usize = 1024 * 1024;
+const SNAPSHOT_CHUNK_BYTES: usize = 1024 * 1024;
 
 /// Passes incoming Raft calls to the router.
 pub(super) struct RaftService {
@@ -61,7 +61,7 @@ impl Raft for RaftService {
         request: Request<Streaming<proto::SnapshotPart>>,
     ) -> Result<Response<proto::SnapshotReply>, Status> {
         let snapshot =
-            within(SNAPSHOT_TIMEOUT, async { collect(request.into_inner()).await.map(Response::new) }).await?;
+            with_timeout(SNAPSHOT_TIMEOUT, async { collect_snapshot(request.into_inner()).await.map(Response::new) }).await?;
         let vote = self.acceptor.snapshot(snapshot).await?;
         Ok(Response::new(proto::SnapshotReply { vote: Some(vote.into()) }))
     }
@@ -76,7 +76,7 @@ impl Raft for RaftService {
 }
 
 /// Reassembles a snapshot. Its length must match its header.
-async fn collect(mut parts: Streaming<proto::SnapshotPart>) -> Result<SnapshotRequest, Status> {
+async fn collect_snapshot(mut parts: Streaming<proto::SnapshotPart>) -> Result<SnapshotRequest, Status> {
     let Some(Part::Header(header)) = parts.message().await?.and_then(|first| first.part) else {
         return Err(Malformed("snapshot.header").into());
     };
@@ -106,23 +106,23 @@ impl RaftDialer for GrpcDialer {
 
     async fn vote(&self, to: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError> {
         let (group, mut client) = (request.receiver.group, raft_client(self, to)?);
-        let reply = within(CALL_TIMEOUT, client.request_vote(proto::VoteRequest::from(request))).await;
-        checked(to, reply.map_err(|status| raft_error(to, group, &status))?)
+        let reply = with_timeout(CALL_TIMEOUT, client.request_vote(proto::VoteRequest::from(request))).await;
+        convert_reply(to, reply.map_err(|status| raft_error(to, group, &status))?)
     }
 
     async fn snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
         let (group, mut client) = (request.receiver.group, raft_client(self, to)?);
-        let reply = within(SNAPSHOT_TIMEOUT, client.install_snapshot(tokio_stream::iter(parts(request)))).await;
-        checked(to, reply.map_err(|status| raft_error(to, group, &status))?)
+        let reply = with_timeout(SNAPSHOT_TIMEOUT, client.install_snapshot(tokio_stream::iter(snapshot_parts(request)))).await;
+        convert_reply(to, reply.map_err(|status| raft_error(to, group, &status))?)
     }
 
     async fn transfer(&self, to: &RouterInfo, request: TransferRequest) -> Result<(), RaftCallError> {
         let (group, mut client) = (request.receiver.group, raft_client(self, to)?);
-        let reply = within(CALL_TIMEOUT, client.transfer(proto::TransferRequest::from(request))).await;
+        let reply = with_timeout(CALL_TIMEOUT, client.transfer(proto::TransferRequest::from(request))).await;
         reply.map(drop).map_err(|status| raft_error(to, group, &status))
     }
 
-    async fn has_ended(&self, router: &RouterInfo) -> bool {
+    async fn has_exited(&self, router: &RouterInfo) -> bool {
         let dialled = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(&*router.address)).await;
         matches!(dialled, Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused)
     }
@@ -134,16 +134,16 @@ fn raft_client(dialer: &GrpcDialer, to: &RouterInfo) -> Result<RaftClient<Channe
 }
 
 /// Splits a snapshot into messages that share its buffer.
-fn parts(snapshot: SnapshotRequest) -> impl Iterator<Item = proto::SnapshotPart> {
+fn snapshot_parts(snapshot: SnapshotRequest) -> impl Iterator<Item = proto::SnapshotPart> {
     let (header, mut state) = snapshot_header(snapshot);
     let pieces = std::iter::from_fn(move || {
-        let piece: Bytes = state.split_to(state.len().min(PIECE_BYTES));
+        let piece: Bytes = state.split_to(state.len().min(SNAPSHOT_CHUNK_BYTES));
         (!piece.is_empty()).then_some(Part::State(piece))
     });
     std::iter::once(Part::Header(header)).chain(pieces).map(|part| proto::SnapshotPart { part: Some(part) })
 }
 
-fn checked<T, P: TryInto<T, Error = Malformed>>(to: &RouterInfo, reply: P) -> Result<T, RaftCallError> {
+fn convert_reply<T, P: TryInto<T, Error = Malformed>>(to: &RouterInfo, reply: P) -> Result<T, RaftCallError> {
     let reply = reply.try_into().map_err(|malformed| malformed.into_refusal(&to.address));
     reply.map_err(RaftCallError::Link)
 }

@@ -15,7 +15,7 @@ use tonic::service::{Routes, RoutesBuilder};
 use tonic::transport::Server;
 
 use super::accept::{Connection, accept};
-use super::access::only;
+use super::access::require_role;
 use super::administration::AdministrationService;
 use super::attach::AttachService;
 use super::batch::Batch;
@@ -74,28 +74,28 @@ pub async fn serve(
             "the cluster port has no TLS, so anyone who reaches it has full control; configure cluster certificates"
         );
     }
-    let door = Door::new(shutdown.child_token());
+    let state = ListenerState::new(shutdown.child_token());
     let (accepted, connections) = mpsc::channel(1);
-    door.tasks.spawn(accept(listener, security, accepted, door.clone()));
-    door.serve(services, ReceiverStream::new(connections)).await
+    state.tasks.spawn(accept(listener, security, accepted, state.clone()));
+    state.serve(services, ReceiverStream::new(connections)).await
 }
 
 /// State shared by the connections of one listener.
 #[derive(Clone)]
-pub(super) struct Door {
+pub(super) struct ListenerState {
     pub(super) tasks: TaskTracker,
     pub(super) stop: CancellationToken,
-    room: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
-impl Door {
+impl ListenerState {
     pub(super) fn new(stop: CancellationToken) -> Self {
-        Self { tasks: TaskTracker::new(), stop, room: Arc::new(Semaphore::new(CONNECTIONS_MAX)) }
+        Self { tasks: TaskTracker::new(), stop, permits: Arc::new(Semaphore::new(CONNECTIONS_MAX)) }
     }
 
     /// Waits until the connection limit allows one more connection.
-    pub(super) async fn room(&self) -> OwnedSemaphorePermit {
-        self.room.clone().acquire_owned().await.expect("the semaphore is never closed")
+    pub(super) async fn acquire_permit(&self) -> OwnedSemaphorePermit {
+        self.permits.clone().acquire_owned().await.expect("the semaphore is never closed")
     }
 
     pub(super) async fn serve(
@@ -144,25 +144,25 @@ fn routes(services: Services, links: &LinkTasks) -> Routes {
     if let Some(acceptor) = services.attach {
         let server = AttachServer::new(AttachService { acceptor, tasks: links.clone() });
         let server = server.max_decoding_message_size(MESSAGE_BYTES_MAX);
-        routes.add_service(InterceptedService::new(server, only(MANAGERS)));
+        routes.add_service(InterceptedService::new(server, require_role(MANAGERS)));
     }
     if let Some(acceptor) = services.forward {
         let server = ForwardServer::new(ForwardService { acceptor, tasks: links.clone() });
         let server = server.max_decoding_message_size(MESSAGE_BYTES_MAX);
-        routes.add_service(InterceptedService::new(server, only(ROUTERS)));
+        routes.add_service(InterceptedService::new(server, require_role(ROUTERS)));
     }
     if let Some(acceptor) = services.raft {
         let server = RaftServer::new(RaftService { acceptor, tasks: links.clone() });
         let server = server.max_decoding_message_size(MESSAGE_BYTES_MAX);
-        routes.add_service(InterceptedService::new(server, only(ROUTERS)));
+        routes.add_service(InterceptedService::new(server, require_role(ROUTERS)));
     }
     if let Some(acceptor) = services.cluster {
         let server = ClusterServer::new(ClusterService { acceptor }).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        routes.add_service(InterceptedService::new(server, only(ROUTERS)));
+        routes.add_service(InterceptedService::new(server, require_role(ROUTERS)));
     }
     if let Some(administration) = services.administration {
         let server = AdministrationServer::new(AdministrationService { administration });
-        routes.add_service(InterceptedService::new(server, only(ADMINISTRATORS)));
+        routes.add_service(InterceptedService::new(server, require_role(ADMINISTRATORS)));
     }
     routes.routes()
 }

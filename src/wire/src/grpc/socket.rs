@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::accept::{ACCEPT_PAUSE, Connection};
 use super::access::Peer;
-use super::server::{Door, ServeError, Services};
+use super::server::{ListenerState, ServeError, Services};
 use crate::administration::Administration;
 
 /// Maximum number of connections waiting to be accepted.
@@ -54,13 +54,13 @@ pub async fn serve_socket(
     administration: Arc<dyn Administration>,
     shutdown: CancellationToken,
 ) -> Result<(), ServeError> {
-    let door = Door::new(shutdown.child_token());
-    let connections = futures_util::stream::unfold((listener, door.clone()), |(listener, door)| async {
-        let room = door.room().await;
+    let state = ListenerState::new(shutdown.child_token());
+    let connections = futures_util::stream::unfold((listener, state.clone()), |(listener, state)| async {
+        let permit = state.acquire_permit().await;
         let stream = next_connection(&listener).await;
-        Some((Connection::new(stream, Peer::LocalUser, room), (listener, door)))
+        Some((Connection::new(stream, Peer::LocalUser, permit), (listener, state)))
     });
-    door.serve(Services { administration: Some(administration), ..Services::default() }, connections).await
+    state.serve(Services { administration: Some(administration), ..Services::default() }, connections).await
 }
 
 async fn next_connection(listener: &UnixListener) -> UnixStream {

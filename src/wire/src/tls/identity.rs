@@ -108,7 +108,7 @@ impl NodeIdentity {
     }
 
     /// Whether a node with this certificate may call itself `name`.
-    pub fn allows(&self, name: &str) -> bool {
+    pub fn allows_name(&self, name: &str) -> bool {
         self.name.as_deref().is_none_or(|own| own == name)
     }
 }
@@ -129,13 +129,13 @@ impl FromStr for NodeIdentity {
         let parts = text.strip_prefix(SCHEME).and_then(|rest| rest.split_once('/'));
         let identity = parts.and_then(|(role, name)| {
             let role = Role::ALL.into_iter().find(|known| known.name() == role)?;
-            is_name(name).then(|| NodeIdentity { role, name: Some(name.to_owned()) })
+            is_valid_name(name).then(|| NodeIdentity { role, name: Some(name.to_owned()) })
         });
         identity.ok_or_else(|| IdentityError::Malformed(text.to_owned()))
     }
 }
 
-fn is_name(name: &str) -> bool {
+fn is_valid_name(name: &str) -> bool {
     (1..=NAME_BYTES_MAX).contains(&name.len())
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-'))
 }

@@ -36,7 +36,7 @@ fn parameters(common_name: &str, validity: Range<SystemTime>) -> CertificatePara
 ///
 /// # Errors
 /// Key generation failed.
-pub fn authority(validity: Range<SystemTime>) -> Result<Pem, IssueError> {
+pub fn create_ca(validity: Range<SystemTime>) -> Result<Pem, IssueError> {
     let key = KeyPair::generate()?;
     let mut parameters = parameters("Vesta cluster CA", validity);
     parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -49,8 +49,8 @@ pub fn authority(validity: Range<SystemTime>) -> Result<Pem, IssueError> {
 ///
 /// # Errors
 /// The CA's certificate or key is malformed.
-pub fn issue(authority: &Pem, identity: &NodeIdentity, validity: Range<SystemTime>) -> Result<Pem, IssueError> {
-    let issuer = Issuer::from_ca_cert_pem(&authority.certificate, KeyPair::from_pem(&authority.key)?)?;
+pub fn issue(ca: &Pem, identity: &NodeIdentity, validity: Range<SystemTime>) -> Result<Pem, IssueError> {
+    let issuer = Issuer::from_ca_cert_pem(&ca.certificate, KeyPair::from_pem(&ca.key)?)?;
     let key = KeyPair::generate()?;
     let mut parameters = parameters(identity.name.as_deref().unwrap_or(identity.role.name()), validity);
     let own_name = match identity.name {
@@ -83,7 +83,7 @@ mod tests {
     fn issued_certificate_states_its_identity_and_expiry() {
         for name in [Some("sr-1".to_owned()), None] {
             let identity = NodeIdentity { role: Role::SessionRouter, name };
-            let issued = issue(&authority(test_validity()).unwrap(), &identity, test_validity()).unwrap();
+            let issued = issue(&create_ca(test_validity()).unwrap(), &identity, test_validity()).unwrap();
             let certificate = CertificateDer::from_pem_slice(issued.certificate.as_bytes()).unwrap();
             assert_eq!(NodeIdentity::from_certificate(&certificate), Ok(identity));
             assert_eq!(expires_at(&certificate), Some(4_000_000_000));

@@ -22,7 +22,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 pub use identity::{IdentityError, NodeIdentity, Role};
 #[cfg(test)]
 pub(crate) use issue::test_validity;
-pub use issue::{IssueError, Pem, authority, issue};
+pub use issue::{IssueError, Pem, create_ca, issue};
 
 /// The DNS name in the certificate of every node.
 pub const SERVER_NAME: &str = "node.vesta";
@@ -88,7 +88,7 @@ pub struct NodeTls {
 
 /// The loaded keys, and the files' modification times and lengths at load time.
 struct Loaded {
-    stamps: Option<[Stamp; 3]>,
+    stamps: Option<[FileStamp; 3]>,
     keys: Arc<NodeKeys>,
 }
 
@@ -110,7 +110,7 @@ pub struct Expiry {
 }
 
 /// A file's modification time and length.
-type Stamp = (SystemTime, u64);
+type FileStamp = (SystemTime, u64);
 
 impl NodeTls {
     /// Reads the files.
@@ -118,7 +118,7 @@ impl NodeTls {
     /// # Errors
     /// The error names the file to correct.
     pub fn load(files: NodeTlsFiles) -> Result<Self, TlsError> {
-        let stamps = stamps(&files);
+        let stamps = file_stamps(&files);
         let keys = Arc::new(NodeKeys::read(&files)?);
         Ok(Self { files: Arc::new(files), current: Arc::new(Mutex::new(Loaded { stamps, keys })) })
     }
@@ -136,7 +136,7 @@ impl NodeTls {
     /// Returns the keys for a new connection. Changed files are reloaded first, and if that fails, the old keys stay in use. The files are
     /// small and local, so reading them blocks the thread no longer than writing a log line.
     pub(crate) fn keys(&self) -> Arc<NodeKeys> {
-        let stamps = stamps(&self.files);
+        let stamps = file_stamps(&self.files);
         let mut current = self.current.lock();
         if stamps.is_some() && stamps != current.stamps {
             current.stamps = stamps;
@@ -160,10 +160,10 @@ impl std::fmt::Debug for NodeTls {
 
 impl NodeKeys {
     fn read(files: &NodeTlsFiles) -> Result<Self, TlsError> {
-        let authorities = certificates(&files.ca)?;
-        let ca_expiry = authorities.iter().filter_map(expires_at).max();
-        let roots = roots(authorities)?;
-        let chain = certificates(&files.certificate)?;
+        let ca_certificates = read_certificates(&files.ca)?;
+        let ca_expiry = ca_certificates.iter().filter_map(expires_at).max();
+        let roots = root_store(ca_certificates)?;
+        let chain = read_certificates(&files.certificate)?;
         let key = PrivateKeyDer::from_pem_slice(&read(&files.key)?)
             .map_err(|_| TlsError::Content { path: files.key.clone(), expected: "private key" })?;
         let identity = NodeIdentity::from_certificate(&chain[0])
@@ -228,16 +228,16 @@ pub fn expires_at(certificate: &CertificateDer<'_>) -> Option<i64> {
     Some(certificate.validity().not_after.timestamp())
 }
 
-fn roots(authorities: Vec<CertificateDer<'static>>) -> Result<Arc<RootCertStore>, TlsError> {
+fn root_store(ca_certificates: Vec<CertificateDer<'static>>) -> Result<Arc<RootCertStore>, TlsError> {
     let mut roots = RootCertStore::empty();
-    for certificate in authorities {
+    for certificate in ca_certificates {
         roots.add(certificate).map_err(unusable)?;
     }
     Ok(Arc::new(roots))
 }
 
 /// The certificates in a file, at least one.
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let bytes = read(path)?;
     match CertificateDer::pem_slice_iter(&bytes).collect::<Result<Vec<_>, _>>() {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
@@ -250,7 +250,7 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
 }
 
 /// Returns each file's modification time and length. `None` while a file is missing because it is being replaced.
-fn stamps(files: &NodeTlsFiles) -> Option<[Stamp; 3]> {
+fn file_stamps(files: &NodeTlsFiles) -> Option<[FileStamp; 3]> {
     let stamp = |path: &Path| {
         let metadata = std::fs::metadata(path).ok()?;
         Some((metadata.modified().ok()?, metadata.len()))

@@ -82,7 +82,7 @@ impl Negotiation {
             }
         }
         if self.login.trace.sampling != Sampling::OnDemand {
-            self.login.trace = self.login.trace.involving(account.as_str());
+            self.login.trace = self.login.trace.sample_if_traced(account.as_str());
         }
         let verdict = match self.enter(Step::Authenticate).await {
             Ok(()) => {

@@ -1,16 +1,16 @@
 //! Tracks the messages that a session has received. A new leader does not know them, and retransmits messages that its predecessor may not
 //! have delivered (P2).
 
-use vesta_wire::heard::{BroadcastEntry, Entries, Heard};
+use vesta_wire::high_water::{BroadcastEntry, ReceivedMessages, HighWaterMarks};
 use vesta_xmpp::Envelope;
 
 /// The received messages to the session's account, and its per-room high-water marks. It is pointer-sized until the first message arrives.
 #[derive(Debug, Default)]
-pub(super) struct Got(Option<Box<(Entries, Heard)>>);
+pub(super) struct Got(Option<Box<(ReceivedMessages, HighWaterMarks)>>);
 
 impl Got {
     /// Restores the state of a resumed session.
-    pub(super) fn new(entries: Entries, heard: Heard) -> Self {
+    pub(super) fn new(entries: ReceivedMessages, heard: HighWaterMarks) -> Self {
         Self(Some(Box::new((entries, heard))))
     }
 
@@ -19,14 +19,14 @@ impl Got {
         if stanza.can_be_deduplicated() {
             let (entries, heard) = &mut **self.0.get_or_insert_default();
             match entry {
-                Some(entry) => heard.hear(stanza, entry),
-                None => entries.hear(stanza),
+                Some(entry) => heard.record_stanza(stanza, entry),
+                None => entries.record_stanza(stanza),
             }
         }
     }
 
     /// The state to report to a leader.
-    pub(super) fn told(&self) -> (Entries, Heard) {
+    pub(super) fn told(&self) -> (ReceivedMessages, HighWaterMarks) {
         self.0.as_deref().cloned().unwrap_or_default()
     }
 }

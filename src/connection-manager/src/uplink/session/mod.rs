@@ -19,7 +19,7 @@ use std::task::{Context, Waker};
 use parking_lot::Mutex;
 use vesta_telemetry::Histogram;
 use vesta_wire::attach::{Announced, BoundSession, EndReason, Inbound, ResumedSession, Target, ToRouter};
-use vesta_wire::heard::BroadcastEntry;
+use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId, Term};
 use vesta_xmpp::management::{self, Counters};
 use vesta_xmpp::stream_error::StreamCondition;
@@ -186,14 +186,14 @@ impl Session {
 
     /// Creates a session that `link`'s router has resumed on a new stream.
     pub(super) fn resumed(resumed: ResumedSession, link: &Arc<RouterLink>, now_s: u32) -> Arc<Self> {
-        let ResumedSession { bound, seconds, accepted, received_before, delivered, sent_before, entries, heard } =
+        let ResumedSession { bound, seconds, accepted, received_before, delivered, sent_before, received_messages, high_water_marks } =
             resumed;
         let counters = Counters::new(received_before.0, sent_before.0).with_acknowledged(delivered.0);
         let state = State {
             attachment: Attachment::Attached(link.clone()),
             window: Window::from(accepted),
             received: delivered,
-            got: Got::new(entries, heard),
+            got: Got::new(received_messages, high_water_marks),
             delivered,
             acknowledged: delivered,
             management: Some(Box::new(Management::counting(counters, Resumption::Granted(seconds)))),
@@ -311,14 +311,14 @@ impl Session {
             return false;
         }
         match outcome {
-            Announced::Continues { accepted, lacks, .. } => {
+            Announced::Continues { accepted, needs_restore, .. } => {
                 state.window.end_traces(accepted, latency);
                 state.accept(accepted);
                 state.window.rewind();
                 state.acknowledged = Sequence(0);
                 let received = state.received;
                 if let Some(management) = &mut state.management {
-                    management.restore(lacks.then_some(received));
+                    management.restore(needs_restore.then_some(received));
                 }
                 if state.activity == Activity::Inactive {
                     state.activity = Activity::BecameInactive { since_before: true };
@@ -576,7 +576,7 @@ impl State {
         if let Attachment::ToAnnounce(to) = &self.attachment {
             let (to, term) = (to.clone(), to.1);
             self.attachment = Attachment::Announced(to);
-            let (entries, heard) = self.got.told();
+            let (received_messages, heard) = self.got.told();
             return ToRouter::Announce {
                 term,
                 session: session.id,
@@ -587,8 +587,8 @@ impl State {
                 delivered: self.delivered,
                 accepted: self.window.accepted(),
                 sent: self.window.last_released(),
-                entries,
-                heard,
+                received_messages,
+                high_water_marks: marks,
             };
         }
         if self.delivered > self.acknowledged {
@@ -603,8 +603,8 @@ impl State {
         {
             return ToRouter::Inbound { session: session.id, epoch: session.epoch, sequence, event };
         }
-        if let Some((state, since_before)) = self.news_of_activity() {
-            return ToRouter::State { session: session.id, epoch: session.epoch, state, since_before };
+        if let Some((state, is_repeated)) = self.news_of_activity() {
+            return ToRouter::State { session: session.id, epoch: session.epoch, state, is_repeated };
         }
         self.phase = Phase::Detached { is_told: true };
         ToRouter::Detached { session: session.id, epoch: session.epoch }

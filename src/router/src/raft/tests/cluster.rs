@@ -131,7 +131,7 @@ impl RaftDialer for Wire {
         Ok(self.wires.call(self.from, to.node)?.transfer(request).await?)
     }
 
-    async fn has_ended(&self, to: &RouterInfo) -> bool {
+    async fn has_exited(&self, to: &RouterInfo) -> bool {
         !self.wires.hosts.read().contains_key(&to.node)
     }
 }

@@ -21,8 +21,8 @@ pub struct CsiBuffer {
 }
 
 impl CsiBuffer {
-    pub fn level(&self) -> vesta_telemetry::Level {
-        vesta_telemetry::Level::of(self.stanzas.len(), BUFFERED_MAX)
+    pub fn level(&self) -> vesta_telemetry::QueueLevel {
+        vesta_telemetry::QueueLevel::of(self.stanzas.len(), BUFFERED_MAX)
     }
 
     pub fn new(missed: bool) -> Self {

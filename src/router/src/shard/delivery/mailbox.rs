@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::Notify;
 use vesta_engine::SessionKey;
-use vesta_wire::heard::{BroadcastEntry, Entries, Heard};
+use vesta_wire::high_water::{BroadcastEntry, ReceivedMessages, HighWaterMarks};
 use vesta_wire::{Epoch, Sequence, SessionId};
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
@@ -45,9 +45,9 @@ pub(super) struct Mailbox {
     pub(super) is_away: bool,
     pub(super) hibernation: Option<Hibernation>,
     /// The stored messages that the manager had when it first announced the session here.
-    pub(super) announced: Entries,
+    pub(super) announced: ReceivedMessages,
     /// The high-water mark of each broadcast source.
-    pub(super) heard: Option<Box<Heard>>,
+    pub(super) heard: Option<Box<HighWaterMarks>>,
     /// Set while the client is inactive (XEP-0352).
     pub(super) csi_buffer: Option<Box<CsiBuffer>>,
     pub(super) checkpoint: CheckpointState,
@@ -114,7 +114,7 @@ impl Mailbox {
 
     /// Advances the high-water mark of a broadcast's source.
     pub(super) fn hear(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
-        self.heard.get_or_insert_default().hear(stanza, entry);
+        self.heard.get_or_insert_default().record_stanza(stanza, entry);
     }
 
     /// Whether a broadcast comes late from an earlier leader of its source.
@@ -127,12 +127,12 @@ impl Mailbox {
     pub(super) fn has_got(&self, stanza: &Envelope, entry: Option<BroadcastEntry>) -> bool {
         self.inbox.is_some()
             && match entry {
-                Some(entry) => self.heard.as_ref().is_none_or(|heard| heard.has(entry)),
+                Some(entry) => self.heard.as_ref().is_none_or(|heard| heard.covers(entry)),
                 None => {
                     let has_come = match stanza.flags.has(Flags::MAYBE_DELIVERED) {
-                        true => self.announced.has(stanza.logged),
+                        true => self.announced.contains(stanza.logged),
                         // An offline message may be older than many that have arrived.
-                        false => self.announced.names(stanza.logged),
+                        false => self.announced.contains_explicitly(stanza.logged),
                     };
                     let is_known = has_come || self.outbox.names(stanza.logged);
                     is_known && (stanza.flags.has(Flags::COPY) || !self.outbox.has_copy_alone(stanza.logged))
@@ -169,11 +169,11 @@ impl Mailbox {
     }
 
     /// The client's high-water marks, if it has everything up to `delivered`.
-    pub(super) fn heard_up_to(&self, delivered: Sequence) -> Heard {
+    pub(super) fn heard_up_to(&self, delivered: Sequence) -> HighWaterMarks {
         let mut heard = self.heard.as_deref().cloned().unwrap_or_default();
         for open in self.outbox.behind(delivered).filter_map(|stanza| BroadcastEntry::of(stanza)) {
             let of_room = heard.0.iter_mut().filter(|it| it.source == open.source);
-            of_room.for_each(|it| it.logged = it.logged.min(open.logged - 1));
+            of_room.for_each(|it| it.stored_id = it.stored_id.min(open.stored_id - 1));
         }
         heard
     }

@@ -26,9 +26,9 @@ use parking_lot::Mutex;
 use smallvec::SmallVec;
 use vesta_engine::SessionKey;
 use vesta_engine::recent::Recent;
-use vesta_telemetry::Level;
+use vesta_telemetry::QueueLevel;
 use vesta_wire::attach::{Inbound, Target};
-use vesta_wire::heard::{Entries, Heard};
+use vesta_wire::high_water::{ReceivedMessages, HighWaterMarks};
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
 use vesta_xmpp::client_state::ClientState;
@@ -102,9 +102,9 @@ pub struct Progress {
     /// The last inbound frame that was sent to a leader.
     pub sent: Sequence,
     /// The stored messages that the manager has.
-    pub entries: Entries,
+    pub entries: ReceivedMessages,
     /// The manager's high-water mark for each broadcast source.
-    pub heard: Heard,
+    pub heard: HighWaterMarks,
 }
 
 /// The sessions that need follow-up work after a delivery, because stanzas are queued for them.
@@ -128,7 +128,7 @@ impl Delivery {
     }
 
     /// How full the sessions' outboxes and their CSI buffers are.
-    pub fn levels(&self) -> (Level, Level) {
+    pub fn levels(&self) -> (QueueLevel, QueueLevel) {
         let sessions = self.sessions.lock();
         let all = || sessions.iter().flat_map(HashMap::values);
         let buffers = all().filter_map(|mailbox| mailbox.csi_buffer.as_ref()).map(|buffer| buffer.level());
@@ -196,7 +196,7 @@ impl Delivery {
             mailbox.announced = progress.entries.clone();
         }
         let mut released = mailbox.outbox.announced(&progress.entries, &progress.heard);
-        progress.heard.0.into_iter().for_each(|entry| mailbox.heard.get_or_insert_default().note(entry));
+        progress.heard.0.into_iter().for_each(|entry| mailbox.heard.get_or_insert_default().record(entry));
         // The link's writer is already draining this outbox.
         let is_queued = mailbox.lagging && link.as_ref().is_some_and(|link| mailbox.is_behind(link));
         released.extend(mailbox.outbox.resynchronise(progress.received, progress.delivered));

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use vesta_engine::log::LogId;
 use vesta_wire::Sequence;
-use vesta_wire::heard::{BroadcastEntry, Entries, Heard};
+use vesta_wire::high_water::{BroadcastEntry, ReceivedMessages, HighWaterMarks};
 use vesta_xmpp::{Envelope, Flags, MessageType, DedupKey, StanzaType};
 
 use self::thinning::is_placeholder;
@@ -114,12 +114,12 @@ pub struct Outbox {
     /// The last stanza that the client is known to have.
     delivered: u64,
     /// The ids of the stored messages that this outbox has ever held, or that the manager announced.
-    entries: Entries,
+    entries: ReceivedMessages,
 }
 
 impl Outbox {
-    pub fn level(&self) -> vesta_telemetry::Level {
-        vesta_telemetry::Level::of(self.stanzas.len() - self.load.placeholders, STANZAS_MAX)
+    pub fn level(&self) -> vesta_telemetry::QueueLevel {
+        vesta_telemetry::QueueLevel::of(self.stanzas.len() - self.load.placeholders, STANZAS_MAX)
     }
 
     /// The outbox of a new session.
@@ -194,7 +194,7 @@ impl Outbox {
 
     fn append(&mut self, stanza: Arc<Envelope>, others: usize) {
         self.load.add(&stanza);
-        self.entries.hear(&stanza);
+        self.entries.record_stanza(&stanza);
         self.stanzas.push_back(Unconfirmed { stanza, guard: AckGuard::none(), others });
     }
 
@@ -317,18 +317,18 @@ impl Outbox {
 
     /// Drops the possible duplicates that the manager's announcement covers, and broadcasts that came late from an
     /// earlier leader.
-    pub fn announced(&mut self, entries: &Entries, heard: &Heard) -> Released {
-        self.entries.join(entries);
+    pub fn announced(&mut self, entries: &ReceivedMessages, heard: &HighWaterMarks) -> Released {
+        self.entries.merge(entries);
         if self.first.is_some() {
             return Released::new();
         }
         let has_come = |stanza: &Envelope| match (BroadcastEntry::of(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED)) {
             _ if stanza.flags.has(Flags::JOIN_RESPONSE) => false,
-            (Some(entry), true) => heard.has(entry),
+            (Some(entry), true) => heard.covers(entry),
             (Some(entry), false) => heard.is_late(stanza, entry),
-            (None, _) if let Some(postmark) = stanza.unstored_dedup_key() => entries.unlogged().has(postmark),
-            (None, true) => entries.has(stanza.logged),
-            (None, false) => stanza.flags.has(Flags::DELAY) && entries.names(stanza.logged),
+            (None, _) if let Some(postmark) = stanza.unstored_dedup_key() => entries.unstored().contains(postmark),
+            (None, true) => entries.contains(stanza.logged),
+            (None, false) => stanza.flags.has(Flags::DELAY) && entries.contains_explicitly(stanza.logged),
         };
         let (come, open) = std::mem::take(&mut self.stanzas).into_iter().partition(|it| has_come(&it.stanza));
         self.stanzas = open;
@@ -340,12 +340,12 @@ impl Outbox {
 
     /// Whether this outbox or the manager is known to have had this stored message.
     pub fn names(&self, entry: u64) -> bool {
-        self.entries.names(entry)
+        self.entries.contains_explicitly(entry)
     }
 
     /// Whether this outbox or the manager is known to have had the unstored message with this deduplication key.
     pub fn has_had(&self, postmark: DedupKey) -> bool {
-        self.entries.unlogged().has(postmark)
+        self.entries.unstored().contains(postmark)
     }
 
     /// Whether only an unconfirmed copy of a stored message is here. A copy is not rerouted if the session ends.
@@ -355,11 +355,11 @@ impl Outbox {
     }
 
     /// The ids of the messages that the client has, given that it has received all stanzas up to `delivered`.
-    pub fn got(&self, delivered: Sequence) -> Entries {
-        let mut unlogged = self.entries.unlogged().clone();
+    pub fn got(&self, delivered: Sequence) -> ReceivedMessages {
+        let mut unlogged = self.entries.unstored().clone();
         self.behind(delivered).filter_map(|stanza| stanza.unstored_dedup_key()).for_each(|open| unlogged.forget(open));
         let open: Vec<_> = self.open(delivered).map(|entry| entry.0).collect();
-        self.entries.without(&open).with_unlogged(unlogged)
+        self.entries.without(&open).with_unstored(unlogged)
     }
 
     /// Whether some unacked stanzas are only at the manager.

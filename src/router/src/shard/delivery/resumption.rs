@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 use vesta_engine::SessionKey;
 use vesta_engine::log::LogId;
-use vesta_wire::heard::{Entries, Heard};
+use vesta_wire::high_water::{ReceivedMessages, HighWaterMarks};
 use vesta_wire::{Epoch, Sequence};
 use vesta_xmpp::Envelope;
 
@@ -80,12 +80,12 @@ impl Delivery {
     }
 
     /// The ids of the messages that a session's client has, given that it has received all stanzas up to `delivered`.
-    pub fn got(&self, key: SessionKey, delivered: Sequence) -> Entries {
+    pub fn got(&self, key: SessionKey, delivered: Sequence) -> ReceivedMessages {
         self.read(key, |mailbox| mailbox.outbox.got(delivered))
     }
 
     /// A session's broadcast high-water marks, given that its client has received all stanzas up to `delivered`.
-    pub fn heard(&self, key: SessionKey, delivered: Sequence) -> Heard {
+    pub fn heard(&self, key: SessionKey, delivered: Sequence) -> HighWaterMarks {
         self.read(key, |mailbox| mailbox.heard_up_to(delivered))
     }
 

@@ -7,7 +7,7 @@ use tokio::sync::mpsc;
 use vesta_engine::SessionKey;
 use vesta_telemetry::Trace;
 use vesta_wire::attach::{Target, ToManager};
-use vesta_wire::heard::BroadcastEntry;
+use vesta_wire::high_water::BroadcastEntry;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, Flags};
 

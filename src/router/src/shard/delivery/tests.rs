@@ -5,7 +5,7 @@ use tokio::sync::mpsc;
 use vesta_engine::log::LogId;
 use vesta_wire::ManagerName;
 use vesta_wire::attach::ToManager;
-use vesta_wire::heard::BroadcastEntry;
+use vesta_wire::high_water::BroadcastEntry;
 use vesta_xmpp::{Flags, Jid, MessageType, StanzaType};
 
 use super::*;
@@ -360,7 +360,7 @@ fn older_stored_message_is_delivered_after_a_newer_one() {
         Arc::new(envelope)
     };
     let announce = |received, entries: &[u64]| {
-        let entries = Entries::new(0, entries.iter().copied());
+        let entries = ReceivedMessages::new(0, entries.iter().copied());
         let progress = Progress { received: Sequence(received), entries, ..Progress::default() };
         delivery.announced(KEY, link.clone(), progress);
     };
@@ -378,7 +378,7 @@ fn older_stored_message_is_delivered_after_a_newer_one() {
 fn older_stored_message_is_delivered_after_two_leader_changes() {
     let delivery = Delivery::new(ShardId(0), Term(3), Arc::default());
     let (link, mut receiver) = link(8);
-    let entries = Entries::new(0, [10, 30]);
+    let entries = ReceivedMessages::new(0, [10, 30]);
     delivery.announced(KEY, link.clone(), Progress { received: Sequence(2), entries, ..Progress::default() });
     for (id, logged) in [("younger", 30), ("older", 20), ("had before", 10)] {
         let mut entry = Envelope { logged, ..Envelope::clone(&message(id)) };
@@ -398,7 +398,7 @@ fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
             delivery.deliver(&[KEY], &Arc::new(waited), &AckGuard::none());
         }
     };
-    let progress = Progress { received: Sequence(2), entries: Entries::new(15, [20, 40]), ..Progress::default() };
+    let progress = Progress { received: Sequence(2), entries: ReceivedMessages::new(15, [20, 40]), ..Progress::default() };
     let expected: [(u64, u64, String); 2] = [(1, 3, "waits for long".into()), (1, 4, "waits".into())];
     let (first, mut receiver) = link(8);
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
@@ -446,7 +446,7 @@ fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, mut receiver) = link(8);
     let entry = |id: &str, logged, flags| Arc::new(Envelope { logged, flags, ..Envelope::clone(&message(id)) });
-    let progress = Progress { received: Sequence(2), entries: Entries::new(0, [10, 20]), ..Progress::default() };
+    let progress = Progress { received: Sequence(2), entries: ReceivedMessages::new(0, [10, 20]), ..Progress::default() };
     delivery.announced(KEY, link, progress);
     assert!(!delivery.has_capacity(KEY), "the unacked stanzas are not restored yet");
     let copies = [10, 20].map(|logged| entry("copy", logged, Flags::COPY));
@@ -535,7 +535,7 @@ fn room_messages_are_deduplicated_before_the_session_is_announced() {
     for (id, logged, flags) in [("a", 11, none), ("b", 12, none), ("a", 11, Flags::MAYBE_DELIVERED), ("b", 12, Flags::MAYBE_DELIVERED)] {
         delivery.deliver(&[KEY], &said(id, logged, flags), &AckGuard::none());
     }
-    let heard = Heard(BroadcastEntry::of(&said("a", 11, none)).into_iter().collect());
+    let heard = HighWaterMarks(BroadcastEntry::of(&said("a", 11, none)).into_iter().collect());
     delivery.announced(KEY, link.clone(), Progress { received: Sequence(4), heard, ..Progress::default() });
     let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) else { panic!("no frame was delivered") };
     assert_eq!(stanza.id.as_deref(), Some("b"));
@@ -561,7 +561,7 @@ fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
     for (id, logged) in [("newer", 12), ("older", 11)] {
         delivery.deliver(&[KEY], &said(id, logged, Flags::MAYBE_DELIVERED), &AckGuard::none());
     }
-    let heard = Heard(BroadcastEntry::of(&said("last", 10, Flags::default())).into_iter().collect());
+    let heard = HighWaterMarks(BroadcastEntry::of(&said("last", 10, Flags::default())).into_iter().collect());
     delivery.announced(KEY, link.clone(), Progress { received: Sequence(4), heard, ..Progress::default() });
     let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) else { panic!("no frame was delivered") };
     assert_eq!(stanza.id.as_deref(), Some("newer"));

@@ -53,7 +53,7 @@ impl Failover {
         let got = self.delivery.got(key, delivered);
         let mut pending_entries = self.delivery.open(key, delivered);
         // An earlier leader's pending entries may not be loaded yet.
-        pending_entries.extend(self.pending_entries(key).into_iter().filter(|entry| !got.has(entry.0)));
+        pending_entries.extend(self.pending_entries(key).into_iter().filter(|entry| !got.contains(entry.0)));
         pending_entries.sort_unstable();
         pending_entries.dedup();
         pending_entries
@@ -67,7 +67,7 @@ impl Failover {
             .filter(|key| !self.state.is_detached(*key) && self.delivery.is_whole(*key));
         let redelivery = |key| {
             let got = self.delivery.got(key, Sequence(0));
-            let got = self.pending_entries(key).into_iter().filter(|entry| got.has(entry.0)).collect();
+            let got = self.pending_entries(key).into_iter().filter(|entry| got.contains(entry.0)).collect();
             Redelivery { key, more: Vec::new(), got }
         };
         let redeliveries = first_of(attached.map(redelivery));

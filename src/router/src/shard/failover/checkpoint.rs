@@ -91,8 +91,8 @@ impl Failover {
         let SessionKey { number, epoch } = record.session.key;
         let (session, epoch) = (SessionId { shard: self.state.shard, number }, Epoch(epoch));
         let (term, jid, stream) = (self.state.term(), record.session.jid.clone(), record.stream);
-        let Progress { received, delivered, accepted, sent, entries, heard } = progress;
-        ToRouter::Announce { term, session, epoch, jid, stream, received, delivered, accepted, sent, entries, heard }
+        let Progress { received, delivered, accepted, sent, entries: received_messages, heard } = progress;
+        ToRouter::Announce { term, session, epoch, jid, stream, received, delivered, accepted, sent, received_messages, high_water_marks }
             .to_bytes()
     }
 
@@ -129,8 +129,8 @@ impl Failover {
         let mut is_news = false;
         for frame in frames {
             match ToRouter::from_bytes(frame) {
-                Some(ToRouter::Announce { received, delivered, accepted, sent, entries, heard, .. }) => {
-                    let progress = Progress { received, delivered, accepted, sent, entries, heard };
+                Some(ToRouter::Announce { received, delivered, accepted, sent, received_messages, high_water_marks, .. }) => {
+                    let progress = Progress { received, delivered, accepted, sent, entries: received_messages, heard };
                     is_news = self.delivery.restore_checkpoint(key, progress);
                 }
                 Some(ToRouter::Restore { epoch, last, stanzas, .. }) if is_news => {

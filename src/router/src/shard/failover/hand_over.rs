@@ -93,11 +93,11 @@ fn size(session: &HandedOverSession) -> usize {
 
 fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Option<Snapshot> {
     let mut frames = frames.into_iter().map(ToRouter::from_bytes);
-    let ToRouter::Announce { epoch, received, delivered, accepted, sent, entries, heard, .. } = frames.next()?? else {
+    let ToRouter::Announce { epoch, received, delivered, accepted, sent, received_messages, high_water_marks, .. } = frames.next()?? else {
         return None;
     };
     let (key, progress) =
-        (SessionKey { number, epoch: epoch.0 }, Progress { received, delivered, accepted, sent, entries, heard });
+        (SessionKey { number, epoch: epoch.0 }, Progress { received, delivered, accepted, sent, entries: received_messages, heard });
     let mut snapshot = Snapshot { key, progress, stanzas: Vec::new(), unsent, frames: Vec::new() };
     for frame in frames {
         match frame? {

@@ -332,8 +332,8 @@ impl Failover {
             received_before: Sequence(resumption.received_before),
             delivered,
             sent_before: Sequence(resumption.sent_before),
-            entries: self.delivery.got(key, delivered),
-            heard: self.delivery.heard(key, delivered),
+            received_messages: self.delivery.got(key, delivered),
+            high_water_marks: self.delivery.heard(key, delivered),
         }));
         if self.delivery.resumed(key, resume.manager.clone(), resume.attempt, delivered) {
             self.refresh(key);

@@ -51,7 +51,7 @@ impl ShardLeader {
         }
     }
 
-    pub fn queue_level(&self) -> vesta_telemetry::Level {
+    pub fn queue_level(&self) -> vesta_telemetry::QueueLevel {
         self.queues.level()
     }
 

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use vesta_engine::StoreError;
 use vesta_engine::writes::FLUSH_PAGE_MAX;
-use vesta_wire::heard::WAITED_MAX;
+use vesta_wire::high_water::OFFLINE_IDS_MAX;
 use vesta_xmpp::BareJid;
 
 use super::events::RETRY_AFTER;
 use super::{ShardLeader, Work};
 
-const _: () = assert!(FLUSH_PAGE_MAX as usize <= WAITED_MAX);
+const _: () = assert!(FLUSH_PAGE_MAX as usize <= OFFLINE_IDS_MAX);
 
 /// Accounts per query.
 const AT_ONCE: usize = 1_024;

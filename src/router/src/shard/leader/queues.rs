@@ -16,7 +16,7 @@ use futures_util::FutureExt;
 use parking_lot::Mutex;
 use vesta_engine::Account;
 use vesta_engine::host::is_of_party;
-use vesta_telemetry::Level;
+use vesta_telemetry::QueueLevel;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, Jid};
 
@@ -185,8 +185,8 @@ impl Queues {
         slot.is_none_or(Slot::is_idle) && admits(slot.and_then(|slot| slot.account.as_deref()))
     }
 
-    pub fn level(&self) -> Level {
-        self.inner.lock().slots.values().map(|slot| Level::of(slot.waiting.len(), WAITING_MAX)).collect()
+    pub fn level(&self) -> QueueLevel {
+        self.inner.lock().slots.values().map(|slot| QueueLevel::of(slot.waiting.len(), WAITING_MAX)).collect()
     }
 
     pub fn phase(&self) -> Phase {

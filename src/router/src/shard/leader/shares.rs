@@ -24,7 +24,7 @@ impl ShardLeader {
         if !sessions.into_iter().any(|key| self.delivery.is_flooded_by(key, party)) {
             return Ok(());
         }
-        crate::metrics::queues::OUTBOX.overflowed();
+        crate::metrics::queues::OUTBOX.record_overflow();
         Err(StanzaError::new(Condition::ResourceConstraint)
             .with_text("The recipient has not read your earlier stanzas yet. Try again later."))
     }

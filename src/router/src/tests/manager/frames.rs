@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use vesta_wire::attach::{Announced, Inbound, Leader, Target, ToManager, ToRouter};
-use vesta_wire::heard::BroadcastEntry;
+use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
 use vesta_xmpp::stream_error::StreamCondition;
@@ -112,8 +112,8 @@ impl Manager {
                 delivered: Sequence(session.delivered()),
                 accepted: Sequence(session.accepted),
                 sent: Sequence(session.accepted + session.window.len() as u64),
-                entries: session.entries.clone(),
-                heard: session.heard.clone(),
+                received_messages: session.entries.clone(),
+                high_water_marks: session.heard.clone(),
             };
             self.send(id.shard, announce);
         }
@@ -136,9 +136,9 @@ impl Manager {
         let Some(session) = self.sessions.get_mut(&id) else { return };
         match outcome {
             Announced::Continues { term, .. } if term < known => {}
-            Announced::Continues { accepted, lacks, .. } => {
+            Announced::Continues { accepted, needs_restore, .. } => {
                 session.announced = None;
-                let restored = session.unacked_queue.clone().filter(|_| lacks).unwrap_or_default();
+                let restored = session.unacked_queue.clone().filter(|_| needs_restore).unwrap_or_default();
                 let (last, is_detached) = (Sequence(session.received), session.is_detached);
                 while session.accepted < accepted.0 && session.window.pop_front().is_some() {
                     session.accepted += 1;
@@ -193,9 +193,9 @@ impl Manager {
             return false;
         }
         session.received += 1;
-        session.entries.hear(stanza);
+        session.entries.record_stanza(stanza);
         if let Some(entry) = BroadcastEntry::of(stanza) {
-            session.heard.hear(stanza, entry);
+            session.heard.record_stanza(stanza, entry);
         }
         session.inbox.push_back(stanza.clone());
         let epoch = session.bound.epoch;

@@ -30,7 +30,7 @@ use crate::tls::Security;
 use crate::{NodeId, ShardId, Term};
 
 /// A stub service that echoes its requests. It has a replica of group 1 only, and leads that group.
-pub(super) struct Answering;
+pub(super) struct EchoService;
 
 pub(super) fn vote() -> Vote {
     Vote { term: 3, node: NodeId(2), committed: true }
@@ -44,7 +44,7 @@ pub(super) fn receiver(group: u32) -> Receiver {
     Receiver { group: GroupId(group), node: NodeId(1) }
 }
 
-fn replica(receiver: Receiver) -> Result<(), RaftRefusal> {
+fn check_receiver(receiver: Receiver) -> Result<(), RaftRefusal> {
     if receiver.node != NodeId(1) {
         return Err(RaftRefusal::OtherNode("this is node 1".to_owned()));
     }
@@ -56,9 +56,9 @@ fn replica(receiver: Receiver) -> Result<(), RaftRefusal> {
 }
 
 #[async_trait]
-impl RaftAcceptor for Answering {
+impl RaftAcceptor for EchoService {
     async fn append(&self, request: AppendRequest) -> Result<AppendReply, RaftRefusal> {
-        replica(request.receiver)?;
+        check_receiver(request.receiver)?;
         Ok(match request.entries.last() {
             Some(last) => AppendReply::PartialSuccess(Some(last.id)),
             None => AppendReply::HigherVote(request.vote),
@@ -66,42 +66,42 @@ impl RaftAcceptor for Answering {
     }
 
     async fn vote(&self, request: VoteRequest) -> Result<VoteReply, RaftRefusal> {
-        replica(request.receiver)?;
+        check_receiver(request.receiver)?;
         Ok(VoteReply { vote: request.vote, granted: request.pre_vote, last: request.last })
     }
 
     async fn snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
-        replica(request.receiver)?;
+        check_receiver(request.receiver)?;
         assert_eq!(request, snapshot(request.receiver, request.state.len()));
         Ok(request.vote)
     }
 
     async fn transfer(&self, request: TransferRequest) -> Result<(), RaftRefusal> {
-        replica(request.receiver)
+        check_receiver(request.receiver)
     }
 
     async fn link_lost(&self, _: NodeId) {}
 }
 
 /// Reports lost links on a channel, and otherwise behaves like [`EchoService`].
-struct Bereaved(mpsc::UnboundedSender<NodeId>);
+struct LinkLossReporter(mpsc::UnboundedSender<NodeId>);
 
 #[async_trait]
-impl RaftAcceptor for Bereaved {
+impl RaftAcceptor for LinkLossReporter {
     async fn append(&self, request: AppendRequest) -> Result<AppendReply, RaftRefusal> {
-        Answering.append(request).await
+        EchoService.append(request).await
     }
 
     async fn vote(&self, request: VoteRequest) -> Result<VoteReply, RaftRefusal> {
-        RaftAcceptor::vote(&Answering, request).await
+        RaftAcceptor::vote(&EchoService, request).await
     }
 
     async fn snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
-        Answering.snapshot(request).await
+        EchoService.snapshot(request).await
     }
 
     async fn transfer(&self, request: TransferRequest) -> Result<(), RaftRefusal> {
-        Answering.transfer(request).await
+        EchoService.transfer(request).await
     }
 
     async fn link_lost(&self, leader: NodeId) {
@@ -110,22 +110,22 @@ impl RaftAcceptor for Bereaved {
 }
 
 #[async_trait]
-impl ClusterAcceptor for Answering {
+impl ClusterAcceptor for EchoService {
     async fn identify(&self) -> Identity {
         Identity {
             name: "sr-1".to_owned(),
             member: Some((ClusterId(u64::MAX), NodeId(7))),
-            stops: true,
+            is_stopping: true,
             problem: Some("starting".into()),
         }
     }
 
     async fn admit(&self, request: AdmitRequest) -> Admission {
-        match request.disk {
-            0 => Admission::Elsewhere(Some(request.address)),
+        match request.disk_id {
+            0 => Admission::Redirect(Some(request.address)),
             1 => Admission::Refused(request.zone),
-            2 => Admission::LetGo,
-            3 => Admission::Later(request.address),
+            2 => Admission::Removed,
+            3 => Admission::RetryLater(request.address),
             disk if request.member != Some((ClusterId(8), NodeId(3))) || !request.token.matches(b"token") => {
                 Admission::Refused(format!("not disk {disk}"))
             }
@@ -133,7 +133,7 @@ impl ClusterAcceptor for Answering {
         }
     }
 
-    async fn tell(&self, leaders: Vec<Leader>) -> Vec<Leader> {
+    async fn exchange_leaders(&self, leaders: Vec<Leader>) -> Vec<Leader> {
         leaders.into_iter().rev().collect()
     }
 
@@ -141,8 +141,8 @@ impl ClusterAcceptor for Answering {
         if change == shard_change() { Ok(Outcome::Done) } else { Err(AdministrationError::NoLeader) }
     }
 
-    async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
-        Administration::order(self, command).await
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
+        Administration::run_cluster_command(self, command).await
     }
 
     async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
@@ -155,7 +155,7 @@ impl ClusterAcceptor for Answering {
 }
 
 #[async_trait]
-impl Administration for Answering {
+impl Administration for EchoService {
     async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
         match command.action {
             AccountAction::Create { .. } => Err(AdministrationError::Exists),
@@ -189,7 +189,7 @@ impl Administration for Answering {
         Ok(status())
     }
 
-    async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
         match command {
             ClusterCommand::Decommission { router } => Err(AdministrationError::NotFound(router)),
             ClusterCommand::Resize { size: None } => Err(AdministrationError::Invalid("no size".to_owned())),
@@ -228,26 +228,26 @@ fn status() -> ClusterStatus {
             name,
             address,
             reachable: true,
-            leaves: true,
+            is_leaving: true,
             zone: "a".into(),
             problem: Some("starting".into()),
         }],
         managers: vec![ManagerStatus { name: "cm-1".to_owned(), sessions: 3 }],
         groups: vec![
-            GroupStatus { shard: None, leader, term: Term(4), voters, sessions: None, next: vec![] },
+            GroupStatus { shard: None, leader, term: Term(4), voters, sessions: None, next_voters: vec![] },
             GroupStatus {
                 shard: Some(ShardId(0)),
                 leader: None,
                 term: Term(0),
                 voters: vec![],
                 sessions: Some(0),
-                next: vec![NodeId(2)],
+                next_voters: vec![NodeId(2)],
             },
         ],
-        database: DatabaseStatus { reachable: true, note: "SQLite".to_owned() },
-        unsettled: 2,
-        size: Some(3),
-        level: 1,
+        database: DatabaseStatus { reachable: true, description: "SQLite".to_owned() },
+        unsettled_shards: 2,
+        max_routers: Some(3),
+        feature_level: 1,
     }
 }
 
@@ -265,7 +265,7 @@ fn snapshot(receiver: Receiver, bytes: usize) -> SnapshotRequest {
 
 async fn router() -> TestRouter {
     let services =
-        Services { raft: Some(Arc::new(Answering)), cluster: Some(Arc::new(Answering)), ..Services::default() };
+        Services { raft: Some(Arc::new(EchoService)), cluster: Some(Arc::new(EchoService)), ..Services::default() };
     TestRouter::start("sr-1", Security::PlainText, services).await
 }
 
@@ -313,8 +313,8 @@ async fn raft_refusals_are_distinguished_from_broken_links() {
             other => panic!("a refusal, not {other:?}"),
         }
     }
-    let astray = AppendRequest { receiver: Receiver { group: GroupId(1), node: NodeId(2) }, ..append(1, vec![]) };
-    match dialer.append(&router.info, astray).await {
+    let misaddressed = AppendRequest { receiver: Receiver { group: GroupId(1), node: NodeId(2) }, ..append(1, vec![]) };
+    match dialer.append(&router.info, misaddressed).await {
         Err(RaftCallError::Refused(RaftRefusal::OtherNode(reason))) => assert_eq!(reason, "this is node 1"),
         other => panic!("a refusal, not {other:?}"),
     }
@@ -330,9 +330,9 @@ async fn raft_refusals_are_distinguished_from_broken_links() {
 #[tokio::test]
 async fn appends_of_groups_sharing_a_link_each_get_their_own_reply() {
     let (router, dialer) = (router().await, dialer(Security::PlainText));
-    let astray = AppendRequest { receiver: Receiver { group: GroupId(1), node: NodeId(2) }, ..append(1, vec![]) };
-    let beats = [append(1, vec![]), append(2, vec![]), append(3, vec![]), astray];
-    let mut outcomes = join_all(beats.map(|beat| dialer.append(&router.info, beat))).await.into_iter();
+    let misaddressed = AppendRequest { receiver: Receiver { group: GroupId(1), node: NodeId(2) }, ..append(1, vec![]) };
+    let heartbeats = [append(1, vec![]), append(2, vec![]), append(3, vec![]), misaddressed];
+    let mut outcomes = join_all(heartbeats.map(|beat| dialer.append(&router.info, beat))).await.into_iter();
     let mut next = || outcomes.next().expect("one for each");
     assert!(matches!(next(), Ok(AppendReply::HigherVote(reply)) if reply == vote()));
     assert!(matches!(next(), Err(RaftCallError::Refused(RaftRefusal::Stopped(_)))));
@@ -349,45 +349,45 @@ async fn appends_of_groups_sharing_a_link_each_get_their_own_reply() {
 /// Followers need not wait for a leader whose process has exited.
 #[tokio::test]
 async fn followers_learn_of_a_lost_leader_link_and_whether_its_process_exited() {
-    let (lost, mut told) = mpsc::unbounded_channel();
-    let services = Services { raft: Some(Arc::new(Bereaved(lost))), ..Services::default() };
+    let (lost, mut reports) = mpsc::unbounded_channel();
+    let services = Services { raft: Some(Arc::new(LinkLossReporter(lost))), ..Services::default() };
     let router = TestRouter::start("sr-1", Security::PlainText, services).await;
     let stop = CancellationToken::new();
     let leader = GrpcDialer::new(Security::PlainText, TaskTracker::new(), stop.clone());
     leader.append(&router.info, append(1, vec![])).await.expect("a reply");
     stop.cancel();
-    assert_eq!(told.recv().await, Some(vote().node));
+    assert_eq!(reports.recv().await, Some(vote().node));
 
     let follower = dialer(Security::PlainText);
-    assert!(!follower.has_ended(&router.info).await);
+    assert!(!follower.has_exited(&router.info).await);
     router.stop.cancel();
     router.tasks.wait().await;
-    assert!(follower.has_ended(&router.info).await);
+    assert!(follower.has_exited(&router.info).await);
 }
 
 #[tokio::test]
 async fn cluster_calls_arrive() {
     let (router, dialer) = (router().await, dialer(Security::PlainText));
     let address = &router.info.address;
-    assert_eq!(dialer.identify(address).await.expect("a reply"), Answering.identify().await);
-    for disk in 0..=4 {
+    assert_eq!(dialer.identify(address).await.expect("a reply"), EchoService.identify().await);
+    for disk_id in 0..=4 {
         let request = AdmitRequest {
             name: "sr-9".to_owned(),
             address: "host:9".to_owned(),
-            disk,
+            disk_id,
             token: Secret::from("token"),
             zone: "a".to_owned(),
             member: Some((ClusterId(8), NodeId(3))),
             version: 1,
         };
-        let expected = Answering.admit(request.clone()).await;
+        let expected = EchoService.admit(request.clone()).await;
         assert_eq!(dialer.admit(address, request).await.expect("a reply"), expected);
     }
     let leader = |shard| Leader { shard: ShardId(shard), term: Term(2), node: Some(NodeId(1)) };
-    assert_eq!(dialer.tell(address, vec![leader(1), leader(2)]).await.expect("a reply"), [leader(2), leader(1)]);
+    assert_eq!(dialer.exchange_leaders(address, vec![leader(1), leader(2)]).await.expect("a reply"), [leader(2), leader(1)]);
     assert_eq!(dialer.change_shard(address, shard_change()).await.expect("a reply"), Ok(Outcome::Done));
     let size = ClusterCommand::Resize { size: Some(3) };
-    assert_eq!(ClusterDialer::order(&dialer, address, size).await.expect("a reply"), Ok(Outcome::Done));
+    assert_eq!(ClusterDialer::run_cluster_command(&dialer, address, size).await.expect("a reply"), Ok(Outcome::Done));
     assert_eq!(dialer.resolve(address).await.expect("an address"), [address.to_string()]);
     let command = AccountCommand { account: account(), action: AccountAction::Remove };
     let reply = ClusterDialer::administer(&dialer, address, command).await.expect("a reply");
@@ -402,7 +402,7 @@ async fn admin_api_is_served_over_the_unix_socket() {
     let listener = bind_socket(&path).expect("a socket");
     assert_eq!(std::fs::metadata(&path).expect("the file").permissions().mode() & 0o777, 0o600);
     let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
-    tasks.spawn(serve_socket(listener, Arc::new(Answering), stop.clone()));
+    tasks.spawn(serve_socket(listener, Arc::new(EchoService), stop.clone()));
     tasks.close();
     let address = AdministrationAddress::Socket(path);
     let client = AdministrationClient::connect(&address, &Security::PlainText).await.expect("a connection");
@@ -418,10 +418,10 @@ async fn admin_api_is_served_over_the_unix_socket() {
     assert_eq!(administer(ask).await, Ok(Outcome::Answered(payload)));
     let unusable = administer(AccountAction::SetPassword { password: Secret::from("") }).await;
     assert_eq!(unusable, Err(AdministrationError::Invalid("unusable".to_owned())));
-    let away = administer(AccountAction::CloseSessions { resource: Some("balcony".to_owned()) }).await;
-    assert_eq!(away, Err(AdministrationError::Unavailable("no database".to_owned())));
-    let unled = administer(AccountAction::CloseSessions { resource: None }).await;
-    assert_eq!(unled, Err(AdministrationError::NoLeader));
+    let unavailable = administer(AccountAction::CloseSessions { resource: Some("balcony".to_owned()) }).await;
+    assert_eq!(unavailable, Err(AdministrationError::Unavailable("no database".to_owned())));
+    let leaderless = administer(AccountAction::CloseSessions { resource: None }).await;
+    assert_eq!(leaderless, Err(AdministrationError::NoLeader));
 
     let after = BareJid::parse("a@example.com").expect("a JID");
     let users = client.users("example.com", Some(&after), 10).await.expect("users");
@@ -429,7 +429,7 @@ async fn admin_api_is_served_over_the_unix_socket() {
     assert_eq!(client.sessions(None, 10).await.expect("sessions"), vec![session()]);
     assert_eq!(client.cluster_status().await.expect("a status"), status());
     let decommission = ClusterCommand::Decommission { router: "sr-4".to_owned() };
-    assert_eq!(client.order(decommission).await, Err(AdministrationError::NotFound("sr-4".to_owned())));
+    assert_eq!(client.run_cluster_command(decommission).await, Err(AdministrationError::NotFound("sr-4".to_owned())));
     stop.cancel();
     tasks.wait().await;
 }

@@ -36,19 +36,19 @@ fn sequence(frame: &ToRouter) -> u64 {
     }
 }
 
-async fn linked(security: Security) -> (TestRouter, ManagerLink, RouterLink) {
+async fn open_link(security: Security) -> (TestRouter, ManagerLink, RouterLink) {
     let mut router = TestRouter::start("sr-1", security.clone(), Services::default()).await;
     let manager = dialer(security).attach(&router.info).await.expect("a link");
-    let accepted = router.manager().await;
+    let accepted = router.next_manager_link().await;
     (router, manager, accepted)
 }
 
 #[tokio::test]
 async fn frames_flow_both_ways_over_mutual_tls_and_the_peer_is_identified() {
     let cluster = Cluster::new();
-    let security = cluster.node(Role::SessionRouter, "sr-1");
+    let security = cluster.node_security(Role::SessionRouter, "sr-1");
     let mut router = TestRouter::start("sr-1", security, Services::default()).await;
-    let managers = dialer(cluster.node(Role::ConnectionManager, "cm-7"));
+    let managers = dialer(cluster.node_security(Role::ConnectionManager, "cm-7"));
     let mut manager = managers.attach(&router.info).await.expect("a link");
     let (mut accepted, peer) = router.attached.recv().await.expect("a link");
     assert_eq!(peer.as_deref(), Some("cm-7"));
@@ -63,9 +63,9 @@ async fn frames_flow_both_ways_over_mutual_tls_and_the_peer_is_identified() {
 #[tokio::test]
 async fn routers_forward_over_mutual_tls() {
     let cluster = Cluster::new();
-    let security = cluster.node(Role::SessionRouter, "sr-1");
+    let security = cluster.node_security(Role::SessionRouter, "sr-1");
     let mut router = TestRouter::start("sr-1", security, Services::default()).await;
-    let routers = dialer(cluster.node(Role::SessionRouter, "sr-2"));
+    let routers = dialer(cluster.node_security(Role::SessionRouter, "sr-2"));
     let mut link = routers.forward(&router.info).await.expect("a link");
     let (mut owner, peer) = router.forwarded.recv().await.expect("a link");
     assert_eq!(peer.as_deref(), Some("sr-2"));
@@ -77,7 +77,7 @@ async fn routers_forward_over_mutual_tls() {
 
 #[tokio::test]
 async fn large_frames_arrive_in_order() {
-    let (_router, manager, mut accepted) = linked(Security::PlainText).await;
+    let (_router, manager, mut accepted) = open_link(Security::PlainText).await;
     let tasks = TaskTracker::new();
     tasks.spawn(async move {
         for number in 1..=100 {
@@ -92,7 +92,7 @@ async fn large_frames_arrive_in_order() {
 
 #[tokio::test]
 async fn receiver_that_stops_reading_applies_backpressure_to_the_sender() {
-    let (_router, manager, mut accepted) = linked(Security::PlainText).await;
+    let (_router, manager, mut accepted) = open_link(Security::PlainText).await;
     let total = 5 * FRAMES_MAX;
     // Both channels full, plus the frames buffered in the two pumps and the stream between them.
     let bound = 2 * FRAMES_MAX + 4 * BATCH_FRAMES_MAX;
@@ -117,7 +117,7 @@ async fn receiver_that_stops_reading_applies_backpressure_to_the_sender() {
 
 #[tokio::test]
 async fn frames_sent_before_closing_arrive_before_end_of_stream() {
-    let (_router, manager, mut accepted) = linked(Security::PlainText).await;
+    let (_router, manager, mut accepted) = open_link(Security::PlainText).await;
     for number in 0..2000 {
         manager.sender.send(inbound(number, 10)).await.expect("the link is up");
     }
@@ -131,7 +131,7 @@ async fn frames_sent_before_closing_arrive_before_end_of_stream() {
 
 #[tokio::test]
 async fn manager_sees_link_close_when_router_drops_it() {
-    let (_router, mut manager, accepted) = linked(Security::PlainText).await;
+    let (_router, mut manager, accepted) = open_link(Security::PlainText).await;
     accepted.sender.send(ToManager::Pong).await.expect("the link is up");
     drop(accepted);
     assert!(matches!(manager.receiver.recv().await, Some(ToManager::Pong)));
@@ -141,7 +141,7 @@ async fn manager_sees_link_close_when_router_drops_it() {
 
 #[tokio::test]
 async fn router_shutdown_closes_links_and_ends_its_tasks() {
-    let (router, mut manager, mut accepted) = linked(Security::PlainText).await;
+    let (router, mut manager, mut accepted) = open_link(Security::PlainText).await;
     router.stop.cancel();
     assert!(manager.receiver.recv().await.is_none());
     assert!(accepted.receiver.recv().await.is_none());
@@ -151,9 +151,9 @@ async fn router_shutdown_closes_links_and_ends_its_tasks() {
 #[tokio::test]
 async fn unresponsive_router_link_is_detected() {
     let mut router = TestRouter::start("sr-1", Security::PlainText, Services::default()).await;
-    let (through, frozen) = freezable(router.info.address.to_string()).await;
-    let mut manager = dialer(Security::PlainText).attach(&through).await.expect("a link");
-    let mut accepted = router.manager().await;
+    let (proxy, frozen) = freezable_proxy(router.info.address.to_string()).await;
+    let mut manager = dialer(Security::PlainText).attach(&proxy).await.expect("a link");
+    let mut accepted = router.next_manager_link().await;
     manager.sender.send(ToRouter::Ping).await.expect("the link is up");
     assert!(matches!(accepted.receiver.recv().await, Some(ToRouter::Ping)));
     frozen.cancel();
@@ -162,7 +162,7 @@ async fn unresponsive_router_link_is_detected() {
 }
 
 /// A TCP proxy to `address`. Once the token is cancelled, it keeps its connections open but forwards nothing.
-async fn freezable(address: String) -> (RouterInfo, tokio_util::sync::CancellationToken) {
+async fn freezable_proxy(address: String) -> (RouterInfo, tokio_util::sync::CancellationToken) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let info = RouterInfo {
         node: NodeId(1),
@@ -183,7 +183,7 @@ async fn freezable(address: String) -> (RouterInfo, tokio_util::sync::Cancellati
 
 #[tokio::test]
 async fn garbage_ends_only_its_own_connection() {
-    let (mut router, mut manager, mut accepted) = linked(Security::PlainText).await;
+    let (mut router, mut manager, mut accepted) = open_link(Security::PlainText).await;
     let preface: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
     let settings: &[u8] = &[0, 0, 0, 4, 0, 0, 0, 0, 0];
     let garbage: [&[&[u8]]; 5] = [

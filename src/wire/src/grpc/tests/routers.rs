@@ -13,34 +13,34 @@ use crate::NodeId;
 use crate::attach::RouterInfo;
 use crate::grpc::{GrpcDialer, Services, serve};
 use crate::link::{AttachAcceptor, ForwardAcceptor, OwnerLink, RouterLink};
-use crate::tls::{NodeIdentity, NodeTls, NodeTlsFiles, Pem, Role, Security, authority, issue, test_validity};
+use crate::tls::{NodeIdentity, NodeTls, NodeTlsFiles, Pem, Role, Security, create_ca, issue, test_validity};
 
 /// The CA of one cluster, and a directory for its nodes' files.
 pub(super) struct Cluster {
     pub(super) directory: TempDir,
-    pub(super) authority: Pem,
+    pub(super) ca: Pem,
 }
 
 impl Cluster {
     pub(super) fn new() -> Self {
         Self {
             directory: TempDir::new().expect("a directory"),
-            authority: authority(test_validity()).expect("an authority"),
+            ca: create_ca(test_validity()).expect("an authority"),
         }
     }
 
     /// The mutual TLS credentials of a node of this cluster.
-    pub(super) fn node(&self, role: Role, name: &str) -> Security {
-        let files = self.files(role, name);
+    pub(super) fn node_security(&self, role: Role, name: &str) -> Security {
+        let files = self.write_files(role, name);
         Security::MutualTls(NodeTls::load(files).expect("usable files"))
     }
 
     /// Writes a node's CA, certificate and key files.
-    pub(super) fn files(&self, role: Role, name: &str) -> NodeTlsFiles {
-        let pem = issue(&self.authority, &NodeIdentity { role, name: Some(name.to_owned()) }, test_validity())
+    pub(super) fn write_files(&self, role: Role, name: &str) -> NodeTlsFiles {
+        let pem = issue(&self.ca, &NodeIdentity { role, name: Some(name.to_owned()) }, test_validity())
             .expect("a certificate");
         let files = self.paths(name);
-        write(&files.ca, &self.authority.certificate);
+        write(&files.ca, &self.ca.certificate);
         write(&files.certificate, &pem.certificate);
         write(&files.key, &pem.key);
         files
@@ -57,15 +57,15 @@ pub(super) fn write(path: &Path, text: &str) {
 }
 
 /// Passes incoming links to the test through a channel.
-pub(super) struct Inbox<L>(mpsc::UnboundedSender<(L, Option<String>)>);
+pub(super) struct LinkCollector<L>(mpsc::UnboundedSender<(L, Option<String>)>);
 
-impl AttachAcceptor for Inbox<RouterLink> {
+impl AttachAcceptor for LinkCollector<RouterLink> {
     fn accept(&self, link: RouterLink, peer: Option<String>) {
         self.0.send((link, peer)).expect("the test waits for links");
     }
 }
 
-impl ForwardAcceptor for Inbox<OwnerLink> {
+impl ForwardAcceptor for LinkCollector<OwnerLink> {
     fn accept(&self, link: OwnerLink, peer: Option<String>) {
         self.0.send((link, peer)).expect("the test waits for links");
     }
@@ -88,7 +88,7 @@ impl TestRouter {
         let (attach, attached) = mpsc::unbounded_channel();
         let (forward, forwarded) = mpsc::unbounded_channel();
         let services =
-            Services { attach: Some(Arc::new(Inbox(attach))), forward: Some(Arc::new(Inbox(forward))), ..services };
+            Services { attach: Some(Arc::new(LinkCollector(attach))), forward: Some(Arc::new(LinkCollector(forward))), ..services };
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         tasks.spawn(serve(listener, security, services, stop.clone()));
         tasks.close();
@@ -97,7 +97,7 @@ impl TestRouter {
     }
 
     /// Waits for the next link from a connection manager.
-    pub(super) async fn manager(&mut self) -> RouterLink {
+    pub(super) async fn next_manager_link(&mut self) -> RouterLink {
         self.attached.recv().await.expect("a link").0
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::calls::{Answering, receiver, vote};
+use super::calls::{EchoService, receiver, vote};
 use super::routers::{Cluster, TestRouter, dialer, write};
 use crate::NodeId;
 use crate::administration::{Administration, AdministrationAddress, AdministrationClient};
@@ -18,15 +18,15 @@ use crate::tls::{NodeIdentity, NodeTls, Role, Security, issue, test_validity};
 
 fn all_services() -> Services {
     Services {
-        raft: Some(Arc::new(Answering)),
-        cluster: Some(Arc::new(Answering)),
-        administration: Some(Arc::new(Answering)),
+        raft: Some(Arc::new(EchoService)),
+        cluster: Some(Arc::new(EchoService)),
+        administration: Some(Arc::new(EchoService)),
         ..Services::default()
     }
 }
 
 /// Returns whether a node may call each service, in this order: attach, forward, Raft, cluster, administration.
-async fn allowed(router: &RouterInfo, security: Security) -> [bool; 5] {
+async fn allowed_services(router: &RouterInfo, security: Security) -> [bool; 5] {
     let dialer = dialer(security.clone());
     let vote = VoteRequest { receiver: receiver(1), vote: vote(), last: None, pre_vote: false, leader_transfer: false };
     let network = AdministrationAddress::Network(router.address.to_string());
@@ -46,32 +46,32 @@ async fn allowed(router: &RouterInfo, security: Security) -> [bool; 5] {
 #[tokio::test]
 async fn each_role_may_call_its_services_and_no_other() {
     let cluster = Cluster::new();
-    let router = TestRouter::start("sr-1", cluster.node(Role::SessionRouter, "sr-1"), all_services()).await;
+    let router = TestRouter::start("sr-1", cluster.node_security(Role::SessionRouter, "sr-1"), all_services()).await;
     for (role, expected) in [
         (Role::ConnectionManager, [true, false, false, false, false]),
         (Role::SessionRouter, [false, true, true, true, true]),
         (Role::Administrator, [false, false, false, false, true]),
     ] {
-        assert_eq!(allowed(&router.info, cluster.node(role, "somebody")).await, expected, "{role}");
+        assert_eq!(allowed_services(&router.info, cluster.node_security(role, "somebody")).await, expected, "{role}");
     }
 }
 
 #[tokio::test]
 async fn unauthorized_role_gets_a_refusal_with_a_reason() {
     let cluster = Cluster::new();
-    let router = TestRouter::start("sr-1", cluster.node(Role::SessionRouter, "sr-1"), all_services()).await;
-    let error = dialer(cluster.node(Role::ConnectionManager, "cm-1")).forward(&router.info).await.expect_err("refused");
+    let router = TestRouter::start("sr-1", cluster.node_security(Role::SessionRouter, "sr-1"), all_services()).await;
+    let error = dialer(cluster.node_security(Role::ConnectionManager, "cm-1")).forward(&router.info).await.expect_err("refused");
     assert!(matches!(&error, LinkError::Refused { reason, .. } if reason.contains("connection-manager")), "{error}");
 }
 
 #[tokio::test]
 async fn dialer_rejects_certificate_with_wrong_role_or_name() {
     let cluster = Cluster::new();
-    let managers = dialer(cluster.node(Role::ConnectionManager, "cm-1"));
+    let managers = dialer(cluster.node_security(Role::ConnectionManager, "cm-1"));
     for (role, name) in
         [(Role::SessionRouter, "sr-2"), (Role::ConnectionManager, "sr-1"), (Role::Administrator, "sr-1")]
     {
-        let mut router = TestRouter::start("sr-1", cluster.node(role, name), Services::default()).await;
+        let mut router = TestRouter::start("sr-1", cluster.node_security(role, name), Services::default()).await;
         let error = managers.attach(&router.info).await.expect_err("somebody else");
         assert!(matches!(error, LinkError::Refused { .. }), "{error}");
         assert!(router.attached.try_recv().is_err());
@@ -81,21 +81,21 @@ async fn dialer_rejects_certificate_with_wrong_role_or_name() {
 #[tokio::test]
 async fn certificates_from_another_ca_are_rejected_by_both_sides() {
     let (ours, theirs) = (Cluster::new(), Cluster::new());
-    let mut router = TestRouter::start("sr-1", ours.node(Role::SessionRouter, "sr-1"), Services::default()).await;
-    let error = dialer(theirs.node(Role::ConnectionManager, "cm-1")).attach(&router.info).await.expect_err("untrusted");
+    let mut router = TestRouter::start("sr-1", ours.node_security(Role::SessionRouter, "sr-1"), Services::default()).await;
+    let error = dialer(theirs.node_security(Role::ConnectionManager, "cm-1")).attach(&router.info).await.expect_err("untrusted");
     assert!(matches!(error, LinkError::Refused { .. }), "{error}");
     // A node that trusts the router, but that the router does not trust.
-    let files = theirs.files(Role::ConnectionManager, "cm-1");
-    write(&files.ca, &ours.authority.certificate);
-    let half = Security::MutualTls(NodeTls::load(files).expect("usable files"));
-    dialer(half).attach(&router.info).await.expect_err("untrusted");
+    let files = theirs.write_files(Role::ConnectionManager, "cm-1");
+    write(&files.ca, &ours.ca.certificate);
+    let one_sided = Security::MutualTls(NodeTls::load(files).expect("usable files"));
+    dialer(one_sided).attach(&router.info).await.expect_err("untrusted");
     assert!(router.attached.try_recv().is_err());
 }
 
 #[tokio::test]
 async fn plain_text_is_refused_where_tls_is_on() {
     let cluster = Cluster::new();
-    let mut router = TestRouter::start("sr-1", cluster.node(Role::SessionRouter, "sr-1"), Services::default()).await;
+    let mut router = TestRouter::start("sr-1", cluster.node_security(Role::SessionRouter, "sr-1"), Services::default()).await;
     dialer(Security::PlainText).attach(&router.info).await.expect_err("refused");
     let mut stream = TcpStream::connect(&*router.info.address).await.expect("a connection");
     stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("written");
@@ -106,10 +106,10 @@ async fn plain_text_is_refused_where_tls_is_on() {
 
 #[tokio::test]
 async fn unreachable_address_is_not_reported_as_a_refusal() {
-    let nobody = RouterInfo { node: NodeId(1), name: "sr-1".into(), address: "127.0.0.1:1".into() };
+    let unreachable = RouterInfo { node: NodeId(1), name: "sr-1".into(), address: "127.0.0.1:1".into() };
     for address in ["127.0.0.1:1", "no port", ""] {
-        let nobody = RouterInfo { address: address.into(), ..nobody.clone() };
-        let error = dialer(Security::PlainText).attach(&nobody).await.expect_err("nobody there");
+        let unreachable = RouterInfo { address: address.into(), ..unreachable.clone() };
+        let error = dialer(Security::PlainText).attach(&unreachable).await.expect_err("nobody there");
         assert!(matches!(error, LinkError::Unreachable { .. }), "{error}");
     }
 }
@@ -117,10 +117,10 @@ async fn unreachable_address_is_not_reported_as_a_refusal() {
 #[test]
 fn a_changed_certificate_is_used_for_new_connections_and_a_broken_one_is_not() {
     let cluster = Cluster::new();
-    let files = cluster.files(Role::SessionRouter, "sr-1");
+    let files = cluster.write_files(Role::SessionRouter, "sr-1");
     let tls = NodeTls::load(files.clone()).expect("usable files");
     let renewed = NodeIdentity { role: Role::SessionRouter, name: Some("a-longer-name".to_owned()) };
-    let pem = issue(&cluster.authority, &renewed, test_validity()).expect("a certificate");
+    let pem = issue(&cluster.ca, &renewed, test_validity()).expect("a certificate");
     write(&files.certificate, &pem.certificate);
     assert_eq!(tls.keys().identity.name.as_deref(), Some("sr-1"), "the certificate does not go with the key yet");
     write(&files.key, &format!("{}\n", pem.key));
@@ -132,7 +132,7 @@ fn a_changed_certificate_is_used_for_new_connections_and_a_broken_one_is_not() {
 #[test]
 fn tls_load_error_names_the_invalid_file() {
     let cluster = Cluster::new();
-    let mut files = cluster.files(Role::SessionRouter, "sr-1");
+    let mut files = cluster.write_files(Role::SessionRouter, "sr-1");
     write(&files.key, "nonsense");
     let error = NodeTls::load(files.clone()).expect_err("no key").to_string();
     assert!(error.contains("sr-1.key.pem"), "{error}");

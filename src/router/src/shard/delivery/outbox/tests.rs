@@ -117,9 +117,9 @@ fn stored_messages_count_as_received_up_to_the_clients_position() {
         outbox.push(Arc::new(Envelope { logged, ..Envelope::clone(&message("a")) }), 0).expect("room");
     }
     sent(&mut outbox);
-    assert_eq!(outbox.got(Sequence(2)), Entries::new(0, [10, 20]));
+    assert_eq!(outbox.got(Sequence(2)), ReceivedMessages::new(0, [10, 20]));
     outbox.confirm(Sequence(1));
-    assert_eq!(outbox.got(Sequence(1)), Entries::new(0, [10]));
+    assert_eq!(outbox.got(Sequence(1)), ReceivedMessages::new(0, [10]));
 }
 
 #[test]

@@ -1,0 +1,280 @@
+//! Tracks which stored messages a session has received, from its account's message store and from the rooms that it is in.
+//!
+//! After a leader change, a shard retransmits the messages that the old leader may not have delivered, because it cannot know who received
+//! them. Sessions that already have a message are skipped (`Flags::AGAIN`). Ids only grow and a room's messages arrive in order, so one
+//! high-water mark per room is enough. An account's messages are retransmitted by their senders, so an older one may arrive after newer
+//! ones: see [`ReceivedMessages`].
+//!
+//! Frames from a room's old leader may still arrive after those of the new one, because they were delayed or the old leader was
+//! partitioned. They are not flagged as retransmissions ([`HighWaterMarks::is_late`]).
+
+use std::collections::VecDeque;
+
+use vesta_xmpp::hash::digest128;
+use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
+
+use crate::dedup_keys::DedupKeys;
+
+/// How many of the newest message store ids are remembered individually per session.
+const NEWEST_IDS_MAX: usize = 32;
+/// How many of the most recently received offline messages are remembered in addition. A leader flushes no more than this before the store
+/// records them as delivered. The next leader therefore knows for each remaining offline message whether the session has received it.
+pub const OFFLINE_IDS_MAX: usize = 32;
+
+/// The messages that a session has received: entries of its account's message store, and messages that are not stored. An empty set takes
+/// the space of one pointer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReceivedMessages(Option<Box<ReceivedIds>>);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct ReceivedIds {
+    /// All ids up to and including this one count as received.
+    up_to: u64,
+    /// The received ids above `up_to`, in ascending order.
+    newest: VecDeque<u64>,
+    /// The ids of offline messages, in order of arrival. They are tracked separately because all other ids may be newer.
+    offline_ids: VecDeque<u64>,
+    unstored: DedupKeys,
+}
+
+impl ReceivedMessages {
+    /// Creates a set of all ids up to and including `up_to`, plus the ids in `newer`.
+    pub fn new(up_to: u64, newer: impl IntoIterator<Item = u64>) -> Self {
+        let mut entries = Self((up_to > 0).then(|| Box::new(ReceivedIds { up_to, ..ReceivedIds::default() })));
+        newer.into_iter().for_each(|id| entries.record_id(id));
+        entries
+    }
+
+    /// Adds the ids of offline messages, in order of arrival.
+    #[must_use]
+    pub fn with_offline_ids(mut self, offline_ids: impl IntoIterator<Item = u64>) -> Self {
+        offline_ids.into_iter().for_each(|id| self.record_offline_id(id));
+        self
+    }
+
+    /// Adds the deduplication keys of messages that are not stored.
+    #[must_use]
+    pub fn with_unstored(mut self, unstored: DedupKeys) -> Self {
+        if unstored != DedupKeys::NONE {
+            self.0.get_or_insert_default().unstored.merge(unstored);
+        }
+        self
+    }
+
+    /// The deduplication keys of received messages that are not stored.
+    pub fn unstored(&self) -> &DedupKeys {
+        static NONE: DedupKeys = DedupKeys::NONE;
+        self.0.as_ref().map_or(&NONE, |received| &received.unstored)
+    }
+
+    /// Records a stanza as received.
+    pub fn record_stanza(&mut self, stanza: &Envelope) {
+        if let Some(dedup_key) = stanza.unstored_dedup_key() {
+            return self.0.get_or_insert_default().unstored.record(dedup_key);
+        }
+        let id = stanza.account_stored_id();
+        self.record_id(id);
+        if stanza.flags.has(Flags::DELAY) {
+            self.record_offline_id(id);
+        }
+        if let Some(received) = &mut self.0
+            && !stanza.flags.has(Flags::COPY)
+        {
+            received.unstored.record_origin(stanza.postmark.origin);
+        }
+    }
+
+    fn record_offline_id(&mut self, id: u64) {
+        if id == 0 || self.offline_ids().any(|known| known == id) {
+            return;
+        }
+        let ReceivedIds { offline_ids, .. } = &mut **self.0.get_or_insert_default();
+        if offline_ids.len() == OFFLINE_IDS_MAX {
+            offline_ids.pop_front();
+        }
+        offline_ids.push_back(id);
+    }
+
+    /// Records an entry as received. The id 0 means no entry.
+    pub fn record_id(&mut self, id: u64) {
+        if id <= self.up_to() {
+            return;
+        }
+        let ReceivedIds { up_to, newest, .. } = &mut **self.0.get_or_insert_default();
+        match newest.back() {
+            Some(last) if *last >= id => match newest.binary_search(&id) {
+                Ok(_) => return,
+                Err(index) => newest.insert(index, id),
+            },
+            _ => newest.push_back(id),
+        }
+        if newest.len() > NEWEST_IDS_MAX {
+            *up_to = newest.pop_front().unwrap_or(*up_to);
+        }
+    }
+
+    /// Whether an entry counts as received.
+    pub fn contains(&self, id: u64) -> bool {
+        id <= self.up_to() || self.contains_explicitly(id)
+    }
+
+    /// Whether an entry is individually recorded as received. An undelivered offline message may be older than many received entries.
+    pub fn contains_explicitly(&self, id: u64) -> bool {
+        self.0.as_ref().is_some_and(|received| received.newest.binary_search(&id).is_ok() || received.offline_ids.contains(&id))
+    }
+
+    /// The id up to and including which all entries count as received.
+    pub fn up_to(&self) -> u64 {
+        self.0.as_ref().map_or(0, |received| received.up_to)
+    }
+
+    /// The received ids above `up_to`, oldest first.
+    pub fn newer_ids(&self) -> impl Iterator<Item = u64> {
+        self.0.iter().flat_map(|received| received.newest.iter().copied())
+    }
+
+    /// The ids of received offline messages, in order of arrival.
+    pub fn offline_ids(&self) -> impl Iterator<Item = u64> {
+        self.0.iter().flat_map(|received| received.offline_ids.iter().copied())
+    }
+
+    /// Merges `others` into this set. This set's entries count as having arrived later.
+    pub fn merge(&mut self, others: &Self) {
+        let joined = Self::new(self.up_to().max(others.up_to()), others.newer_ids().chain(self.newer_ids()));
+        let joined = joined.with_offline_ids(others.offline_ids().chain(self.offline_ids()));
+        *self = joined.with_unstored(others.unstored().clone()).with_unstored(self.unstored().clone());
+    }
+
+    /// Returns only the message store entries, excluding the ids in `excluded`.
+    pub fn without(&self, excluded: &[u64]) -> Self {
+        let least = excluded.iter().min().map_or(u64::MAX, |least| least - 1);
+        let is_kept = |id: &u64| !excluded.contains(id);
+        Self::new(self.up_to().min(least), self.newer_ids().filter(is_kept)).with_offline_ids(self.offline_ids().filter(is_kept))
+    }
+}
+
+/// How many rooms are remembered per session (P7), at 16 bytes each. The most recently active ones are kept.
+const ROOMS_MAX: usize = 256;
+
+/// Identifies a broadcast message by its source, such as a room, and its id in that source's message store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BroadcastEntry {
+    /// A hash of the sending entity's address.
+    pub source: u64,
+    /// The entry's id.
+    pub stored_id: u64,
+}
+
+impl BroadcastEntry {
+    /// Returns the entry of a stanza, if it is a stored groupchat message.
+    pub fn of(stanza: &Envelope) -> Option<Self> {
+        if stanza.logged == 0 || stanza.kind != StanzaType::Message(MessageType::Groupchat) {
+            return None;
+        }
+        let source = digest128(&[stanza.from.as_ref()?.bare_str().as_bytes()]) as u64;
+        Some(Self { source, stored_id: stanza.logged })
+    }
+}
+
+/// A session's per-room high-water marks. The most recently active room comes last.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HighWaterMarks(pub Vec<BroadcastEntry>);
+
+impl HighWaterMarks {
+    /// Records `stanza`, whose entry is `entry`. A joining occupant is told the room's current position ([`Flags::COPY`]), which replaces
+    /// the earlier high-water mark, because a recreated room may start with lower ids. If that stanza may be a retransmission, the mark is
+    /// kept, because more messages may have arrived since.
+    pub fn record_stanza(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
+        if stanza.flags.has(Flags::COPY) && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
+            self.0.retain(|it| it.source != entry.source);
+        }
+        self.record(entry);
+    }
+
+    /// Records a room's message as received.
+    pub fn record(&mut self, entry: BroadcastEntry) {
+        if let Some(last) = self.0.last_mut().filter(|last| last.source == entry.source) {
+            last.stored_id = last.stored_id.max(entry.stored_id);
+            return;
+        }
+        let before = self.0.iter().position(|it| it.source == entry.source).map(|at| self.0.remove(at));
+        if self.0.len() == ROOMS_MAX {
+            self.0.remove(0);
+        }
+        let stored_id = before.map_or(0, |before| before.stored_id).max(entry.stored_id);
+        self.0.push(BroadcastEntry { stored_id, ..entry });
+    }
+
+    /// Whether a retransmitted message was already received. True for a room without a high-water mark, because occupants are told the
+    /// room's position when they join.
+    pub fn covers(&self, entry: BroadcastEntry) -> bool {
+        self.0.iter().find(|it| it.source == entry.source).is_none_or(|it| entry.stored_id <= it.stored_id)
+    }
+
+    /// Whether a message that is not flagged as a retransmission is a duplicate or arrives after newer ones, because the room's new leader
+    /// has already sent it. False for a room without a high-water mark, and for the position that a joining occupant is told.
+    pub fn is_late(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
+        let known = self.0.iter().rev().find(|it| it.source == entry.source);
+        !stanza.flags.has(Flags::COPY) && known.is_some_and(|it| entry.stored_id <= it.stored_id)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recent_entry_ids_are_tracked_individually() {
+        let mut received = ReceivedMessages::default();
+        assert!(!received.contains(1));
+        for id in [30, 10, 40, 30] {
+            received.record_id(id);
+        }
+        assert!(received.contains(10) && !received.contains(20) && received.contains(30) && received.contains(40) && !received.contains(50));
+        assert_eq!(received.newer_ids().collect::<Vec<_>>(), [10, 30, 40]);
+        assert_eq!(received.without(&[30]), ReceivedMessages::new(0, [10, 40]));
+        let many = 100..100 + NEWEST_IDS_MAX as u64;
+        many.clone().for_each(|id| received.record_id(id));
+        assert_eq!(received, ReceivedMessages::new(40, many), "the oldest ids are folded into `up_to`");
+        assert!(received.contains(20) && !received.contains_explicitly(20) && received.contains_explicitly(100));
+        assert_eq!(received.without(&[35, 101]).up_to(), 34);
+        let mut joined = ReceivedMessages::new(7, [9, 120]);
+        joined.merge(&ReceivedMessages::new(8, [10, 110]));
+        assert_eq!(joined, ReceivedMessages::new(8, [9, 10, 110, 120]));
+    }
+
+    /// P2: offline messages are older than the messages received since, but are still recognized.
+    #[test]
+    fn offline_message_ids_are_not_evicted_by_newer_messages() {
+        let stanza =
+            |logged, flags| Envelope { logged, flags, ..Envelope::new(StanzaType::Message(MessageType::Chat)) };
+        let mut received = ReceivedMessages::default();
+        let (offline_ids, since) = (1..=OFFLINE_IDS_MAX as u64, 1_000..1_000 + 3 * NEWEST_IDS_MAX as u64);
+        offline_ids.clone().for_each(|id| received.record_stanza(&stanza(id, Flags::DELAY)));
+        since.for_each(|id| received.record_stanza(&stanza(id, Flags::default())));
+        assert!(offline_ids.clone().all(|id| received.contains_explicitly(id)) && !received.contains_explicitly(1_000));
+        received.record_stanza(&stanza(500, Flags::DELAY));
+        assert!(!received.contains_explicitly(1) && received.contains_explicitly(2) && received.contains_explicitly(500));
+        assert_eq!(received.without(&[500, 7]).offline_ids().collect::<Vec<_>>(), (2..7).chain(8..=32).collect::<Vec<_>>());
+        let mut later = ReceivedMessages::default().with_offline_ids([500, 600]);
+        later.merge(&received);
+        assert_eq!(later.offline_ids().collect::<Vec<_>>(), (3..=32).chain([500, 600]).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn high_water_mark_is_tracked_per_room() {
+        let entry = |room, stored_id| BroadcastEntry { source: room, stored_id };
+        let mut marks = HighWaterMarks::default();
+        assert!(marks.covers(entry(1, 7)), "a room without a mark counts as received");
+        for (room, logged) in [(1, 5), (2, 9), (1, 7), (1, 6)] {
+            marks.record(entry(room, logged));
+        }
+        assert!(marks.covers(entry(1, 7)) && !marks.covers(entry(1, 8)));
+        assert!(marks.covers(entry(2, 9)) && !marks.covers(entry(2, 10)));
+        for room in 10..10 + ROOMS_MAX as u64 {
+            marks.record(entry(room, 1));
+        }
+        assert_eq!(marks.0.len(), ROOMS_MAX);
+        assert!(marks.covers(entry(2, 10)), "the room's mark was evicted");
+    }
+}
