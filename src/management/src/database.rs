@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use async_trait::async_trait;
-use vesta_engine::log::{LogId, LoggedMessage};
+use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::BareJid;
 
@@ -60,11 +60,11 @@ pub trait Database: Store {
         &self,
         owner: &BareJid,
         text: &str,
-        after: LogId,
-    ) -> Result<(Vec<LoggedMessage>, Option<LogId>), StoreError>;
+        after: StoredId,
+    ) -> Result<(Vec<StoredMessage>, Option<StoredId>), StoreError>;
 
     /// Deletes messages from an archive, and returns how many there were.
-    async fn delete_messages(&self, owner: &BareJid, ids: &[LogId]) -> Result<u64, StoreError>;
+    async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError>;
 
     /// Deletes a value without asking its owner's shard. That is safe only for a value that the owner never caches.
     async fn delete_uncached_value(&self, owner: &BareJid, key: &str) -> Result<(), StoreError>;

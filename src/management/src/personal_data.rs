@@ -6,7 +6,7 @@
 use async_trait::async_trait;
 use futures_channel::mpsc;
 use futures_util::{SinkExt, Stream, StreamExt, stream};
-use vesta_engine::log::LoggedMessage;
+use vesta_engine::message_store::StoredMessage;
 use vesta_xmpp::{BareJid, Element};
 
 use crate::error::{ErrorKind, Result, optional};
@@ -53,7 +53,7 @@ pub enum Part {
         /// The archive's owner.
         archive: BareJid,
         /// The message.
-        message: LoggedMessage,
+        message: StoredMessage,
     },
     /// A file in the file storage.
     File {

@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 
 use data_encoding::HEXLOWER;
 use tokio::runtime::Handle;
-use vesta_engine::log::{LogEntry, LogId};
+use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::roster::RosterItem;
 use vesta_engine::store::{Change, Credentials};
 use vesta_engine::{Store, StoreError, Timestamp};
@@ -295,12 +295,12 @@ impl Importer {
     }
 
     /// The id of a message. It depends only on the input, so a message that is imported again is not duplicated.
-    pub(crate) fn message_id(&self, list: List, at: Timestamp, number: u64) -> std::result::Result<LogId, Reason> {
+    pub(crate) fn message_id(&self, list: List, at: Timestamp, number: u64) -> std::result::Result<StoredId, Reason> {
         // Reject future timestamps: later messages would need higher ids, and so would get the same wrong time.
         if at.0 > self.options.now.0 + DAY_MS {
             return Err("its time is in the future".into());
         }
-        Ok(LogId(LogId::first_of(at).0 | (list as u64) << 17 | (number & 0x1_ffff)).opaque())
+        Ok(StoredId(StoredId::first_of(at).0 | (list as u64) << 17 | (number & 0x1_ffff)).opaque())
     }
 
     /// Writes the remaining rows, and marks the accounts as complete.
@@ -352,11 +352,11 @@ impl Importer {
 /// Converts a message to an entry of `owner`'s message store, without the old server's archive id and delay.
 pub(crate) fn entry(
     owner: &BareJid,
-    id: LogId,
+    id: StoredId,
     mut message: Envelope,
     peer: Option<Jid>,
     list: List,
-) -> std::result::Result<LogEntry, Reason> {
+) -> std::result::Result<MessageEntry, Reason> {
     if !matches!(message.kind, StanzaType::Message(_)) {
         return Err("not a message".into());
     }
@@ -367,14 +367,14 @@ pub(crate) fn entry(
     let other = if is_sent && list != List::Offline { &message.to } else { &message.from };
     let peer = peer.or_else(|| other.clone()).unwrap_or_else(|| owner.clone().into());
     let (stanza, waiting) = (xml::serialize(&message).into(), list == List::Offline);
-    Ok(LogEntry { id, peer, ingress: None, origin: None, archived: !waiting, waiting, stanza })
+    Ok(MessageEntry { id, peer, ingress: None, origin: None, archived: !waiting, waiting, stanza })
 }
 
 fn derive(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch {
     let row = |(account, password): &(BareJid, Secret)| {
         (
             account.clone(),
-            Row::Credentials(Credentials::of_accepted(password, [(); 3].map(|()| random::<16>().into()), iterations)),
+            Row::Credentials(Credentials::from_existing_password(password, [(); 3].map(|()| random::<16>().into()), iterations)),
         )
     };
     let share = passwords.len().div_ceil(std::thread::available_parallelism().map_or(1, Into::into)).max(1);

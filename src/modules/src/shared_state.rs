@@ -58,7 +58,7 @@ impl Service for SharedState {
     }
 
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
-        context.fence_off().await?;
+        context.wait_for_fence().await?;
         let current = context.store().data(&context.account.jid, KEY).await?.map(|it| stored(&it)).transpose()?;
         match (request.name(), request.text()) {
             ("get", _) => return Ok(current),

@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundMessage, Order, UndeliverableMessage};
-use vesta_engine::log::{LogQuery, View};
+use vesta_engine::message_store::{StoredQuery, View};
 use vesta_engine::module::{Module, Spec};
 use vesta_engine::{DomainKind, StoreError};
 use vesta_xmpp::stanza_error::Condition;
@@ -56,7 +56,7 @@ impl Strangers {
             || is_allowed
             || sender.bare_str() == context.account.jid.as_str()
             || is_directed()
-            || context.contacts().await?.lists(sender)
+            || context.contacts().await?.contains(sender)
         {
             return Ok(true);
         }
@@ -64,7 +64,7 @@ impl Strangers {
         if context.account.has_pending_writes() {
             context.write(Vec::new()).await?;
         }
-        let query = LogQuery {
+        let query = StoredQuery {
             view: View::Archived,
             peer: Some(sender.to_bare().into()),
             after: None,

@@ -244,9 +244,9 @@ mod tests {
     fn nothing_is_recorded_for_a_removed_account() {
         let world = world();
         let _juliet = world.online("juliet@example.com/balcony");
-        world.store().take_asked();
+        world.store().take_calls();
         assert_eq!(world.administer("juliet@example.com", AdminCommand::Remove), Ok(()));
-        assert!(!world.store().take_asked().contains(&"write"));
+        assert!(!world.store().take_calls().contains(&"write"));
     }
 
     /// Threat T31: a requester who may not see the presence cannot distinguish an existing account from a missing one.

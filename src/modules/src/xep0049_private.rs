@@ -313,9 +313,9 @@ mod tests {
     fn unavailable_store_returns_a_wait_error() {
         let world = world(Config::default());
         let hamlet = world.online("hamlet@example.com/denmark");
-        world.store().set_away(true);
+        world.store().set_unavailable(true);
         is_refused(&hamlet, "set", PREFS, "wait", "resource-constraint");
-        world.store().set_away(false);
+        world.store().set_unavailable(false);
         stores(&hamlet, PREFS);
     }
 }

@@ -193,7 +193,7 @@ impl UserSearch {
             );
         }
         context.account.cache(directory);
-        context.account.linger();
+        context.account.keep_cached();
         found.truncate(self.0.results_max);
         let (range, set) = paging::page(query, &found, |(account, values)| {
             (account.as_str(), 256 + paging::written_size(values.iter().map(String::as_str)))

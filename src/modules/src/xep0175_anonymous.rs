@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use vesta_engine::hooks::{
-    AccountError, Context, Direction, Filter, Flow, Hook, Hooks, Order, Rules, Ruling, SessionEnded,
+    AccountError, Context, Direction, Filter, Flow, Hook, Hooks, Order, Rules, FilterDecision, SessionEnded,
 };
 use vesta_engine::login::identity_key;
 use vesta_engine::module::{Module, Spec, Status};
@@ -109,13 +109,13 @@ impl Filter for Guests {
 }
 
 impl Rules for LocalOnly {
-    fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> Ruling {
+    fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision {
         if self.0.kind(peer.domain()) != Some(DomainKind::Remote) {
-            return Ruling::Pass;
+            return FilterDecision::Pass;
         }
         stanza
             .error(&refusal())
             .filter(|_| direction == Direction::Outbound)
-            .map_or(Ruling::Drop, |error| Ruling::Refuse(Box::new(error)))
+            .map_or(FilterDecision::Drop, |error| FilterDecision::Refuse(Box::new(error)))
     }
 }

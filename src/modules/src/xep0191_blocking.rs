@@ -17,7 +17,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::hooks::{Context, Direction, Filter, Hooks, IqAnswer, IqHandler, IqRequest, Rules, Ruling, Scope};
+use vesta_engine::hooks::{Context, Direction, Filter, Hooks, IqAnswer, IqHandler, IqRequest, Rules, FilterDecision, Scope};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::Change;
 use vesta_engine::{Slot, StoreError};
@@ -116,23 +116,23 @@ impl Filter for Blocking {
 }
 
 impl Rules for BlockList {
-    fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> Ruling {
+    fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision {
         let error = match (direction, stanza.kind) {
             (Direction::Inbound, _) if inviter(stanza).is_some_and(|inviter| self.contains(&inviter)) => None,
-            _ if !self.contains(peer) => return Ruling::Pass,
+            _ if !self.contains(peer) => return FilterDecision::Pass,
             (Direction::Outbound, _) => blocked_error(stanza),
             // The subject ends a room's join sequence, whoever set it.
             (_, StanzaType::Message(MessageType::Groupchat))
                 if stanza.flags.has(Flags::JOIN_RESPONSE) && !stanza.flags.has(Flags::BODY) =>
             {
-                return Ruling::Pass;
+                return FilterDecision::Pass;
             }
             (_, StanzaType::Message(MessageType::Groupchat) | StanzaType::Presence(_)) => None,
             // Dropped, because a room treats an error as a sign that the occupant has left.
             (_, StanzaType::Message(_)) if stanza.flags.has(Flags::MUC_USER) => None,
             _ => stanza.error(&Condition::ServiceUnavailable.into()),
         };
-        error.map_or(Ruling::Drop, |error| Ruling::Refuse(Box::new(error)))
+        error.map_or(FilterDecision::Drop, |error| FilterDecision::Refuse(Box::new(error)))
     }
 }
 // ANCHOR_END: filter

@@ -28,7 +28,7 @@ use vesta_engine::hooks::{
     Scope,
 };
 use vesta_engine::module::{Module, Spec, Status};
-use vesta_engine::recent;
+use vesta_engine::dedup;
 use vesta_engine::{DomainKind, Session, Slot};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::payload::carbon::{Carbon, Direction, Switch};
@@ -132,14 +132,14 @@ const REMEMBERED_MAX: usize = 64;
 
 /// The account's latest eligible messages, by peer and id. An error need not echo the message that it answers (§6.1).
 #[derive(Default)]
-struct Eligible(VecDeque<recent::Name>);
+struct Eligible(VecDeque<dedup::KeyHash>);
 
 fn peer(stanza: &Envelope, direction: Direction) -> Option<&Jid> {
     if direction == Direction::Sent { stanza.to.as_ref() } else { stanza.from.as_ref() }
 }
 
 /// The key that matches an error to its message: a digest of the peer's bare JID and the stanza id.
-fn exchange(context: &Context<'_>, stanza: &Envelope, direction: Direction) -> Option<recent::Name> {
+fn exchange(context: &Context<'_>, stanza: &Envelope, direction: Direction) -> Option<dedup::KeyHash> {
     Some(context.digest((peer(stanza, direction)?.bare_str(), stanza.id.as_ref()?)))
 }
 
@@ -489,7 +489,7 @@ mod tests {
         juliet.takes().expect("the message");
         chamber.sends("<message type='error' to='juliet@example.com'><error type='cancel'/></message>");
         juliet.disconnects();
-        chamber.is_lost();
+        chamber.loses_connection();
         world.online(BALCONY).receives_nothing();
         world.nobody_receives_anything();
     }

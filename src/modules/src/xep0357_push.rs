@@ -487,11 +487,11 @@ mod tests {
         app.receives_nothing();
         let pushed = "from='juliet@example.com' node='token' s3 message-count last-message-body !words !romeo";
         // The message is still unacknowledged.
-        juliet.becomes(Activity::Detached);
+        juliet.set_activity(Activity::Detached);
         gets(&app, &[pushed]);
         for activity in [Activity::Detached, Activity::Inactive] {
             world.forget_received();
-            juliet.becomes(activity);
+            juliet.set_activity(activity);
             chat(&romeo, JULIET);
             gets(&app, &[pushed]);
         }
@@ -516,7 +516,7 @@ mod tests {
             let open = format!("<query xmlns='{}'>{}</query>", ns::MUC_OWNER, form("", ""));
             iq(&juliet, "set", "ball@rooms.example.com", &open);
         }
-        juliet.becomes(Activity::Inactive);
+        juliet.set_activity(Activity::Inactive);
         for sender in [&juliet, &romeo] {
             sender.sends("<message type='groupchat' to='ball@rooms.example.com'><body>dance</body></message>");
         }
@@ -561,7 +561,7 @@ mod tests {
     fn flood_is_cut_to_a_burst_and_one_more_until_it_is_disabled() {
         let world = world("");
         let [juliet, app, romeo] = scene(&world);
-        juliet.becomes(Activity::Inactive);
+        juliet.set_activity(Activity::Inactive);
         (0..20).for_each(|_| chat(&romeo, JULIET));
         assert_eq!(received(&app).len(), usize::from(BURST));
         world.advance(TIMEOUT.as_millis() as u64);

@@ -18,7 +18,7 @@ use std::time::Duration;
 use sqlx::{Connection, PgConnection, Row};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, MissedTickBehavior, interval};
-use vesta_engine::log::{LogEntry, LogId, LogQuery, Mark, View};
+use vesta_engine::message_store::{MessageEntry, StoredId, StoredQuery, DedupHash, View};
 use vesta_engine::store::{Change, Credentials};
 use vesta_engine::{Fence, Store, Timestamp};
 use vesta_storage::{PostgresOptions, SqlStore};
@@ -149,7 +149,7 @@ async fn accounts(store: &SqlStore, count: u64) -> Vec<BareJid> {
 }
 
 /// An entry with a 300-byte stanza, as in the load test.
-fn entry(id: u64, peer: &BareJid) -> LogEntry {
+fn entry(id: u64, peer: &BareJid) -> MessageEntry {
     let mut stanza = format!(
         "<message xmlns='jabber:client' from='{peer}/balcony' to='romeo@montague.example' type='chat' id='{id}'><body>"
     );
@@ -157,11 +157,11 @@ fn entry(id: u64, peer: &BareJid) -> LogEntry {
         stanza.push('x');
     }
     stanza += "</body></message>";
-    LogEntry {
-        id: LogId(id),
+    MessageEntry {
+        id: StoredId(id),
         peer: Jid::parse(&format!("{peer}/balcony")).expect("a JID"),
-        ingress: Some(Mark(id.into())),
-        origin: Some(Mark(u128::from(id) << 64)),
+        ingress: Some(DedupHash(id.into())),
+        origin: Some(DedupHash(u128::from(id) << 64)),
         archived: true,
         waiting: false,
         stanza: stanza.into(),
@@ -222,13 +222,13 @@ async fn pages(place: &Place, store: Arc<SqlStore>, rows: u64) {
     let romeo = accounts_of_one(&store).await;
     // Nine in ten messages come from one contact, the rest from a thousand contacts.
     let peers: Vec<_> = (0..1_000).map(jid).collect();
-    let at = |number: u64| LogId((NOW + number * 1_000) << 20);
+    let at = |number: u64| StoredId((NOW + number * 1_000) << 20);
     for first in (0..rows).step_by(1_000) {
         let peer = |number: u64| &peers[if number.is_multiple_of(10) { (number / 10 % 1_000) as usize } else { 0 }];
         let changes = (first..(first + 1_000).min(rows)).map(|number| Change::Log(entry(at(number).0, peer(number))));
         store.write(fence(0), &romeo, changes.collect()).await.expect("written");
     }
-    let all = LogQuery {
+    let all = StoredQuery {
         view: View::Archived,
         peer: None,
         after: None,
@@ -237,23 +237,23 @@ async fn pages(place: &Place, store: Arc<SqlStore>, rows: u64) {
         limit: 50,
         backwards: false,
     };
-    let rare = LogQuery { peer: Some(peers[500].clone().into()), ..all.clone() };
-    let often = LogQuery { peer: Some(peers[0].clone().into()), ..all.clone() };
+    let rare = StoredQuery { peer: Some(peers[500].clone().into()), ..all.clone() };
+    let often = StoredQuery { peer: Some(peers[0].clone().into()), ..all.clone() };
     let middle = Some(at(rows / 2));
     let ids = Some((0..50).map(|number| at(number * (rows / 50))).collect());
     let questions = [
         ("first page", all.clone()),
-        ("page behind the middle", LogQuery { after: middle, ..all.clone() }),
-        ("page before the middle", LogQuery { before: middle, backwards: true, ..all.clone() }),
-        ("last page", LogQuery { backwards: true, ..all.clone() }),
+        ("page behind the middle", StoredQuery { after: middle, ..all.clone() }),
+        ("page before the middle", StoredQuery { before: middle, backwards: true, ..all.clone() }),
+        ("last page", StoredQuery { backwards: true, ..all.clone() }),
         ("first page of a frequent contact", often.clone()),
-        ("page of a frequent contact behind the middle", LogQuery { after: middle, ..often.clone() }),
-        ("last page of a frequent contact", LogQuery { backwards: true, ..often }),
+        ("page of a frequent contact behind the middle", StoredQuery { after: middle, ..often.clone() }),
+        ("last page of a frequent contact", StoredQuery { backwards: true, ..often }),
         ("first page of a rare contact", rare.clone()),
-        ("page of a rare contact behind the middle", LogQuery { after: middle, ..rare.clone() }),
-        ("last page of a rare contact", LogQuery { backwards: true, ..rare }),
-        ("fifty ids", LogQuery { ids, ..all.clone() }),
-        ("what waits, of which there is nothing", LogQuery { view: View::Waiting, ..all }),
+        ("page of a rare contact behind the middle", StoredQuery { after: middle, ..rare.clone() }),
+        ("last page of a rare contact", StoredQuery { backwards: true, ..rare }),
+        ("fifty ids", StoredQuery { ids, ..all.clone() }),
+        ("what waits, of which there is nothing", StoredQuery { view: View::Waiting, ..all }),
     ];
     for (name, query) in questions {
         let (cpu, times) = (Cpu::now(), 500);
@@ -270,7 +270,7 @@ async fn pages(place: &Place, store: Arc<SqlStore>, rows: u64) {
 }
 
 /// Measures the cost of pruning part of a long archive.
-async fn prune(store: &SqlStore, before: LogId) {
+async fn prune(store: &SqlStore, before: StoredId) {
     let (cpu, mut taken) = (Cpu::now(), 0);
     for _ in 0..20 {
         taken += store.log_prune("montague.example", before, 500).await.expect("pruned");

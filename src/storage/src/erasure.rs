@@ -1,7 +1,7 @@
 //! Finds and deletes the data about one account that other accounts and rooms have stored. Each statement does a bounded amount of work.
 
 use vesta_engine::StoreError;
-use vesta_engine::log::{LogId, LoggedMessage};
+use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
@@ -64,8 +64,8 @@ impl SqlStore {
         &self,
         owner: &BareJid,
         text: &str,
-        after: LogId,
-    ) -> Result<(Vec<LoggedMessage>, Option<LogId>), StoreError> {
+        after: StoredId,
+    ) -> Result<(Vec<StoredMessage>, Option<StoredId>), StoreError> {
         let sql = "SELECT id FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id > $2 ORDER BY id LIMIT 1 OFFSET $3";
         let end = self.reader.row(sql, &[Value::Jid(owner), Value::number(after.0), Value::number(STEP)]).await?;
         let end = end.map(|row| row.number("id")).transpose()?;
@@ -84,14 +84,14 @@ impl SqlStore {
         ];
         let mut found = Vec::new();
         for row in self.reader.rows(sql, &values).await? {
-            let (id, stanza) = (LogId(row.number("id")?), row.get::<Vec<u8>>("stanza")?.into());
-            found.push(LoggedMessage { id, archived: row.get("archived")?, stanza });
+            let (id, stanza) = (StoredId(row.number("id")?), row.get::<Vec<u8>>("stanza")?.into());
+            found.push(StoredMessage { id, archived: row.get("archived")?, stanza });
         }
-        Ok((found, end.map(LogId)))
+        Ok((found, end.map(StoredId)))
     }
 
     /// Deletes entries from a message store and from the search index.
-    pub async fn delete_messages(&self, owner: &BareJid, ids: &[LogId]) -> Result<u64, StoreError> {
+    pub async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError> {
         let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account = $1";
         let Some(row) = self.reader.row(sql, &[Value::Jid(owner)]).await? else { return Ok(0) };
         let number = row.number("number")?;

@@ -3,7 +3,7 @@
 
 use crate::{access, collections};
 use vesta_engine::Timestamp;
-use vesta_engine::log::LogState;
+use vesta_engine::message_store::MessageStoreState;
 use vesta_engine::login::Generation;
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{AccessChange, Change, Credentials};
@@ -42,7 +42,7 @@ pub(crate) enum Answer {
     /// Whether the operation had an effect. Always true for data changes.
     Done(bool),
     /// The result of [`Operation::ReadLogState`].
-    LogState(LogState),
+    LogState(MessageStoreState),
 }
 
 impl Operation {

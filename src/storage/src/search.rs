@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use vesta_engine::StoreError;
-use vesta_engine::log::{LogId, LogQuery, LoggedMessage};
+use vesta_engine::message_store::{StoredId, StoredQuery, StoredMessage};
 use vesta_engine::store::Change;
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
@@ -48,7 +48,7 @@ fn words(text: &str) -> BTreeSet<String> {
 }
 
 /// The index entry of a message, as `[account, id, words]`.
-fn entry(account: &BareJid, id: LogId, stanza: &[u8]) -> Option<serde_json::Value> {
+fn entry(account: &BareJid, id: StoredId, stanza: &[u8]) -> Option<serde_json::Value> {
     let words = Vec::from_iter(words(&Element::parse(stanza).ok()?.child(ns::CLIENT, "body")?.text()));
     (!words.is_empty()).then(|| serde_json::json!([account.as_str(), id.0, words.join(" ")]))
 }
@@ -87,7 +87,7 @@ pub struct Found {
     /// The account or room whose archive contains the message.
     pub owner: String,
     /// The entry's id in the owner's archive.
-    pub id: LogId,
+    pub id: StoredId,
     /// The stanza.
     pub stanza: Vec<u8>,
 }
@@ -104,7 +104,7 @@ impl SqlStore {
     }
 
     /// Indexes messages that were archived earlier.
-    pub async fn index_messages(&self, account: &BareJid, messages: &[LoggedMessage]) -> Result<(), StoreError> {
+    pub async fn index_messages(&self, account: &BareJid, messages: &[StoredMessage]) -> Result<(), StoreError> {
         let entries: serde_json::Value = messages.iter().filter_map(|it| entry(account, it.id, &it.stanza)).collect();
         self.reader
             .rows(self.dialect(INSERT_POSTGRES, INSERT_SQLITE), &[Value::Text(&entries.to_string())])
@@ -123,8 +123,8 @@ impl SqlStore {
         &self,
         account: &BareJid,
         text: &str,
-        query: &LogQuery,
-    ) -> Result<Option<Vec<LogId>>, StoreError> {
+        query: &StoredQuery,
+    ) -> Result<Option<Vec<StoredId>>, StoreError> {
         let Some(words) = self.all_words(text).filter(|_| self.has_search_index()) else {
             return Ok(self.has_search_index().then(Vec::new));
         };
@@ -144,7 +144,7 @@ impl SqlStore {
             Value::Integer(query.limit.into()),
         ];
         let rows = self.reader.rows(sql, &values).await?;
-        Ok(Some(rows.iter().map(|row| row.number("id").map(LogId)).collect::<Result<_, _>>()?))
+        Ok(Some(rows.iter().map(|row| row.number("id").map(StoredId)).collect::<Result<_, _>>()?))
     }
 
     /// Searches the archives of several domains, such as a host and its room service. The results are newest first, and start after the
@@ -153,8 +153,8 @@ impl SqlStore {
         &self,
         domains: &[&str],
         text: &str,
-        after: LogId,
-        before: (LogId, &str),
+        after: StoredId,
+        before: (StoredId, &str),
         limit: u32,
     ) -> Result<Vec<Found>, StoreError> {
         let Some(words) = self.all_words(text) else { return Ok(Vec::new()) };
@@ -177,7 +177,7 @@ impl SqlStore {
         ];
         let rows = self.reader.rows(sql, &values).await?;
         let found = rows.iter().map(|row| {
-            Ok(Found { owner: row.get("account")?, id: LogId(row.number("id")?), stanza: row.get("stanza")? })
+            Ok(Found { owner: row.get("account")?, id: StoredId(row.number("id")?), stanza: row.get("stanza")? })
         });
         Ok(found.collect::<Result<_, Fault>>()?)
     }

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use crate::{access, collections, grants};
 use async_trait::async_trait;
 use bytes::Bytes;
-use vesta_engine::log::{LogId, LogQuery, LogState, LoggedMessage};
+use vesta_engine::message_store::{StoredId, StoredQuery, MessageStoreState, StoredMessage};
 use vesta_engine::login::{Access, Generation};
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{AccessChange, AccountRecord, Change, Credentials, Grant, ItemEntry, StoredRoster, Verifier};
@@ -134,18 +134,18 @@ impl Store for SqlStore {
         Ok(StoredRoster { version, items })
     }
 
-    async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<LogState, StoreError> {
+    async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError> {
         match self.carry_out(fence, account, Operation::ReadLogState(recent)).await? {
             Answer::LogState(state) => Ok(state),
             Answer::Done(_) => Err(StoreError::Broken("the state of a log was not read".into())),
         }
     }
 
-    async fn log_page(&self, account: &BareJid, query: &LogQuery) -> Result<Vec<LoggedMessage>, StoreError> {
+    async fn log_page(&self, account: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError> {
         Question::new(&self.reader, account, query).page().await
     }
 
-    async fn log_count(&self, account: &BareJid, query: &LogQuery) -> Result<u64, StoreError> {
+    async fn log_count(&self, account: &BareJid, query: &StoredQuery) -> Result<u64, StoreError> {
         Question::new(&self.reader, account, query).count().await
     }
 
@@ -153,8 +153,8 @@ impl Store for SqlStore {
         &self,
         account: &BareJid,
         text: &str,
-        query: &LogQuery,
-    ) -> Result<Option<Vec<LogId>>, StoreError> {
+        query: &StoredQuery,
+    ) -> Result<Option<Vec<StoredId>>, StoreError> {
         self.search_archive(account, text, query).await
     }
 
@@ -162,7 +162,7 @@ impl Store for SqlStore {
         waiting::among(&self.reader, accounts).await
     }
 
-    async fn log_prune(&self, host: &str, before: LogId, limit: u32) -> Result<u64, StoreError> {
+    async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
         self.pruner.step(&self.reader, host, before, limit).await
     }
 

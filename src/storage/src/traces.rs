@@ -2,7 +2,7 @@
 //! caller decides which of them are about the erased account.
 
 use vesta_engine::StoreError;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 pub use vesta_management::database::Item;
 use vesta_xmpp::{BareJid, ns};
 
@@ -24,7 +24,7 @@ pub struct Message {
     /// The account whose message store contains the message.
     pub owner: String,
     /// The entry's id in the owner's message store.
-    pub id: LogId,
+    pub id: StoredId,
     /// The stanza.
     pub stanza: Vec<u8>,
 }
@@ -86,7 +86,7 @@ impl SqlStore {
         for row in self.reader.rows(sql, &values).await? {
             let id = row.number("id")?;
             match row.get("account")? {
-                Some(owner) => messages.push(Message { owner, id: LogId(id), stanza: row.get("stanza")? }),
+                Some(owner) => messages.push(Message { owner, id: StoredId(id), stanza: row.get("stanza")? }),
                 None => next = Some(MessageCursor([row.number("number")?, id])),
             }
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::log::{LogId, LogQuery, View};
+use vesta_engine::message_store::{StoredId, StoredQuery, View};
 use vesta_engine::{Store, Timestamp};
 use vesta_modules::xep0045_muc::administration as rooms;
 use vesta_xmpp::{BareJid, Element, ns};
@@ -18,8 +18,8 @@ use crate::registry::{Call, Effect, Registry};
 use crate::types::{Account, Address, DAY_MS, Day, Domain, Done, Page, Paging, Period, Room, Time, done};
 
 const TRACE_MAX: Duration = Duration::from_secs(3600);
-const EVERYTHING: LogQuery =
-    LogQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 500, backwards: true };
+const EVERYTHING: StoredQuery =
+    StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 500, backwards: true };
 
 pub(super) fn register(registry: &mut Registry) {
     registry
@@ -81,21 +81,21 @@ struct Message {
     /// The account or room whose archive has this copy.
     archive: String,
     #[serde(skip)]
-    id: LogId,
+    id: StoredId,
 }
 
-fn message(archive: &str, id: LogId, stanza: &[u8]) -> Message {
+fn message(archive: &str, id: StoredId, stanza: &[u8]) -> Message {
     let stanza = Element::parse(stanza).unwrap_or_else(|_| Element::new(ns::CLIENT, "message"));
     let body = stanza.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default();
     let to = stanza.attribute("to").unwrap_or(archive).into();
-    Message { time: Time(id.at().0), from: attribute(&stanza, "from"), to, body, archive: archive.into(), id }
+    Message { time: Time(id.arrival_time().0), from: attribute(&stanza, "from"), to, body, archive: archive.into(), id }
 }
 
 /// Parses the cursor, `ID ARCHIVE`, which names the page's first message. Returns the exclusive upper bound just above that message.
-fn upper_bound(paging: &Paging, end: LogId) -> Result<(LogId, String)> {
+fn upper_bound(paging: &Paging, end: StoredId) -> Result<(StoredId, String)> {
     let Some(cursor) = &paging.cursor else { return Ok((end, String::new())) };
     let parsed =
-        cursor.split_once(' ').and_then(|(id, archive)| Some((LogId(id.parse().ok()?), format!("{archive} "))));
+        cursor.split_once(' ').and_then(|(id, archive)| Some((StoredId(id.parse().ok()?), format!("{archive} "))));
     parsed.ok_or_else(|| invalid("invalid cursor"))
 }
 
@@ -111,12 +111,12 @@ fn no_index() -> crate::Error {
 async fn read(
     call: &Call,
     owner: &BareJid,
-    mut query: LogQuery,
+    mut query: StoredQuery,
     text: Option<&str>,
     paging: &Paging,
 ) -> Result<Page<Message>> {
     if paging.cursor.is_some() {
-        query.before = Some(LogId(upper_bound(paging, LogId(0))?.0.0.saturating_add(1)));
+        query.before = Some(StoredId(upper_bound(paging, StoredId(0))?.0.0.saturating_add(1)));
     }
     query.limit = paging.fetch() as u32;
     if let Some(text) = text {
@@ -134,10 +134,10 @@ async fn search(
     if reason.trim().is_empty() {
         return Err(invalid("a search needs a reason"));
     }
-    let first_of = |day: u64| LogId::first_of(Timestamp(day * DAY_MS));
-    let after = start.map(|day| LogId(first_of(day.0).0.saturating_sub(1)));
+    let first_of = |day: u64| StoredId::first_of(Timestamp(day * DAY_MS));
+    let after = start.map(|day| StoredId(first_of(day.0).0.saturating_sub(1)));
     let before = end.map(|day| first_of(day.0 + 1));
-    let query = LogQuery { peer: with.map(|with| with.0), after, before, ..EVERYTHING };
+    let query = StoredQuery { peer: with.map(|with| with.0), after, before, ..EVERYTHING };
     match (account.map(|it| it.0), room.map(|it| it.0), text) {
         (Some(_), Some(_), _) => Err(invalid("name either an account or a room")),
         (Some(owner), None, text) | (None, Some(owner), text) => {
@@ -148,7 +148,7 @@ async fn search(
         _ if !call.store.has_search_index() => Err(no_index()),
         (None, None, Some(text)) => {
             let rooms = rooms::services(&call.for_modules(), domain.as_str())?;
-            let (id, owner) = upper_bound(&paging, before.unwrap_or(LogId(u64::MAX)))?;
+            let (id, owner) = upper_bound(&paging, before.unwrap_or(StoredId(u64::MAX)))?;
             let domains = Vec::from_iter(rooms.iter().chain([&domain.0]).map(|it| it.as_str()));
             let found = call
                 .store

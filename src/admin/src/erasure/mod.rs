@@ -12,7 +12,7 @@ mod records;
 mod rosters;
 
 use vesta_engine::Store;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_management::personal_data::Erasure;
 use vesta_wire::administration::AccountAction;
 use vesta_xmpp::BareJid;
@@ -55,7 +55,7 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     // An older router does not support this request, and completes the removal later.
     erasure.refused += u64::from(optional(admin.finish_removal(account).await)?.is_none());
     // With a cutoff of zero, this deletes only the stored messages of removed accounts.
-    while admin.store.log_prune("", LogId(0), PRUNE_STEP).await? > 0 {}
+    while admin.store.log_prune("", StoredId(0), PRUNE_STEP).await? > 0 {}
     let roster_entries = rosters::erase(admin, account).await?;
     for module in modules {
         module.erase(&call, &mut erasure).await?;

@@ -13,7 +13,7 @@ use super::timers::Timers;
 use crate::data::ports::Ports;
 use crate::data::roster::Roster;
 use crate::data::store::{Change, StoreError};
-use crate::data::writes::{AccountLog, NEWEST, NEWEST_MAX};
+use crate::data::writes::{MessageStoreCache, INITIAL_DEDUP_ENTRIES, DEDUP_ENTRIES_MAX};
 
 /// Caches of one account. May be dropped at any time between two events, unless [`Account::has_pending_writes`], and is then loaded again.
 #[derive(Debug)]
@@ -23,8 +23,8 @@ pub struct Account {
     exists: Option<bool>,
     roster: Option<Roster>,
     /// A roster write failed but may still have been applied, so the roster must be reloaded.
-    roster_in_doubt: bool,
-    pub(crate) log: AccountLog,
+    is_roster_stale: bool,
+    pub(crate) message_store: MessageStoreCache,
     /// The filters' rules, once they are loaded.
     pub(crate) rules: Option<RuleSet>,
     /// Whether a [watcher](crate::hooks::Watcher) has selected the account. Loaded with the rules.
@@ -32,8 +32,8 @@ pub struct Account {
     /// The account's shared groups. Cached only while the account has sessions, because only then is it notified of changes.
     pub(crate) groups: Option<Groups>,
     /// A Bloom filter of the keys of the account's stored values. Most values are absent, so one query then serves all modules.
-    keys: Option<AtomicU64>,
-    lingers: bool,
+    key_filter: Option<AtomicU64>,
+    retain_caches: bool,
     pub(crate) timers: Timers,
     /// Values cached by modules, one per type.
     modules: Vec<Box<dyn Any + Send + Sync>>,
@@ -46,13 +46,13 @@ impl Account {
             jid,
             exists: None,
             roster: None,
-            roster_in_doubt: false,
-            log: AccountLog::default(),
+            is_roster_stale: false,
+            message_store: MessageStoreCache::default(),
             rules: None,
             is_watched: false,
             groups: None,
-            keys: None,
-            lingers: false,
+            key_filter: None,
+            retain_caches: false,
             timers: Timers::default(),
             modules: Vec::new(),
         }
@@ -62,7 +62,7 @@ impl Account {
     /// reloaded.
     #[must_use]
     pub fn after_panic(self) -> Self {
-        Self { log: self.log, timers: self.timers, ..Self::new(self.jid) }
+        Self { message_store: self.message_store, timers: self.timers, ..Self::new(self.jid) }
     }
 
     /// Whether the account must stay in memory although it has no session: writes or timers are pending.
@@ -71,37 +71,37 @@ impl Account {
     }
 
     /// Asks to keep the caches for a while even without sessions, because they are expensive to load.
-    pub fn linger(&mut self) {
-        self.lingers = true;
+    pub fn keep_cached(&mut self) {
+        self.retain_caches = true;
     }
 
     /// Whether the caches are worth keeping without sessions.
     pub fn is_worth_keeping(&self) -> bool {
-        self.lingers || self.log.is_known()
+        self.retain_caches || self.message_store.is_loaded()
     }
 
     /// `false` if the account certainly has no value under this key.
-    pub(crate) async fn may_have(&mut self, ports: &dyn Ports, key: &str) -> Result<bool, StoreError> {
-        if self.keys.is_none() {
-            ports.heed(ports.fence_off(&self.jid).await)?;
+    pub(crate) async fn may_have_key(&mut self, ports: &dyn Ports, key: &str) -> Result<bool, StoreError> {
+        if self.key_filter.is_none() {
+            ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
             let keys = ports.store().data_keys(&self.jid).await?;
-            self.keys = Some(keys.iter().fold(0, |bits, key| bits | key_bit(key)).into());
+            self.key_filter = Some(keys.iter().fold(0, |bits, key| bits | key_bit(key)).into());
         }
-        Ok(self.keys.as_ref().is_some_and(|bits| bits.load(Ordering::Relaxed) & key_bit(key) != 0))
+        Ok(self.key_filter.as_ref().is_some_and(|bits| bits.load(Ordering::Relaxed) & key_bit(key) != 0))
     }
 
     /// Adds the changes' keys to the Bloom filter. Must be called before the changes are written.
-    pub(crate) fn note_keys(&self, changes: &[Change]) {
+    pub(crate) fn record_keys(&self, changes: &[Change]) {
         for change in changes {
-            if let (Change::DataPut { key, .. }, Some(bits)) = (change, &self.keys) {
+            if let (Change::DataPut { key, .. }, Some(bits)) = (change, &self.key_filter) {
                 bits.fetch_or(key_bit(key), Ordering::Relaxed);
             }
         }
     }
 
     /// Whether the cached rules let a stanza pass.
-    pub(crate) fn passes(&self, direction: Direction, stanza: &Envelope) -> bool {
-        self.rules.as_ref().is_none_or(|rules| rules.passes(&self.jid, direction, stanza))
+    pub(crate) fn rules_allow(&self, direction: Direction, stanza: &Envelope) -> bool {
+        self.rules.as_ref().is_none_or(|rules| rules.allows(&self.jid, direction, stanza))
     }
 
     /// Returns the module value of type `T` cached for this account.
@@ -157,10 +157,10 @@ impl Account {
     /// # Errors
     /// The store query failed.
     pub(crate) async fn roster(&mut self, ports: &dyn Ports) -> Result<&mut Roster, StoreError> {
-        if self.roster.is_none() || self.roster_in_doubt {
-            ports.heed(ports.fence_off(&self.jid).await)?;
+        if self.roster.is_none() || self.is_roster_stale {
+            ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
             self.roster = Some(Roster::from(ports.store().roster(&self.jid).await?));
-            self.roster_in_doubt = false;
+            self.is_roster_stale = false;
         }
         Ok(self.roster.as_mut().expect("just loaded"))
     }
@@ -171,8 +171,8 @@ impl Account {
     }
 
     /// Marks the roster for reloading after a failed write whose outcome is unknown.
-    pub(crate) fn doubt_roster(&mut self) {
-        self.roster_in_doubt = true;
+    pub(crate) fn invalidate_roster(&mut self) {
+        self.is_roster_stale = true;
     }
 
     /// Clears the caches after the account was created or removed. `exists` is `None` if the outcome is unknown.
@@ -181,8 +181,8 @@ impl Account {
         self.roster = None;
         self.rules = None;
         self.groups = None;
-        self.keys = None;
-        self.log.forget();
+        self.key_filter = None;
+        self.message_store.invalidate();
         self.modules.clear();
     }
 }
@@ -193,29 +193,29 @@ fn key_bit(key: &str) -> u64 {
 
 impl Account {
     /// Loads the state of the account's message store, unless it is cached.
-    pub(crate) async fn load_log(&mut self, ports: &dyn Ports) -> Result<(), StoreError> {
-        if !self.log.is_known() {
+    pub(crate) async fn load_message_store(&mut self, ports: &dyn Ports) -> Result<(), StoreError> {
+        if !self.message_store.is_loaded() {
             ports.load_archive_ids().await?;
-            let mut state = ports.heed(ports.store().log_state(ports.fence(), &self.jid, NEWEST).await)?;
+            let mut state = ports.yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, INITIAL_DEDUP_ENTRIES).await)?;
             let (messages, since) = (ports.recent().messages(&self.jid), ports.remembers_since());
             // The first few entries nearly always cover the window.
-            if state.recent.len() == NEWEST as usize && messages.remembers_all(&state.recent, since) {
-                state = ports.heed(ports.store().log_state(ports.fence(), &self.jid, NEWEST_MAX).await)?;
+            if state.recent.len() == INITIAL_DEDUP_ENTRIES as usize && messages.all_in_window(&state.recent, since) {
+                state = ports.yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, DEDUP_ENTRIES_MAX).await)?;
             }
             messages.inherit(&state.recent, since);
-            self.log.learn(&state);
+            self.message_store.set_loaded(&state);
         }
         Ok(())
     }
 
     /// The number of offline messages.
-    pub(crate) async fn waiting_messages(&mut self, ports: &dyn Ports) -> Result<u64, StoreError> {
-        self.load_log(ports).await?;
-        Ok(self.log.waiting())
+    pub(crate) async fn offline_messages(&mut self, ports: &dyn Ports) -> Result<u64, StoreError> {
+        self.load_message_store(ports).await?;
+        Ok(self.message_store.offline_count())
     }
 
     /// Whether writes or a flush are in progress, so that the cache must be kept.
     pub fn has_pending_writes(&self) -> bool {
-        self.log.is_busy() || self.log.is_flushing()
+        self.message_store.has_pending_writes() || self.message_store.is_flushing()
     }
 }

@@ -20,16 +20,16 @@ pub struct Contacts<'a> {
 impl Contacts<'_> {
     /// Whether `entity` is subscribed to the account's presence.
     pub fn sees_presence(&self, entity: &Jid) -> bool {
-        self.roster.sees_us(entity) || self.groups.contains(entity)
+        self.roster.is_subscriber(entity) || self.groups.contains(entity)
     }
 
     /// Whether the roster shows `entity`, with or without a subscription.
-    pub fn lists(&self, entity: &Jid) -> bool {
+    pub fn contains(&self, entity: &Jid) -> bool {
         self.roster.items.get(entity.bare_str()).is_some_and(|item| item.listed) || self.groups.contains(entity)
     }
 
     /// Whether the roster shows `entity` in one of these groups.
-    pub fn is_in_any(&self, entity: &Jid, names: &[String]) -> bool {
+    pub fn is_in_any_group(&self, entity: &Jid, names: &[String]) -> bool {
         let personal = self.roster.items.get(entity.bare_str()).into_iter().flat_map(|item| &item.groups);
         personal.chain(self.groups.names_of(entity)).any(|name| names.contains(name))
     }
@@ -37,14 +37,14 @@ impl Contacts<'_> {
     /// Everyone who is subscribed to the account's presence, each once.
     pub fn subscribers(&self) -> Vec<Jid> {
         let personal = self.roster.subscribers().filter(|contact| !self.groups.contains(contact)).cloned();
-        personal.chain(self.groups.mates(&self.account)).collect()
+        personal.chain(self.groups.other_members(&self.account)).collect()
     }
 
     /// The contacts whose presence the account is subscribed to, in two lists: through the roster, and only through shared groups.
     pub fn subscriptions(&self) -> (Vec<Jid>, Vec<Jid>) {
-        let mut mates = self.groups.mates(&self.account);
-        mates.retain(|mate| !self.roster.we_see(mate));
-        (self.roster.subscriptions().cloned().collect(), mates)
+        let mut members = self.groups.other_members(&self.account);
+        members.retain(|member| !self.roster.is_subscribed_to(member));
+        (self.roster.subscriptions().cloned().collect(), members)
     }
 }
 
@@ -58,6 +58,6 @@ impl Context<'_> {
     /// The contacts of another local account, from the store.
     pub async fn contacts_of(&self, account: &BareJid) -> Result<Contacts<'static>, StoreError> {
         let roster = Cow::Owned(self.store().roster(account).await?.into());
-        Ok(Contacts { account: account.clone(), roster, groups: groups::of(self, account).await? })
+        Ok(Contacts { account: account.clone(), roster, groups: groups::load_for_account(self, account).await? })
     }
 }

@@ -12,13 +12,13 @@ use super::account::Account;
 use super::deployment::Deployment;
 use super::groups;
 use super::hooks::Hooks;
-use super::service::Served;
+use super::service::HostedService;
 use crate::data::archive_ids::ArchiveIds;
 use crate::data::host::{DomainKind, Host};
-use crate::data::log::{LogId, LogQuery, Mark, View};
-use crate::data::login_cache::Logins;
-use crate::data::ports::{Ports, Sessions, Undecided};
-use crate::data::recent::Name;
+use crate::data::message_store::{StoredId, StoredQuery, DedupHash, View};
+use crate::data::login_cache::LoginCache;
+use crate::data::ports::{Ports, Sessions, OutcomeUnknown};
+use crate::data::dedup::KeyHash;
 use crate::data::roster::Roster;
 use crate::data::secrets;
 use crate::data::session::{Activity, Session, SessionChange, SessionKey, Slot};
@@ -43,11 +43,11 @@ pub struct Context<'a> {
     /// The owners of all domains.
     pub routes: &'a Arc<crate::data::host::RouteTable>,
     /// The services of all virtual hosts, by domain.
-    pub(crate) services: &'a BTreeMap<String, Served>,
+    pub(crate) services: &'a BTreeMap<String, HostedService>,
     /// The cache of logins in progress.
-    pub(crate) logins: &'a Logins,
+    pub(crate) logins: &'a LoginCache,
     /// The stream error that closes this event's session after the response is sent.
-    pub(crate) parting: Option<StreamError>,
+    pub(crate) close_error: Option<StreamError>,
 }
 
 impl<'a> Context<'a> {
@@ -63,12 +63,12 @@ impl<'a> Context<'a> {
 
     /// An identifier of this event's stanza, which stays the same if the stanza is retransmitted to another leader.
     pub fn stanza_key(&self) -> String {
-        self.ports.ingress().map_or_else(|| self.random_id(), |Mark(ingress)| ingress.to_string())
+        self.ports.ingress().map_or_else(|| self.random_id(), |DedupHash(ingress)| ingress.to_string())
     }
 
     /// A hash that outsiders cannot predict. It is valid until the shard's leader changes.
-    pub fn digest(&self, value: impl Hash) -> Name {
-        self.ports.recent().name(value)
+    pub fn digest(&self, value: impl Hash) -> KeyHash {
+        self.ports.recent().hash_key(value)
     }
 
     /// The kind of a domain. `None` if there is no route to it.
@@ -103,15 +103,15 @@ impl<'a> Context<'a> {
 
     /// Reads one of the account's stored values. A missing value usually costs no query.
     pub async fn data(&mut self, key: &str) -> Result<Option<Bytes>, StoreError> {
-        match self.account.may_have(self.ports, key).await? {
+        match self.account.may_have_key(self.ports, key).await? {
             true => self.store().data(&self.account.jid, key).await,
             false => Ok(None),
         }
     }
 
     /// Waits until no write of an earlier leader can still arrive. Call it before caching data read from [`Context::store`].
-    pub async fn fence_off(&self) -> Result<(), StoreError> {
-        self.ports.heed(self.ports.fence_off(&self.account.jid).await)
+    pub async fn wait_for_fence(&self) -> Result<(), StoreError> {
+        self.ports.yield_if_fenced(self.ports.fence_off(&self.account.jid).await)
     }
 
     /// Counts an event in the metric `vesta_module_events`.
@@ -155,20 +155,20 @@ impl<'a> Context<'a> {
     }
 
     /// Loads the state of the account's message store, unless it is cached.
-    pub async fn load_log(&mut self) -> Result<(), StoreError> {
-        self.account.load_log(self.ports).await
+    pub async fn load_message_store(&mut self) -> Result<(), StoreError> {
+        self.account.load_message_store(self.ports).await
     }
 
     /// How many offline messages the account has.
     pub async fn offline_messages(&mut self) -> Result<u64, StoreError> {
-        self.account.waiting_messages(self.ports).await
+        self.account.offline_messages(self.ports).await
     }
 
     /// How many offline messages are from `sender`. This costs a query, and a message that is being stored may count twice.
     pub async fn offline_messages_from(&self, sender: &BareJid) -> Result<u64, StoreError> {
-        let (pending, peer) = (self.account.log.offline_writes_from(sender) as u64, Some(sender.clone().into()));
+        let (pending, peer) = (self.account.message_store.offline_writes_from(sender) as u64, Some(sender.clone().into()));
         let query =
-            LogQuery { view: View::Waiting, peer, after: None, before: None, ids: None, limit: 0, backwards: false };
+            StoredQuery { view: View::Waiting, peer, after: None, before: None, ids: None, limit: 0, backwards: false };
         Ok(pending + self.store().log_count(&self.account.jid, &query).await?)
     }
 
@@ -193,7 +193,7 @@ impl<'a> Context<'a> {
     }
 
     /// Records that a session's client has read the archive up to `newest`, and does not need those messages from offline storage.
-    pub async fn note_archive_read(&self, session: SessionKey, newest: LogId) -> Result<(), Undecided> {
+    pub async fn record_archive_read(&self, session: SessionKey, newest: StoredId) -> Result<(), OutcomeUnknown> {
         self.ports.change(&self.account.jid, session, SessionChange::ReadsArchive(newest)).await.map(drop)
     }
 
@@ -210,7 +210,7 @@ impl<'a> Context<'a> {
         if entity.bare_str() == self.account.jid.as_str() {
             return Ok(true);
         }
-        Ok(self.account.roster(self.ports).await?.sees_us(entity) || groups::current(self).await?.contains(entity))
+        Ok(self.account.roster(self.ports).await?.is_subscriber(entity) || groups::current(self).await?.contains(entity))
     }
 
     /// Writes changes to the account's durable data atomically. Only the engine may change the roster.
@@ -218,7 +218,7 @@ impl<'a> Context<'a> {
     /// # Errors
     /// The store failed. Nothing is changed.
     pub async fn write(&self, changes: Vec<Change>) -> Result<(), StoreError> {
-        self.account.note_keys(&changes);
-        self.ports.heed(self.ports.store().write(self.ports.fence(), &self.account.jid, changes).await)
+        self.account.record_keys(&changes);
+        self.ports.yield_if_fenced(self.ports.store().write(self.ports.fence(), &self.account.jid, changes).await)
     }
 }

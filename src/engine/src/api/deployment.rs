@@ -8,9 +8,9 @@ use vesta_xmpp::{BareJid, Secret};
 
 use super::account::Account;
 use super::hooks::{Context, Hooks, Privilege};
-use super::service::Served;
+use super::service::HostedService;
 use crate::data::host::{Collision, DomainKind, RouteTable, assign_domains};
-use crate::data::login_cache::Logins;
+use crate::data::login_cache::LoginCache;
 use crate::data::ports::Ports;
 use crate::data::provider::Policy;
 use crate::data::session::Session;
@@ -21,7 +21,7 @@ pub(crate) struct Deployment {
     pub(crate) limits: Limits,
     pub(crate) hosts: HashMap<String, Hooks>,
     /// The services of all virtual hosts, by domain.
-    pub(crate) services: BTreeMap<String, Served>,
+    pub(crate) services: BTreeMap<String, HostedService>,
     /// The deployment secret from which salts for unknown accounts are derived. Set on first read.
     pub(crate) decoy_secret: OnceLock<Secret>,
     pub(crate) routes: Arc<RouteTable>,
@@ -30,7 +30,7 @@ pub(crate) struct Deployment {
     pub(crate) privileges: HashMap<BareJid, Vec<(String, Privilege)>>,
     pub(crate) has_filters: bool,
     /// Caches verifiers between the two steps of a SASL exchange.
-    pub(crate) logins: Logins,
+    pub(crate) logins: LoginCache,
 }
 
 impl Deployment {
@@ -43,7 +43,7 @@ impl Deployment {
         let (host_names, components) = (hosts.keys().map(String::as_str), settings.peers.components.keys());
         let (services, collisions) = assign_domains(host_names, components.map(String::as_str), claims);
         let services: BTreeMap<_, _> =
-            services.into_iter().map(|(domain, (host, service))| (domain, Served { host, service })).collect();
+            services.into_iter().map(|(domain, (host, service))| (domain, HostedService { host, service })).collect();
         let mut privileges: HashMap<_, Vec<_>> = HashMap::default();
         for (host, hooks) in &hosts {
             for (account, privilege) in &hooks.privileges {
@@ -65,7 +65,7 @@ impl Deployment {
             privileges,
             has_filters,
             decoy_secret: OnceLock::new(),
-            logins: Logins::default(),
+            logins: LoginCache::default(),
         }
     }
 
@@ -90,14 +90,14 @@ impl Deployment {
     }
 
     /// The hooks of the virtual host `domain`, or of the host that owns the service at `domain`.
-    pub(crate) fn governing(&self, domain: &str) -> Option<&Hooks> {
+    pub(crate) fn hooks_for(&self, domain: &str) -> Option<&Hooks> {
         let of_service = || self.hosts.get(&self.services.get(domain)?.host);
         self.hosts.get(domain).or_else(of_service)
     }
 
     /// Like [`Deployment::hooks_for`], but also for the domain of a disabled service.
-    pub(crate) fn owning(&self, domain: &str) -> Option<&Hooks> {
-        self.governing(domain).or_else(|| self.hosts.get(self.data_owners().get(domain)?))
+    pub(crate) fn owner_hooks(&self, domain: &str) -> Option<&Hooks> {
+        self.hooks_for(domain).or_else(|| self.hosts.get(self.data_owners().get(domain)?))
     }
 
     /// The context for an event of `account`. `None` if its domain is not served, in which case the event is dropped.
@@ -107,7 +107,7 @@ impl Deployment {
         session: Option<&'a Arc<Session>>,
         ports: &'a dyn Ports,
     ) -> Option<Context<'a>> {
-        let Some(hooks) = self.governing(account.jid.domain()) else {
+        let Some(hooks) = self.hooks_for(account.jid.domain()) else {
             tracing::warn!(account = %account.jid, "dropped an event for a domain that is not served; give all nodes the same hosts");
             return None;
         };
@@ -122,7 +122,7 @@ impl Deployment {
             routes: &self.routes,
             services: &self.services,
             logins: &self.logins,
-            parting: None,
+            close_error: None,
         })
     }
 }

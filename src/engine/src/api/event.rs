@@ -101,9 +101,9 @@ impl SessionAvailable {
 
     /// Whether the session has just started to accept messages to the bare JID. Offline messages are delivered at this point (RFC 6121
     /// §8.5.2.2.1, XEP-0160 §3).
-    pub fn begins_to_take_messages(&self) -> bool {
-        let takes = |priority: Option<i8>| priority.is_some_and(|priority| priority >= 0);
-        takes(self.session.priority()) && !takes(self.previous_priority)
+    pub fn starts_accepting_messages(&self) -> bool {
+        let accepts = |priority: Option<i8>| priority.is_some_and(|priority| priority >= 0);
+        accepts(self.session.priority()) && !accepts(self.previous_priority)
     }
 }
 

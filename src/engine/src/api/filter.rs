@@ -24,7 +24,7 @@ pub enum Direction {
 
 /// A filter's decision on a stanza.
 #[derive(Debug)]
-pub enum Ruling {
+pub enum FilterDecision {
     /// The stanza is allowed.
     Pass,
     /// The stanza is dropped silently.
@@ -36,7 +36,7 @@ pub enum Ruling {
 /// One account's rules.
 pub trait Rules: Debug + Send + Sync {
     /// Decides on a stanza from or to `peer`. A broadcast has no `to`.
-    fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> Ruling;
+    fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision;
 }
 
 /// Loads accounts' rules. After a change, the module calls [`Context::reload_filters`].
@@ -51,16 +51,16 @@ pub trait Filter: Send + Sync {
 pub(crate) struct RuleSet(pub(crate) Box<[Arc<dyn Rules>]>);
 
 impl RuleSet {
-    pub(crate) fn check(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> Ruling {
+    pub(crate) fn check(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> FilterDecision {
         let peer = if direction == Direction::Inbound { &stanza.from } else { &stanza.to };
         let is_foreign = |peer: &&Jid| peer.bare_str() != account.as_str() && peer.as_str() != account.domain();
         let mut rulings =
             self.0.iter().filter_map(|rules| Some(rules.check(direction, peer.as_ref().filter(is_foreign)?, stanza)));
-        rulings.find(|ruling| !matches!(ruling, Ruling::Pass)).unwrap_or(Ruling::Pass)
+        rulings.find(|ruling| !matches!(ruling, FilterDecision::Pass)).unwrap_or(FilterDecision::Pass)
     }
 
-    pub(crate) fn passes(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> bool {
-        matches!(self.check(account, direction, stanza), Ruling::Pass)
+    pub(crate) fn allows(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> bool {
+        matches!(self.check(account, direction, stanza), FilterDecision::Pass)
     }
 }
 

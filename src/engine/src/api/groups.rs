@@ -50,17 +50,17 @@ impl Groups {
     }
 
     /// The members of all the groups except `account`, without duplicates.
-    pub(crate) fn mates(&self, account: &BareJid) -> Vec<Jid> {
-        let mut mates: Vec<_> = self
+    pub(crate) fn other_members(&self, account: &BareJid) -> Vec<Jid> {
+        let mut members: Vec<_> = self
             .0
             .iter()
             .flat_map(|group| &group.members)
             .filter(|it| it.as_str() != account.as_str())
             .cloned()
             .collect();
-        mates.sort();
-        mates.dedup();
-        mates
+        members.sort();
+        members.dedup();
+        members
     }
 
     /// The version of the merged roster.
@@ -92,7 +92,7 @@ pub(crate) fn cached(context: &Context<'_>) -> Groups {
 /// Caches the account's groups, if it has sessions.
 pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
     if context.account.groups.is_none() && context.session_count() > 0 {
-        context.account.groups = Some(of(context, &context.account.jid).await?);
+        context.account.groups = Some(load_for_account(context, &context.account.jid).await?);
     }
     Ok(())
 }
@@ -102,12 +102,12 @@ pub(crate) async fn current(context: &mut Context<'_>) -> Result<Groups, StoreEr
     load(context).await?;
     match &context.account.groups {
         Some(groups) => Ok(groups.clone()),
-        None => of(context, &context.account.jid).await,
+        None => load_for_account(context, &context.account.jid).await,
     }
 }
 
 /// Any local account's groups, from the store.
-pub(crate) async fn of(context: &Context<'_>, account: &BareJid) -> Result<Groups, StoreError> {
+pub(crate) async fn load_for_account(context: &Context<'_>, account: &BareJid) -> Result<Groups, StoreError> {
     match &context.hooks.groups {
         Some(source) => Ok(Groups(source.groups_of(context, account).await?.into())),
         None => Ok(Groups::default()),

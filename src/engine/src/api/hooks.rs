@@ -29,7 +29,7 @@ pub use super::event::{
     SessionUnavailable, Signal, Timer, UndeliverableMessage,
 };
 pub(crate) use super::filter::RuleSet;
-pub use super::filter::{Direction, Filter, Rules, Ruling, Watcher};
+pub use super::filter::{Direction, Filter, Rules, FilterDecision, Watcher};
 use super::groups::GroupSource;
 use super::http::HttpHandler;
 pub(crate) use super::messaging::receive_signal;
@@ -171,17 +171,17 @@ pub enum Privilege {
 type IsBan = fn(&[u8]) -> bool;
 
 /// The handlers of one kind of event.
-pub(crate) struct Point<E> {
+pub(crate) struct HookPoint<E> {
     handlers: Vec<(Order, Arc<dyn Hook<E>>)>,
 }
 
-impl<E> Default for Point<E> {
+impl<E> Default for HookPoint<E> {
     fn default() -> Self {
         Self { handlers: Vec::new() }
     }
 }
 
-impl<E: Send> Point<E> {
+impl<E: Send> HookPoint<E> {
     fn add(&mut self, order: Order, handler: Arc<dyn Hook<E>>) {
         let at = self.handlers.partition_point(|(other, _)| *other <= order);
         self.handlers.insert(at, (order, handler));
@@ -247,23 +247,23 @@ pub struct Hooks {
     pub(crate) service_extensions: Vec<(String, &'static str, Arc<dyn IqResponder>)>,
     pub(crate) signals: Vec<(&'static str, Arc<dyn Hook<Signal>>)>,
     pub(crate) groups: Option<Arc<dyn GroupSource>>,
-    pub(crate) outbound_presence: Point<OutboundPresence>,
-    pub(crate) inbound_subscription: Point<InboundSubscription>,
-    pub(crate) session_activity: Point<SessionActivity>,
-    pub(crate) outbound_message: Point<OutboundMessage>,
-    pub(crate) inbound_message: Point<InboundMessage>,
-    pub(crate) undeliverable_message: Point<UndeliverableMessage>,
-    pub(crate) message_sent: Point<MessageSent>,
-    pub(crate) message_delivered: Point<MessageDelivered>,
-    pub(crate) session_available: Point<SessionAvailable>,
-    pub(crate) session_unavailable: Point<SessionUnavailable>,
-    pub(crate) session_ended: Point<SessionEnded>,
-    pub(crate) account_removed: Point<AccountRemoved>,
-    pub(crate) access_ended: Point<AccessEnded>,
-    pub(crate) grantee_removed: Point<GranteeRemoved>,
+    pub(crate) outbound_presence: HookPoint<OutboundPresence>,
+    pub(crate) inbound_subscription: HookPoint<InboundSubscription>,
+    pub(crate) session_activity: HookPoint<SessionActivity>,
+    pub(crate) outbound_message: HookPoint<OutboundMessage>,
+    pub(crate) inbound_message: HookPoint<InboundMessage>,
+    pub(crate) undeliverable_message: HookPoint<UndeliverableMessage>,
+    pub(crate) message_sent: HookPoint<MessageSent>,
+    pub(crate) message_delivered: HookPoint<MessageDelivered>,
+    pub(crate) session_available: HookPoint<SessionAvailable>,
+    pub(crate) session_unavailable: HookPoint<SessionUnavailable>,
+    pub(crate) session_ended: HookPoint<SessionEnded>,
+    pub(crate) account_removed: HookPoint<AccountRemoved>,
+    pub(crate) access_ended: HookPoint<AccessEnded>,
+    pub(crate) grantee_removed: HookPoint<GranteeRemoved>,
     pub(crate) bans: Vec<(&'static str, IsBan)>,
     pub(crate) privileges: Vec<(BareJid, Privilege)>,
-    pub(crate) log_retention: Option<u64>,
+    pub(crate) archive_retention: Option<u64>,
 }
 
 impl Hooks {
@@ -310,7 +310,7 @@ impl Hooks {
 
     /// The namespaces that [`Hooks::extend_service`] has added to a service, for its disco features.
     pub fn service_features(&self, domain: &str) -> impl Iterator<Item = &'static str> {
-        self.service_extensions.iter().filter(move |(its, ..)| its == domain).map(|(_, namespace, _)| *namespace)
+        self.service_extensions.iter().filter(move |(service, ..)| service == domain).map(|(_, namespace, _)| *namespace)
     }
 
     /// Receives the signals of this name ([`Context::signal`]).
@@ -410,8 +410,8 @@ impl Hooks {
     }
 
     /// Sets how long this host's archives keep messages, in milliseconds. The default is forever.
-    pub fn log_retention(&mut self, milliseconds: u64) {
-        self.log_retention = Some(milliseconds);
+    pub fn archive_retention(&mut self, milliseconds: u64) {
+        self.archive_retention = Some(milliseconds);
     }
 
     /// Fires after a session's available presence has been recorded and broadcast to its contacts. The returned [`Flow`] only decides
@@ -481,7 +481,7 @@ impl Hooks {
 
     /// Whether a module is enabled.
     pub fn has_module(&self, name: &str) -> bool {
-        self.modules.iter().any(|(its, is_enabled, _)| *its == name && *is_enabled)
+        self.modules.iter().any(|(module, is_enabled, _)| *module == name && *is_enabled)
     }
 
     /// The service domains that a module claims, even if the module is disabled or the domains have another owner.

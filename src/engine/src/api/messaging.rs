@@ -9,7 +9,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid};
 use super::hooks::{Context, Direction, Signal};
 use crate::data::delivery_class::DeliveryClass;
 use crate::data::host::DomainKind;
-use crate::data::ports::Undecided;
+use crate::data::ports::OutcomeUnknown;
 use crate::data::session::SessionKey;
 
 /// A signal travels as an IQ result between two bare JIDs. No client can send that, and routers of release 0.1.0 ignore it.
@@ -33,14 +33,14 @@ impl Context<'_> {
 
     /// Sends an administrator's IQ set to a service's entity and awaits the result. Only an account's event may call this, so that no
     /// two events wait for each other. Returns `None` if the entity does not exist.
-    pub async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, Undecided> {
+    pub async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
         self.ports.administer(entity, payload).await
     }
 
     /// Whether the account's filters let it send a stanza to `to`.
     pub fn may_send(&self, stanza: &Envelope, to: &Jid) -> bool {
         let is_unfiltered = self.account.rules.as_ref().is_none_or(|rules| rules.0.is_empty());
-        is_unfiltered || self.account.passes(Direction::Outbound, &stanza.clone().with_to(to.clone()))
+        is_unfiltered || self.account.rules_allow(Direction::Outbound, &stanza.clone().with_to(to.clone()))
     }
 
     /// Sends a state update without `to` to many addresses, at the cost of one frame per shard and per connection manager. Local

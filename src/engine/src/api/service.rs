@@ -17,7 +17,7 @@ use vesta_xmpp::{BareJid, Element, Envelope};
 
 use super::hooks::{AccountError, Context, IqAnswer};
 pub use crate::data::entity::{Outgoing, RecordChange};
-use crate::data::ports::Undecided;
+use crate::data::ports::OutcomeUnknown;
 use crate::data::store::{Credentials, StoreError};
 
 /// The name of the stored value that marks an entity for removal once it has no records. If the records are lost with the whole cluster,
@@ -64,7 +64,7 @@ impl Context<'_> {
     ///
     /// # Errors
     /// The shard has a new leader, which will handle the event. All cached state is invalid.
-    pub async fn change_records(&self, changes: Vec<RecordChange>) -> Result<(), Undecided> {
+    pub async fn change_records(&self, changes: Vec<RecordChange>) -> Result<(), OutcomeUnknown> {
         self.ports.change_records(&self.account.jid, changes).await
     }
 
@@ -73,11 +73,11 @@ impl Context<'_> {
     /// # Errors
     /// The store failed.
     pub async fn create_entity(&mut self) -> Result<bool, StoreError> {
-        let nobody = Credentials { verifiers: std::collections::BTreeMap::new() };
+        let no_credentials = Credentials { verifiers: std::collections::BTreeMap::new() };
         let (ports, entity) = (self.ports, self.account.jid.clone());
-        let made = ports.heed(ports.store().create_account(ports.fence(), &entity, &nobody, ports.now()).await);
-        self.account.reset(made.is_ok().then_some(true));
-        made
+        let created = ports.yield_if_fenced(ports.store().create_account(ports.fence(), &entity, &no_credentials, ports.now()).await);
+        self.account.reset(created.is_ok().then_some(true));
+        created
     }
 
     /// Removes the entity's data and stored messages.
@@ -85,14 +85,14 @@ impl Context<'_> {
     /// # Errors
     /// The store failed.
     pub async fn remove_entity(&mut self) -> Result<(), StoreError> {
-        let removed = self.ports.heed(self.ports.store().remove_account(self.ports.fence(), &self.account.jid).await);
+        let removed = self.ports.yield_if_fenced(self.ports.store().remove_account(self.ports.fence(), &self.account.jid).await);
         self.account.reset(removed.is_ok().then_some(false));
         removed.map(drop)
     }
 }
 
 /// A service and the virtual host that it belongs to.
-pub(crate) struct Served {
+pub(crate) struct HostedService {
     pub(crate) host: String,
     pub(crate) service: Arc<dyn Service>,
 }

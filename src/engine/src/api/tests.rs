@@ -14,12 +14,12 @@ use crate::testing::World;
 struct Spy {
     name: &'static str,
     order: Order,
-    notes: Arc<Mutex<Vec<String>>>,
+    calls: Arc<Mutex<Vec<String>>>,
 }
 
 impl Spy {
-    fn note(&self, what: &str) {
-        self.notes.lock().expect("not poisoned").push(format!("{} {what}", self.name));
+    fn record(&self, hook: &str) {
+        self.calls.lock().expect("not poisoned").push(format!("{} {hook}", self.name));
     }
 }
 
@@ -49,7 +49,7 @@ impl Module for Spy {
 impl Hook<OutboundMessage> for Spy {
     async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
         assert!(context.session.is_some());
-        self.note("outbound");
+        self.record("outbound");
         match event.stanza.id.as_deref() {
             Some("handle") => Flow::Handled,
             Some("reject") => Flow::Reject(StanzaError::new(Condition::NotAcceptable)),
@@ -61,7 +61,7 @@ impl Hook<OutboundMessage> for Spy {
 #[async_trait]
 impl Hook<InboundMessage> for Spy {
     async fn on(&self, _: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
-        self.note("inbound");
+        self.record("inbound");
         event.archived = event.stanza.id.as_deref() == Some("archive");
         Flow::Continue
     }
@@ -70,7 +70,7 @@ impl Hook<InboundMessage> for Spy {
 #[async_trait]
 impl Hook<MessageSent> for Spy {
     async fn on(&self, _: &mut Context<'_>, _: &mut MessageSent) -> Flow {
-        self.note("sent");
+        self.record("sent");
         Flow::Continue
     }
 }
@@ -78,7 +78,7 @@ impl Hook<MessageSent> for Spy {
 #[async_trait]
 impl Hook<MessageDelivered> for Spy {
     async fn on(&self, _: &mut Context<'_>, event: &mut MessageDelivered) -> Flow {
-        self.note(&format!("delivered to {}", event.targets.len()));
+        self.record(&format!("delivered to {}", event.targets.len()));
         Flow::Continue
     }
 }
@@ -86,7 +86,7 @@ impl Hook<MessageDelivered> for Spy {
 #[async_trait]
 impl Hook<UndeliverableMessage> for Spy {
     async fn on(&self, _: &mut Context<'_>, event: &mut UndeliverableMessage) -> Flow {
-        self.note(if event.account_exists { "undeliverable" } else { "undeliverable, no account" });
+        self.record(if event.account_exists { "undeliverable" } else { "undeliverable, no account" });
         match event.stanza.id.as_deref() {
             Some("wait") => {
                 event.waits = true;
@@ -100,8 +100,8 @@ impl Hook<UndeliverableMessage> for Spy {
 #[async_trait]
 impl Hook<SessionAvailable> for Spy {
     async fn on(&self, _: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
-        let begins = event.begins_to_take_messages();
-        self.note(&format!("available, initial: {}, begins to take: {begins}", event.is_initial()));
+        let begins = event.starts_accepting_messages();
+        self.record(&format!("available, initial: {}, begins to take: {begins}", event.is_initial()));
         Flow::Continue
     }
 }
@@ -109,7 +109,7 @@ impl Hook<SessionAvailable> for Spy {
 #[async_trait]
 impl Hook<SessionUnavailable> for Spy {
     async fn on(&self, _: &mut Context<'_>, _: &mut SessionUnavailable) -> Flow {
-        self.note("unavailable");
+        self.record("unavailable");
         Flow::Continue
     }
 }
@@ -118,7 +118,7 @@ impl Hook<SessionUnavailable> for Spy {
 impl Hook<SessionEnded> for Spy {
     async fn on(&self, context: &mut Context<'_>, _: &mut SessionEnded) -> Flow {
         assert!(context.sessions().is_empty());
-        self.note("ended");
+        self.record("ended");
         Flow::Continue
     }
 }
@@ -126,30 +126,30 @@ impl Hook<SessionEnded> for Spy {
 #[async_trait]
 impl Hook<AccountRemoved> for Spy {
     async fn on(&self, _: &mut Context<'_>, _: &mut AccountRemoved) -> Flow {
-        self.note("removed");
+        self.record("removed");
         Flow::Continue
     }
 }
 
 /// Returns a world with spies of these names and orders, and a function that takes the calls recorded so far.
-fn spied(spies: &[(&'static str, Order)]) -> (World, impl Fn() -> Vec<String>) {
-    let notes: Arc<Mutex<Vec<String>>> = Arc::default();
-    let spy = |&(name, order): &_| Arc::new(Spy { name, order, notes: notes.clone() }) as Arc<dyn Module>;
+fn world_with_spies(spies: &[(&'static str, Order)]) -> (World, impl Fn() -> Vec<String>) {
+    let calls: Arc<Mutex<Vec<String>>> = Arc::default();
+    let spy = |&(name, order): &_| Arc::new(Spy { name, order, calls: calls.clone() }) as Arc<dyn Module>;
     let world = World::new(spies.iter().map(spy).collect());
-    (world, move || std::mem::take(&mut *notes.lock().expect("not poisoned")))
+    (world, move || std::mem::take(&mut *calls.lock().expect("not poisoned")))
 }
 
 #[test]
 fn handlers_run_by_priority_then_in_registration_order() {
-    let (world, noted) = spied(&[("c", Order::Copies), ("a", Order::Filters), ("b", Order::Filters)]);
+    let (world, take_calls) = world_with_spies(&[("c", Order::Copies), ("a", Order::Filters), ("b", Order::Filters)]);
     let romeo = world.connect("romeo@example.net/orchard");
     romeo.sends("<message to='nobody@example.com' type='headline'/>");
-    assert_eq!(noted(), ["a outbound", "b outbound", "c outbound", "a sent", "b sent", "c sent"]);
+    assert_eq!(take_calls(), ["a outbound", "b outbound", "c outbound", "a sent", "b sent", "c sent"]);
 }
 
 #[test]
 fn handler_can_stop_a_stanza_silently_or_with_an_error() {
-    let (world, noted) = spied(&[("a", Order::Filters), ("b", Order::Changes)]);
+    let (world, take_calls) = world_with_spies(&[("a", Order::Filters), ("b", Order::Changes)]);
     let romeo = world.connect("romeo@example.net/orchard");
     world.connect("juliet@example.com/balcony");
     romeo.sends("<message to='juliet@example.com/balcony' id='handle'/>");
@@ -158,45 +158,45 @@ fn handler_can_stop_a_stanza_silently_or_with_an_error() {
         "<message type='error' from='juliet@example.com/balcony' id='reject'><error type='modify'>\
          <not-acceptable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>",
     );
-    assert_eq!(noted(), ["a outbound", "a outbound"]);
+    assert_eq!(take_calls(), ["a outbound", "a outbound"]);
     world.nobody_receives_anything();
 }
 
 #[test]
 fn message_triggers_the_sender_recipient_and_undelivered_hooks() {
-    let (world, noted) = spied(&[("spy", Order::Records)]);
+    let (world, take_calls) = world_with_spies(&[("spy", Order::Records)]);
     let romeo = world.connect("romeo@example.net/orchard");
     let juliet = world.connect("juliet@example.com/balcony");
     romeo.sends("<message to='juliet@example.com/balcony'/>");
     juliet.receives("<message from='romeo@example.net/orchard'/>");
-    assert_eq!(noted(), ["spy outbound", "spy sent", "spy inbound", "spy delivered to 1"]);
+    assert_eq!(take_calls(), ["spy outbound", "spy sent", "spy inbound", "spy delivered to 1"]);
     romeo.sends("<message to='juliet@example.com'/>");
-    assert_eq!(noted(), ["spy outbound", "spy sent", "spy inbound", "spy undeliverable"]);
+    assert_eq!(take_calls(), ["spy outbound", "spy sent", "spy inbound", "spy undeliverable"]);
     romeo.sends("<message to='juliet@example.com' id='wait'/>");
-    assert_eq!(noted(), ["spy outbound", "spy sent", "spy inbound", "spy undeliverable"]);
+    assert_eq!(take_calls(), ["spy outbound", "spy sent", "spy inbound", "spy undeliverable"]);
     romeo.sends("<message to='unknown@example.com'/>");
-    assert_eq!(noted(), ["spy outbound", "spy sent", "spy undeliverable, no account"]);
+    assert_eq!(take_calls(), ["spy outbound", "spy sent", "spy undeliverable, no account"]);
     world.nobody_receives_anything();
 }
 
 #[test]
 fn session_lifecycle_events_trigger_their_hooks() {
-    let (world, noted) = spied(&[("spy", Order::Changes)]);
+    let (world, take_calls) = world_with_spies(&[("spy", Order::Changes)]);
     let romeo = world.connect("romeo@example.net/orchard");
     romeo.sends("<presence><priority>-1</priority></presence>");
-    assert_eq!(noted(), ["spy available, initial: true, begins to take: false"]);
+    assert_eq!(take_calls(), ["spy available, initial: true, begins to take: false"]);
     romeo.sends("<presence/>");
-    assert_eq!(noted(), ["spy available, initial: false, begins to take: true"]);
+    assert_eq!(take_calls(), ["spy available, initial: false, begins to take: true"]);
     romeo.sends("<presence type='unavailable'/>");
-    assert_eq!(noted(), ["spy unavailable"]);
+    assert_eq!(take_calls(), ["spy unavailable"]);
     romeo.disconnects();
-    assert_eq!(noted(), ["spy ended"]);
+    assert_eq!(take_calls(), ["spy ended"]);
     let romeo = world.online("romeo@example.net/orchard");
-    noted();
+    take_calls();
     romeo.disconnects();
-    assert_eq!(noted(), ["spy unavailable", "spy ended"]);
+    assert_eq!(take_calls(), ["spy unavailable", "spy ended"]);
     world.administer("romeo@example.net", crate::engine::AdminCommand::Remove).expect("it is there");
-    assert_eq!(noted(), ["spy removed"]);
+    assert_eq!(take_calls(), ["spy removed"]);
 }
 
 /// Answers with its scope.

@@ -36,7 +36,7 @@ impl Timers {
     }
 
     /// Whether the stanza is the response to a module's request.
-    pub(crate) fn awaits(&self, stanza: &Envelope) -> bool {
+    pub(crate) fn is_awaited_response(&self, stanza: &Envelope) -> bool {
         matches!(stanza.kind, StanzaType::Iq(IqType::Result | IqType::Error))
             && self.0.values().any(|it| it.is_answered_by(stanza))
     }
@@ -90,7 +90,7 @@ impl Context<'_> {
 }
 
 /// Passes a response to the module that awaits it.
-pub(crate) async fn respond(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+pub(crate) async fn deliver_response(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let pending = context.account.timers.0.values_mut().find(|it| it.is_answered_by(&stanza));
     if let Some(Pending::Request { handler, .. }) = pending.map(|it| std::mem::replace(it, Pending::Answered)) {
         handler.on(context, &mut IqResponse { stanza: Some(stanza) }).await;

@@ -96,7 +96,7 @@ impl Access {
     /// The account's link to a provider, in the format of [`Identity::record`].
     pub fn link(&self, provider: &str) -> Option<&Bytes> {
         let key = identity_key(provider);
-        self.links.iter().find(|(its, _)| *its == key).map(|(_, link)| link)
+        self.links.iter().find(|(link_key, _)| *link_key == key).map(|(_, link)| link)
     }
 
     /// Whether the user chose the account's name at registration, so that no provider has verified the name.

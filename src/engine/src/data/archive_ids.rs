@@ -11,7 +11,7 @@ use std::hash::Hasher;
 use siphasher::sip::SipHasher24;
 use vesta_xmpp::BareJid;
 
-use super::log::LogId;
+use super::message_store::StoredId;
 use super::ports::Ports;
 use super::secrets::deployment_secret;
 use super::store::StoreError;
@@ -28,7 +28,7 @@ impl ArchiveIds {
     }
 
     /// The id of an entry in the archive of `owner`.
-    pub fn format(self, owner: &BareJid, id: LogId) -> String {
+    pub fn format(self, owner: &BareJid, id: StoredId) -> String {
         if !id.is_opaque() {
             return id.to_string();
         }
@@ -37,11 +37,11 @@ impl ArchiveIds {
     }
 
     /// The inverse of [`ArchiveIds::format`]. `None` for any text that it does not produce for this owner.
-    pub fn parse(self, owner: &BareJid, text: &str) -> Option<LogId> {
+    pub fn parse(self, owner: &BareJid, text: &str) -> Option<StoredId> {
         let number = u128::from_str_radix(text, 16).ok()?;
         let id = match text.len() {
-            32 => LogId(number as u64 ^ self.mask((number >> 64) as u64)),
-            _ => LogId(number.try_into().ok()?),
+            32 => StoredId(number as u64 ^ self.mask((number >> 64) as u64)),
+            _ => StoredId(number.try_into().ok()?),
         };
         (self.format(owner, id) == text).then_some(id)
     }
@@ -103,7 +103,7 @@ mod tests {
     /// Clients store these ids, so the encoding must never change.
     #[test]
     fn plain_and_opaque_ids_have_a_fixed_encoding() {
-        let (juliet, plain) = (jid("juliet@example.com"), LogId::first_of(NOW));
+        let (juliet, plain) = (jid("juliet@example.com"), StoredId::first_of(NOW));
         for (id, text) in [(plain, "19b76daa80000000"), (plain.opaque(), "f67f032f1638bc7b88e57f298f730e11")] {
             assert_eq!(IDS.format(&juliet, id), text);
             assert_eq!(IDS.parse(&juliet, text), Some(id));
@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn an_opaque_id_is_valid_only_for_its_owner_and_key() {
-        let (juliet, id) = (jid("juliet@example.com"), LogId::first_of(NOW).opaque());
+        let (juliet, id) = (jid("juliet@example.com"), StoredId::first_of(NOW).opaque());
         let text = IDS.format(&juliet, id);
         assert_eq!(IDS.parse(&jid("romeo@example.net"), &text), None);
         assert_eq!(ArchiveIds::new([0; 16]).parse(&juliet, &text), None);

@@ -3,7 +3,7 @@
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 
-use super::ports::Undecided;
+use super::ports::OutcomeUnknown;
 use super::store::StoreError;
 
 impl From<StoreError> for StanzaError {
@@ -22,9 +22,9 @@ impl From<StoreError> for StanzaError {
     }
 }
 
-impl From<Undecided> for StanzaError {
+impl From<OutcomeUnknown> for StanzaError {
     /// `wait / resource-constraint`.
-    fn from(error: Undecided) -> Self {
+    fn from(error: OutcomeUnknown) -> Self {
         // A router fails only when it has lost leadership, and it has already logged the reason.
         tracing::debug!(%error, "leadership lost; the next leader handles the stanza");
         StanzaError::new(Condition::ResourceConstraint)
@@ -64,5 +64,5 @@ pub enum AccountError {
     Store(#[from] StoreError),
     /// The operation could not be completed for now.
     #[error(transparent)]
-    Undecided(#[from] Undecided),
+    Undecided(#[from] OutcomeUnknown),
 }

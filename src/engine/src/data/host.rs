@@ -163,6 +163,6 @@ impl RouteTable {
 
     /// The domains of one kind.
     pub fn domains(&self, kind: DomainKind) -> impl Iterator<Item = &str> {
-        self.owners.iter().filter(move |(_, its)| **its == kind).map(|(domain, _)| domain.as_str())
+        self.owners.iter().filter(move |(_, owner)| **owner == kind).map(|(domain, _)| domain.as_str())
     }
 }

@@ -5,7 +5,7 @@ use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{BareJid, Element};
 
 use super::access::{Access, CERTIFICATE, INTERNAL};
-use super::ports::Undecided;
+use super::ports::OutcomeUnknown;
 use super::provider::Outcome;
 
 /// The namespace of administrators' account requests, such as `<provision/>`.
@@ -111,7 +111,7 @@ impl Lookup {
     }
 
     /// Whether the directory's answer allows a login to the account through `provider`.
-    pub(crate) fn allows(&self, provider: &str, access: Option<&Access>) -> Result<bool, Undecided> {
+    pub(crate) fn allows(&self, provider: &str, access: Option<&Access>) -> Result<bool, OutcomeUnknown> {
         let owner = access.and_then(Access::owner);
         Ok(match self.outcome {
             Outcome::Accepted(_) => true,
@@ -119,7 +119,7 @@ impl Lookup {
             Outcome::Unknown => owner != Some(&self.provider),
             // If the account has an owner, the last synchronization decides. An account without one may belong to the directory.
             Outcome::Unavailable if owner.is_some() || (access.is_some() && provider == CERTIFICATE) => true,
-            Outcome::Unavailable => return Err(Undecided),
+            Outcome::Unavailable => return Err(OutcomeUnknown),
         })
     }
 }

@@ -16,17 +16,17 @@ use super::store::{Fence, Verifier};
 
 /// The minimum number of cached logins. At twice this number the older half is evicted, and those logins read the store again (P7: about
 /// 250 bytes each).
-const KEPT: usize = 2_048;
+const ENTRIES_MIN: usize = 2_048;
 
 /// A verifier, and whether a login may succeed with it.
 #[derive(Clone, Debug)]
-pub(crate) struct Found {
+pub(crate) struct LoginVerifier {
     pub(crate) verifier: Verifier,
     /// The account's generation. `None` for a decoy.
     pub(crate) generation: Option<Generation>,
 }
 
-impl Found {
+impl LoginVerifier {
     pub(crate) fn is_genuine(&self) -> bool {
         self.generation.is_some()
     }
@@ -34,7 +34,7 @@ impl Found {
 
 /// The cache of logins in progress.
 #[derive(Debug, Default)]
-pub(crate) struct Logins {
+pub(crate) struct LoginCache {
     state: Mutex<State>,
     /// The deployment's key for FAST tokens, once it has been read.
     pub(crate) token_key: OnceLock<Secret>,
@@ -42,8 +42,8 @@ pub(crate) struct Logins {
 
 #[derive(Debug, Default)]
 struct State {
-    young: HashMap<Key, (Fence, Found)>,
-    old: HashMap<Key, (Fence, Found)>,
+    current: HashMap<Key, (Fence, LoginVerifier)>,
+    previous: HashMap<Key, (Fence, LoginVerifier)>,
     /// The generations of accepted logins: the current half of the cache, then the previous half.
     accepted: [HashMap<BareJid, (Fence, Generation)>; 2],
     changes: u64,
@@ -53,61 +53,61 @@ type Key = (BareJid, Hash);
 
 /// A snapshot of the change counter, taken before a read. The result is not cached if the counter has advanced since.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Moment(u64);
+pub(crate) struct ChangeCount(u64);
 
-impl Logins {
+impl LoginCache {
     /// Returns the current value of the change counter.
-    pub(crate) fn moment(&self) -> Moment {
-        Moment(self.state().changes)
+    pub(crate) fn change_count(&self) -> ChangeCount {
+        ChangeCount(self.state().changes)
     }
 
     /// Caches a verifier, unless an account has changed since `change_count` was taken.
-    pub(crate) fn keep(&self, moment: Moment, fence: Fence, account: &BareJid, hash: Hash, found: Found) {
+    pub(crate) fn insert(&self, change_count: ChangeCount, fence: Fence, account: &BareJid, hash: Hash, found: LoginVerifier) {
         let mut state = self.state();
-        if state.changes != moment.0 {
+        if state.changes != change_count.0 {
             return;
         }
-        if state.young.len() >= KEPT {
-            state.old = std::mem::take(&mut state.young);
+        if state.current.len() >= ENTRIES_MIN {
+            state.previous = std::mem::take(&mut state.current);
         }
-        state.young.insert((account.clone(), hash), (fence, found));
+        state.current.insert((account.clone(), hash), (fence, found));
     }
 
     /// Removes the cached verifier, and returns it if it was cached under this fence.
-    pub(crate) fn take(&self, fence: Fence, account: &BareJid, hash: Hash) -> Option<Found> {
+    pub(crate) fn take(&self, fence: Fence, account: &BareJid, hash: Hash) -> Option<LoginVerifier> {
         let key = (account.clone(), hash);
         let mut state = self.state();
-        let old = state.old.remove(&key);
-        let (kept_for, found) = state.young.remove(&key).or(old)?;
-        (kept_for == fence).then_some(found)
+        let old = state.previous.remove(&key);
+        let (cached_fence, found) = state.current.remove(&key).or(old)?;
+        (cached_fence == fence).then_some(found)
     }
 
     /// Caches the generation of an accepted login, unless an account has changed since `change_count` was taken.
-    pub(crate) fn accept(&self, moment: Moment, fence: Fence, account: &BareJid, generation: Generation) {
+    pub(crate) fn record_accepted(&self, change_count: ChangeCount, fence: Fence, account: &BareJid, generation: Generation) {
         let mut state = self.state();
-        if state.changes != moment.0 {
+        if state.changes != change_count.0 {
             return;
         }
-        if state.accepted[0].len() >= KEPT {
+        if state.accepted[0].len() >= ENTRIES_MIN {
             state.accepted[1] = std::mem::take(&mut state.accepted[0]);
         }
         state.accepted[0].insert(account.clone(), (fence, generation));
     }
 
     /// The generation of the account's latest login, if its access has not changed since.
-    pub(crate) fn accepted(&self, fence: Fence, account: &BareJid) -> Option<Generation> {
-        let (kept_for, generation) = *self.state().accepted.iter().find_map(|half| half.get(account))?;
-        (kept_for == fence).then_some(generation)
+    pub(crate) fn accepted_generation(&self, fence: Fence, account: &BareJid) -> Option<Generation> {
+        let (cached_fence, generation) = *self.state().accepted.iter().find_map(|half| half.get(account))?;
+        (cached_fence == fence).then_some(generation)
     }
 
     /// Drops an account's entries and invalidates reads in flight. Call it when the account's verifiers or access may have changed.
-    pub(crate) fn forget(&self, account: &BareJid) {
+    pub(crate) fn invalidate(&self, account: &BareJid) {
         let mut state = self.state();
         state.changes += 1;
-        let State { young, old, accepted, .. } = &mut *state;
+        let State { current, previous, accepted, .. } = &mut *state;
         accepted.iter_mut().for_each(|half| _ = half.remove(account));
-        for kept in [young, old] {
-            kept.retain(|(of, _), _| of != account);
+        for kept in [current, previous] {
+            kept.retain(|(cached_account, _), _| cached_account != account);
         }
     }
 
@@ -125,9 +125,9 @@ mod tests {
 
     const FENCE: Fence = Fence { shard: 1, generation: 1, term: 1 };
 
-    fn found() -> Found {
+    fn verifier() -> LoginVerifier {
         let key = Secret::from("key");
-        Found {
+        LoginVerifier {
             verifier: Verifier {
                 salt: vec![1],
                 iterations: 1,
@@ -143,43 +143,43 @@ mod tests {
         BareJid::parse(&format!("account{number}@example.com")).expect("a JID")
     }
 
-    fn keep(logins: &Logins, account: &BareJid) {
-        logins.keep(logins.moment(), FENCE, account, Hash::Sha1, found());
+    fn insert(logins: &LoginCache, account: &BareJid) {
+        logins.insert(logins.change_count(), FENCE, account, Hash::Sha1, verifier());
     }
 
-    fn takes(logins: &Logins, fence: Fence, account: &BareJid, hash: Hash) -> bool {
+    fn takes(logins: &LoginCache, fence: Fence, account: &BareJid, hash: Hash) -> bool {
         logins.take(fence, account, hash).is_some()
     }
 
     #[test]
     fn cached_login_is_single_use_and_requires_the_same_term_and_mechanism() {
-        let (logins, juliet) = (Logins::default(), account(0));
-        keep(&logins, &juliet);
+        let (logins, juliet) = (LoginCache::default(), account(0));
+        insert(&logins, &juliet);
         assert!(!takes(&logins, FENCE, &juliet, Hash::Sha256));
         assert!(takes(&logins, FENCE, &juliet, Hash::Sha1));
         assert!(!takes(&logins, FENCE, &juliet, Hash::Sha1));
-        keep(&logins, &juliet);
+        insert(&logins, &juliet);
         assert!(!takes(&logins, Fence { term: 2, ..FENCE }, &juliet, Hash::Sha1));
     }
 
     #[test]
     fn account_change_invalidates_its_cache_entry_and_in_flight_reads() {
-        let (logins, juliet, romeo) = (Logins::default(), account(0), account(1));
-        keep(&logins, &juliet);
-        keep(&logins, &romeo);
-        let moment = logins.moment();
-        logins.forget(&juliet);
-        logins.keep(moment, FENCE, &juliet, Hash::Sha1, found());
+        let (logins, juliet, romeo) = (LoginCache::default(), account(0), account(1));
+        insert(&logins, &juliet);
+        insert(&logins, &romeo);
+        let change_count = logins.change_count();
+        logins.invalidate(&juliet);
+        logins.insert(change_count, FENCE, &juliet, Hash::Sha1, verifier());
         assert!(!takes(&logins, FENCE, &juliet, Hash::Sha1));
         assert!(takes(&logins, FENCE, &romeo, Hash::Sha1));
     }
 
     #[test]
     fn cache_keeps_the_newest_entries_up_to_twice_the_limit() {
-        let logins = Logins::default();
-        (0..3 * KEPT).for_each(|number| keep(&logins, &account(number)));
-        let kept = (0..3 * KEPT).filter(|number| takes(&logins, FENCE, &account(*number), Hash::Sha1)).count();
-        assert_eq!(kept, 2 * KEPT);
+        let logins = LoginCache::default();
+        (0..3 * ENTRIES_MIN).for_each(|number| insert(&logins, &account(number)));
+        let kept = (0..3 * ENTRIES_MIN).filter(|number| takes(&logins, FENCE, &account(*number), Hash::Sha1)).count();
+        assert_eq!(kept, 2 * ENTRIES_MIN);
         assert!(!takes(&logins, FENCE, &account(0), Hash::Sha1));
     }
 }

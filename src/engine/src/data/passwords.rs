@@ -18,14 +18,14 @@ use super::store::{Credentials, Verifier};
 pub(crate) const HASHES: [Hash; 3] = [Hash::Sha1, Hash::Sha256, Hash::Sha512];
 
 /// A new password in all forms that clients may use.
-pub(crate) struct Forms {
+pub(crate) struct PasswordForms {
     /// The OpaqueString form.
     pub(crate) primary: Secret,
     /// The other forms that differ from it. Empty for ASCII.
     pub(crate) alternatives: Vec<Secret>,
 }
 
-impl Forms {
+impl PasswordForms {
     /// The verifiers for all hash functions, each with one of the salts.
     pub(crate) fn derive(&self, salts: [Vec<u8>; 3], iterations: u32) -> Credentials {
         let verifiers = HASHES.into_iter().zip(salts).map(|(hash, salt)| {
@@ -40,8 +40,8 @@ impl Forms {
 
 impl Credentials {
     /// The verifiers of a password that is already in use, so that no rule for new passwords applies. Takes milliseconds.
-    pub fn of_accepted(password: &Secret, salts: [Vec<u8>; 3], iterations: u32) -> Self {
-        let as_typed = |_| Forms { primary: password.clone(), alternatives: Vec::new() };
+    pub fn from_existing_password(password: &Secret, salts: [Vec<u8>; 3], iterations: u32) -> Self {
+        let as_typed = |_| PasswordForms { primary: password.clone(), alternatives: Vec::new() };
         forms(password).unwrap_or_else(as_typed).derive(salts, iterations)
     }
 }
@@ -58,7 +58,7 @@ impl PasswordRules {
 }
 
 /// The forms of a new password, or why it can't be used.
-pub(crate) fn forms(typed: &Secret) -> Result<Forms, &'static str> {
+pub(crate) fn forms(typed: &Secret) -> Result<PasswordForms, &'static str> {
     let primary = prepare_password(typed).ok_or("it is empty, too long, or has characters that are not allowed")?;
     // A SASLprep client may also send its form by PLAIN, which applies OpaqueString to it.
     let prepared = saslprep(typed).filter(|prepared| prepare_password(prepared).is_some()).ok_or(
@@ -71,7 +71,7 @@ pub(crate) fn forms(typed: &Secret) -> Result<Forms, &'static str> {
             alternatives.push(form);
         }
     }
-    Ok(Forms { primary, alternatives })
+    Ok(PasswordForms { primary, alternatives })
 }
 
 /// SASLprep (RFC 4013), or `None` where it fails.
@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     fn all_forms(typed: &str) -> Result<Vec<String>, &'static str> {
-        let Forms { primary, alternatives } = forms(&Secret::from(typed))?;
+        let PasswordForms { primary, alternatives } = forms(&Secret::from(typed))?;
         let text = |form: &Secret| String::from_utf8_lossy(form.expose()).into_owned();
         Ok(std::iter::once(&primary).chain(&alternatives).map(text).collect())
     }

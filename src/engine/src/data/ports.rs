@@ -8,12 +8,12 @@ use super::archive_ids::ArchiveIds;
 use super::delivery_class::DeliveryClass;
 use super::entity::RecordChange;
 use super::host::DomainKind;
-use super::log::{LogId, Mark};
-use super::recent::Recent;
+use super::message_store::{StoredId, DedupHash};
+use super::dedup::DedupTable;
 use super::session::{Activity, Session, SessionChange, SessionKey};
 use super::store::{Change, Fence, Store, StoreError};
 use super::time::Timestamp;
-use super::writes::Logged;
+use super::writes::WriteContinuation;
 use async_trait::async_trait;
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -65,7 +65,7 @@ pub trait SessionPorts {
         account: &BareJid,
         key: SessionKey,
         change: SessionChange,
-    ) -> Result<Option<Arc<Session>>, Undecided>;
+    ) -> Result<Option<Arc<Session>>, OutcomeUnknown>;
 
     /// Delivers a stanza to sessions, in the order of the calls. Without `to`, each gets it with its own full JID.
     fn deliver(&self, account: &BareJid, targets: &[SessionKey], stanza: Arc<Envelope>);
@@ -89,7 +89,7 @@ pub trait SessionPorts {
     ///
     /// # Errors
     /// The leadership has ended, and the event goes to the next leader.
-    async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), Undecided>;
+    async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), OutcomeUnknown>;
 }
 
 /// Routing to other accounts, and deduplication of incoming stanzas.
@@ -112,23 +112,23 @@ pub trait RoutingPorts {
     ///
     /// # Errors
     /// The entity refused or could not be reached. It may have processed the request.
-    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, Undecided>;
+    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown>;
 
     /// The deduplication key of the event's stanza. `None` for stanzas that the server generates.
-    fn ingress(&self) -> Option<Mark>;
+    fn ingress(&self) -> Option<DedupHash>;
 
     /// Marks the event's stanza as a duplicate of the stored message `entry`. The sender's ack is delayed until the original has
     /// reached the managers of the account's sessions.
-    fn await_entry(&self, account: &BareJid, entry: LogId);
+    fn await_entry(&self, account: &BareJid, entry: StoredId);
 
     /// Like [`RoutingPorts::await_entry`], but for a duplicate of a message that is not stored.
-    fn await_unlogged(&self, account: &BareJid, postmark: DedupKey);
+    fn await_unlogged(&self, account: &BareJid, dedup_key: DedupKey);
 
     /// The start of the [deduplication window](crate::recent).
     fn remembers_since(&self) -> Timestamp;
 
     /// The deduplication keys of the shard's recent stanzas.
-    fn recent(&self) -> &Recent;
+    fn recent(&self) -> &DedupTable;
 }
 
 /// Flow control for offline messages.
@@ -139,15 +139,15 @@ pub trait OfflinePorts {
     fn share(&self, account: &BareJid) -> Vec<Arc<Envelope>>;
 
     /// Whether one of these sessions is connected and has capacity for more messages.
-    fn has_capacity(&self, takers: &[SessionKey]) -> bool;
+    fn has_capacity(&self, recipients: &[SessionKey]) -> bool;
 
     /// Whether each message has reached the manager of one of its sessions in `delivered_to`. If those sessions are abandoned, one
     /// of the `recipients` must be connected instead.
-    async fn have_taken(&self, takers: &[SessionKey], handed: &[Vec<SessionKey>]) -> bool;
+    async fn have_taken(&self, recipients: &[SessionKey], delivered_to: &[Vec<SessionKey>]) -> bool;
 
     /// Calls [`Engine::flush_offline`](crate::Engine::flush_offline) when the sessions in `delivered_to` have received their messages
     /// and have capacity, or when the set of available sessions changes.
-    fn flush_offline_later(&self, account: &BareJid, handed: Vec<Vec<SessionKey>>);
+    fn flush_offline_later(&self, account: &BareJid, delivered_to: Vec<Vec<SessionKey>>);
 }
 
 /// Access to durable data.
@@ -159,7 +159,7 @@ pub trait StorePorts {
     /// Submits changes without waiting. `logged` comes back through [`Engine::logged`](crate::Engine::logged) when they
     /// complete, in the order of the calls and ahead of later events. The event's sender waits for that too. Without
     /// changes it only waits for earlier writes.
-    fn log(&self, account: &BareJid, changes: Vec<Change>, logged: Logged);
+    fn log(&self, account: &BareJid, changes: Vec<Change>, logged: WriteContinuation);
 
     /// The fence for this leader's writes.
     fn fence(&self) -> Fence;
@@ -184,7 +184,7 @@ impl dyn Ports + '_ {
     }
 
     /// Yields to the next leader if a write was fenced.
-    pub(crate) fn heed<T>(&self, outcome: Result<T, StoreError>) -> Result<T, StoreError> {
+    pub(crate) fn yield_if_fenced<T>(&self, outcome: Result<T, StoreError>) -> Result<T, StoreError> {
         if matches!(outcome, Err(StoreError::Fenced)) {
             self.yield_to_next();
         }
@@ -195,4 +195,4 @@ impl dyn Ports + '_ {
 /// The shard could not commit in time. The change may still happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the shard has no leader or no quorum")]
-pub struct Undecided;
+pub struct OutcomeUnknown;

@@ -183,8 +183,8 @@ impl Policy {
                 Provider::External(authenticator) => authenticator.check_password(account, password).await,
                 Provider::Certificate | Provider::Anonymous => Outcome::Unknown,
             };
-            let is_heeded = owner.is_none_or(|owner| owner == provider.name());
-            if is_heeded || matches!(outcome, Outcome::Unavailable) { outcome } else { Outcome::Unknown }
+            let is_authoritative = owner.is_none_or(|owner| owner == provider.name());
+            if is_authoritative || matches!(outcome, Outcome::Unavailable) { outcome } else { Outcome::Unknown }
         })
         .await
     }

@@ -61,7 +61,7 @@ impl RosterItem {
     }
 
     /// Moves the item to `state`. `request` yields the contact's stanza, which is kept in the `Pending In` states.
-    pub(crate) fn enter(&mut self, state: State, request: impl FnOnce() -> Bytes) {
+    pub(crate) fn set_state(&mut self, state: State, request: impl FnOnce() -> Bytes) {
         self.subscription = state.subscription();
         self.pending_out = state.pending_out();
         self.pending_in = match self.pending_in.take() {
@@ -77,7 +77,7 @@ impl RosterItem {
     }
 
     /// The item as a client sees it; `None` if it is hidden.
-    pub(crate) fn shown(&self) -> Option<payload::Item> {
+    pub(crate) fn to_client_item(&self) -> Option<payload::Item> {
         self.listed.then(|| payload::Item {
             name: self.name.clone(),
             groups: self.groups.clone(),
@@ -110,23 +110,23 @@ impl From<StoredRoster> for Roster {
 
 impl Roster {
     /// Whether `entity`, by its bare JID, is subscribed to the account's presence.
-    pub fn sees_us(&self, entity: &Jid) -> bool {
-        self.items.get(entity.bare_str()).is_some_and(|item| State::of(item).contact_sees_us())
+    pub fn is_subscriber(&self, entity: &Jid) -> bool {
+        self.items.get(entity.bare_str()).is_some_and(|item| State::of(item).is_contact_subscribed())
     }
 
     /// Whether the account is subscribed to the presence of `entity`, by its bare JID.
-    pub fn we_see(&self, entity: &Jid) -> bool {
-        self.items.get(entity.bare_str()).is_some_and(sees_contact)
+    pub fn is_subscribed_to(&self, entity: &Jid) -> bool {
+        self.items.get(entity.bare_str()).is_some_and(is_subscribed_to_contact)
     }
 
     /// The contacts that are subscribed to the account's presence.
     pub fn subscribers(&self) -> impl Iterator<Item = &Jid> {
-        self.items.values().filter(|item| State::of(item).contact_sees_us()).map(|item| &item.contact)
+        self.items.values().filter(|item| State::of(item).is_contact_subscribed()).map(|item| &item.contact)
     }
 
     /// The contacts whose presence the account is subscribed to.
     pub fn subscriptions(&self) -> impl Iterator<Item = &Jid> {
-        self.items.values().filter(|item| sees_contact(item)).map(|item| &item.contact)
+        self.items.values().filter(|item| is_subscribed_to_contact(item)).map(|item| &item.contact)
     }
 
     /// All items, including hidden ones.
@@ -150,6 +150,6 @@ impl Roster {
     }
 }
 
-pub(crate) fn sees_contact(item: &RosterItem) -> bool {
+pub(crate) fn is_subscribed_to_contact(item: &RosterItem) -> bool {
     matches!(item.subscription, Subscription::To | Subscription::Both)
 }

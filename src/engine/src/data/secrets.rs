@@ -1,6 +1,6 @@
 //! Derives keys, loads the secrets that all routers share, and runs CPU-heavy work off the event threads.
 
-use super::ports::{Ports, Undecided};
+use super::ports::{Ports, OutcomeUnknown};
 use super::store::StoreError;
 use std::sync::{Arc, Mutex};
 use vesta_xmpp::Secret;
@@ -24,7 +24,7 @@ pub(crate) fn hmac(key: &Secret, message: &[u8]) -> Vec<u8> {
 pub(crate) async fn run_blocking<T: Send + 'static>(
     ports: &dyn Ports,
     work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, Undecided> {
+) -> Result<T, OutcomeUnknown> {
     let result = Arc::new(Mutex::new(None));
     let slot = result.clone();
     let work = move || {
@@ -33,5 +33,5 @@ pub(crate) async fn run_blocking<T: Send + 'static>(
     };
     ports.run_blocking(Box::new(work)).await;
     let value = result.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).take();
-    value.ok_or(Undecided)
+    value.ok_or(OutcomeUnknown)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use vesta_xmpp::{Envelope, FullJid, Jid};
 
-use super::log::LogId;
+use super::message_store::StoredId;
 use super::time::Timestamp;
 
 /// A change in how a session's client can be reached.
@@ -48,7 +48,7 @@ pub struct Session {
     pub slots: Slots,
     /// The id of the newest stored message when the client last read the archive, if it has. Offline messages (XEP-0160) that the client
     /// can find in the archive are not sent to it.
-    pub reads_archive: Option<LogId>,
+    pub reads_archive: Option<StoredId>,
     /// The entities outside the roster that got directed presence (RFC 6121 §4.6). They get unavailable presence when the session ends.
     /// Bounded by [`DIRECTED_MAX`].
     pub directed: BTreeSet<Jid>,
@@ -78,7 +78,7 @@ pub enum SessionChange {
     /// Sets or clears a module's slot.
     Slot(Slot, Option<Bytes>),
     /// The client has read the archive up to this entry.
-    ReadsArchive(LogId),
+    ReadsArchive(StoredId),
     /// Directed presence went to this entity.
     AddDirected(Jid),
     /// Directed unavailable presence went to this entity.
@@ -152,7 +152,7 @@ impl Session {
     }
 
     /// Whether the session accepts messages to the bare JID: it is available with a non-negative priority (RFC 6121 §8.5.2.1.1).
-    pub fn takes_messages(&self) -> bool {
+    pub fn accepts_messages(&self) -> bool {
         self.priority().is_some_and(|priority| priority >= 0)
     }
 

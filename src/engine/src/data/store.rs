@@ -10,7 +10,7 @@ use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Jid, Secret};
 
 use super::access::{Access, Generation};
-use super::log::{LogEntry, LogId, LogQuery, LogState, LoggedMessage};
+use super::message_store::{MessageEntry, StoredId, StoredQuery, MessageStoreState, StoredMessage};
 use super::roster::RosterItem;
 use super::time::Timestamp;
 
@@ -128,22 +128,22 @@ pub enum Change {
     },
     /// Appends to the account's message store. The id must be greater than all earlier ids of the account, except that a deleted
     /// unarchived entry may be inserted again. An existing entry stays unchanged.
-    Log(LogEntry),
+    Log(MessageEntry),
     /// Replaces the entry's stanza. Does nothing if the entry does not exist.
     LogReplace {
         /// The entry.
-        id: LogId,
+        id: StoredId,
         /// As [`LogEntry::stanza`].
         stanza: Bytes,
     },
     /// Marks the entry as an offline message.
-    LogWait(LogId),
+    LogWait(StoredId),
     /// Clears the offline flag of the entries from `from` to `up_to` inclusive, and deletes those that are not archived.
     LogSettle {
         /// The first id of the range.
-        from: LogId,
+        from: StoredId,
         /// The last id of the range. It must already be assigned, so that a retry cannot affect later entries.
-        up_to: LogId,
+        up_to: StoredId,
     },
     /// Sets a value of a module: private XML, a vCard, the last activity.
     DataPut {
@@ -276,24 +276,24 @@ pub trait Store: Send + Sync + 'static {
 
     /// The state that a leader needs before it appends to an account's message store, with the deduplication keys of the newest `recent`
     /// entries. The read is fenced: no write of an older leader can commit after it.
-    async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<LogState, StoreError>;
+    async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError>;
 
     /// The entries that match `query`, in id order. The cost does not depend on their position in the message store.
-    async fn log_page(&self, account: &BareJid, query: &LogQuery) -> Result<Vec<LoggedMessage>, StoreError>;
+    async fn log_page(&self, account: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError>;
 
     /// The number of entries that match `query`, ignoring its limit. The cost is proportional to that number.
-    async fn log_count(&self, account: &BareJid, query: &LogQuery) -> Result<u64, StoreError>;
+    async fn log_count(&self, account: &BareJid, query: &StoredQuery) -> Result<u64, StoreError>;
 
     /// The subset of `accounts` that have offline messages.
     async fn log_waits(&self, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError>;
 
     /// Deletes at most `limit` of a host's entries: those older than `before` that are not offline messages, and those left by removed
     /// accounts. Returns the number deleted; fewer than `limit` means that none remain.
-    async fn log_prune(&self, host: &str, before: LogId, limit: u32) -> Result<u64, StoreError>;
+    async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError>;
 
     /// The ids of the archived messages that contain all words of `text`, within the bounds, peer, direction and limit of `query`.
     /// `None` if the store has no search index.
-    async fn log_search(&self, _: &BareJid, _text: &str, _query: &LogQuery) -> Result<Option<Vec<LogId>>, StoreError> {
+    async fn log_search(&self, _: &BareJid, _text: &str, _query: &StoredQuery) -> Result<Option<Vec<StoredId>>, StoreError> {
         Ok(None)
     }
 
@@ -362,5 +362,5 @@ pub trait Store: Send + Sync + 'static {
     async fn next_generation(&self) -> Result<u64, StoreError>;
 
     /// The deployment's 32-byte random secret under `name`, which is the same on all nodes. The first call stores `initial_value`.
-    async fn deployment_secret(&self, name: &str, fresh: [u8; 32]) -> Result<Secret, StoreError>;
+    async fn deployment_secret(&self, name: &str, initial_value: [u8; 32]) -> Result<Secret, StoreError>;
 }

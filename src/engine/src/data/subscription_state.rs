@@ -45,15 +45,15 @@ use Request::{Subscribe, Subscribed, Unsubscribe, Unsubscribed};
 
 /// Whether the stanza is forwarded: to the contact if outbound, to the user's resources if inbound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pass {
+pub(crate) enum Forward {
     /// The appendix's MUST.
     Yes,
     /// The appendix's MUST NOT.
     No,
 }
-use Pass::{No, Yes};
+use Forward::{No, Yes};
 
-type Table = [(State, Pass, State); 9];
+type Table = [(State, Forward, State); 9];
 
 /// §A.2.1
 const SUBSCRIBE_OUT: Table = [
@@ -196,12 +196,12 @@ impl State {
     }
 
     /// Whether the contact is subscribed to the user's presence.
-    pub(crate) fn contact_sees_us(self) -> bool {
+    pub(crate) fn is_contact_subscribed(self) -> bool {
         matches!(self, From | FromPendingOut | Both)
     }
 
     /// The transition for a stanza from the user (§A.2).
-    pub(crate) fn outbound(self, request: Request) -> (Pass, State) {
+    pub(crate) fn outbound(self, request: Request) -> (Forward, State) {
         look_up(
             self,
             match request {
@@ -214,7 +214,7 @@ impl State {
     }
 
     /// The transition for a stanza from the contact (§A.3).
-    pub(crate) fn inbound(self, request: Request) -> (Pass, State) {
+    pub(crate) fn inbound(self, request: Request) -> (Forward, State) {
         look_up(
             self,
             match request {
@@ -228,9 +228,9 @@ impl State {
 }
 
 /// Looks up a transition. Relies on each table's rows being in the order of the `State` variants.
-fn look_up(state: State, table: &Table) -> (Pass, State) {
-    let (_, pass, next) = table[state as usize];
-    (pass, next)
+fn look_up(state: State, table: &Table) -> (Forward, State) {
+    let (_, forward, next) = table[state as usize];
+    (forward, next)
 }
 
 #[cfg(test)]
@@ -241,41 +241,41 @@ mod tests {
         [None, NonePendingOut, NonePendingIn, NonePendingOutIn, To, ToPendingIn, From, FromPendingOut, Both];
 
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    struct Parts {
-        sees: bool,
-        seen: bool,
-        asked: bool,
-        was_asked: bool,
+    struct StateFlags {
+        subscribed_to: bool,
+        subscribed_from: bool,
+        pending_out: bool,
+        pending_in: bool,
     }
 
-    fn parts(state: State) -> Parts {
-        Parts {
-            sees: matches!(state, To | ToPendingIn | Both),
-            seen: state.contact_sees_us(),
-            asked: state.pending_out(),
-            was_asked: state.pending_in(),
+    fn flags_of(state: State) -> StateFlags {
+        StateFlags {
+            subscribed_to: matches!(state, To | ToPendingIn | Both),
+            subscribed_from: state.is_contact_subscribed(),
+            pending_out: state.pending_out(),
+            pending_in: state.pending_in(),
         }
     }
 
     /// The appendix restated as rules: each stanza concerns one direction, and changes only that direction's subscription and pending
     /// flags.
-    fn outbound_in_words(before: Parts, request: Request) -> (Pass, Parts) {
+    fn expected_outbound(before: StateFlags, request: Request) -> (Forward, StateFlags) {
         match request {
-            Subscribe => (Yes, Parts { asked: !before.sees, ..before }),
-            Unsubscribe => (Yes, Parts { sees: false, asked: false, ..before }),
-            Subscribed if before.was_asked => (Yes, Parts { seen: true, was_asked: false, ..before }),
-            Unsubscribed if before.was_asked || before.seen => (Yes, Parts { seen: false, was_asked: false, ..before }),
+            Subscribe => (Yes, StateFlags { pending_out: !before.subscribed_to, ..before }),
+            Unsubscribe => (Yes, StateFlags { subscribed_to: false, pending_out: false, ..before }),
+            Subscribed if before.pending_in => (Yes, StateFlags { subscribed_from: true, pending_in: false, ..before }),
+            Unsubscribed if before.pending_in || before.subscribed_from => (Yes, StateFlags { subscribed_from: false, pending_in: false, ..before }),
             Subscribed | Unsubscribed => (No, before),
         }
     }
 
-    fn inbound_in_words(before: Parts, request: Request) -> (Pass, Parts) {
+    fn expected_inbound(before: StateFlags, request: Request) -> (Forward, StateFlags) {
         match request {
-            Subscribe if before.seen || before.was_asked => (No, before),
-            Subscribe => (Yes, Parts { was_asked: true, ..before }),
-            Unsubscribe if before.seen || before.was_asked => (Yes, Parts { seen: false, was_asked: false, ..before }),
-            Subscribed if before.asked => (Yes, Parts { sees: true, asked: false, ..before }),
-            Unsubscribed if before.asked || before.sees => (Yes, Parts { sees: false, asked: false, ..before }),
+            Subscribe if before.subscribed_from || before.pending_in => (No, before),
+            Subscribe => (Yes, StateFlags { pending_in: true, ..before }),
+            Unsubscribe if before.subscribed_from || before.pending_in => (Yes, StateFlags { subscribed_from: false, pending_in: false, ..before }),
+            Subscribed if before.pending_out => (Yes, StateFlags { subscribed_to: true, pending_out: false, ..before }),
+            Unsubscribed if before.pending_out || before.subscribed_to => (Yes, StateFlags { subscribed_to: false, pending_out: false, ..before }),
             Unsubscribe | Subscribed | Unsubscribed => (No, before),
         }
     }
@@ -284,10 +284,10 @@ mod tests {
     fn all_72_state_table_rows_match_the_rfc_prose() {
         for state in STATES {
             for request in [Subscribe, Unsubscribe, Subscribed, Unsubscribed] {
-                let (pass, next) = state.outbound(request);
-                assert_eq!((pass, parts(next)), outbound_in_words(parts(state), request), "§A.2 {state:?} {request:?}");
-                let (pass, next) = state.inbound(request);
-                assert_eq!((pass, parts(next)), inbound_in_words(parts(state), request), "§A.3 {state:?} {request:?}");
+                let (forward, next) = state.outbound(request);
+                assert_eq!((forward, flags_of(next)), expected_outbound(flags_of(state), request), "§A.2 {state:?} {request:?}");
+                let (forward, next) = state.inbound(request);
+                assert_eq!((forward, flags_of(next)), expected_inbound(flags_of(state), request), "§A.3 {state:?} {request:?}");
             }
         }
     }

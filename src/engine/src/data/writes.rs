@@ -12,8 +12,8 @@ use vesta_xmpp::{BareJid, Envelope, Jid, StanzaType};
 
 use super::entity::Outgoing;
 use super::host::is_of_party;
-use super::log::{LogId, LogState};
-use super::recent::{Marks, Name};
+use super::message_store::{StoredId, MessageStoreState};
+use super::dedup::{DedupHashes, KeyHash};
 use super::time::Timestamp;
 
 /// The maximum number of one sender's pending writes to an account (P7). The limit for all senders together is twice that. Further messages
@@ -25,13 +25,13 @@ pub const WRITES_MAX: usize = 1_024;
 pub const FLUSH_PAGE_MAX: u32 = 32;
 
 /// The number of newest entries whose deduplication keys a leader loads first.
-pub(crate) const NEWEST: u32 = 64;
+pub(crate) const INITIAL_DEDUP_ENTRIES: u32 = 64;
 /// The number of entries that a leader loads if the first ones do not cover the [deduplication window](crate::recent).
-pub(crate) const NEWEST_MAX: u32 = 8_192;
+pub(crate) const DEDUP_ENTRIES_MAX: u32 = 8_192;
 
 /// The continuation of a write, which comes back through [`Engine::write_completed`](crate::Engine::write_completed).
 #[derive(Debug)]
-pub struct Logged {
+pub struct WriteContinuation {
     /// The write's number from [`MessageStoreCache::begin_write`].
     pub(crate) number: u64,
     pub(crate) step: Step,
@@ -44,38 +44,38 @@ pub(crate) enum Step {
     /// An outbound message is stored. It was routed already.
     Sent { stanza: Arc<Envelope>, entry: Entry },
     /// An inbound stanza was queued behind earlier writes, which have now completed.
-    Behind { stanza: Arc<Envelope> },
+    Queued { stanza: Arc<Envelope> },
     /// An outbound message was routed already, and its copies were queued behind earlier writes.
-    SentBehind { stanza: Arc<Envelope> },
+    SentQueued { stanza: Arc<Envelope> },
     /// A duplicate was queued behind the write of the first copy.
-    Again { stanza: Arc<Envelope>, marks: Marks },
+    Duplicate { stanza: Arc<Envelope>, keys: DedupHashes },
     /// An entry was marked as offline.
-    Waits { stanza: Arc<Envelope> },
+    MarkedOffline { stanza: Arc<Envelope> },
     /// An entity's stanzas were queued behind earlier writes. `cause` is the stanza that triggered them.
-    Say { outgoing: Vec<Outgoing>, asked: Arc<Envelope> },
+    EntitySend { outgoing: Vec<Outgoing>, cause: Arc<Envelope> },
     /// An entity's message is stored and can be sent.
-    Posted { outgoing: Outgoing, asked: Arc<Envelope>, entry: LogId },
+    EntityPost { outgoing: Outgoing, cause: Arc<Envelope>, entry: StoredId },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
-    pub(crate) id: LogId,
+    pub(crate) id: StoredId,
     /// Whether the entry is in the archive.
     pub(crate) archived: bool,
 }
 
-impl Logged {
+impl WriteContinuation {
     /// A continuation that does nothing.
     #[cfg(any(test, feature = "testing"))]
-    pub fn nothing() -> Self {
+    pub fn noop() -> Self {
         let stanza = Arc::new(Envelope::new(StanzaType::Message(vesta_xmpp::MessageType::Chat)));
-        Self { number: 0, step: Step::SentBehind { stanza } }
+        Self { number: 0, step: Step::SentQueued { stanza } }
     }
 
     /// The sender, if the queued stanza is an IQ.
-    pub(crate) fn asker(&self) -> Option<&Jid> {
+    pub(crate) fn iq_sender(&self) -> Option<&Jid> {
         match &self.step {
-            Step::Behind { stanza } if matches!(stanza.kind, StanzaType::Iq(_)) => stanza.from.as_ref(),
+            Step::Queued { stanza } if matches!(stanza.kind, StanzaType::Iq(_)) => stanza.from.as_ref(),
             _ => None,
         }
     }
@@ -84,11 +84,11 @@ impl Logged {
     pub fn inbound(&self) -> Option<&Arc<Envelope>> {
         match &self.step {
             Step::Received { stanza, .. }
-            | Step::Behind { stanza }
-            | Step::Again { stanza, .. }
-            | Step::Waits { stanza } => Some(stanza),
-            Step::Say { asked, .. } | Step::Posted { asked, .. } => Some(asked),
-            Step::Sent { .. } | Step::SentBehind { .. } => None,
+            | Step::Queued { stanza }
+            | Step::Duplicate { stanza, .. }
+            | Step::MarkedOffline { stanza } => Some(stanza),
+            Step::EntitySend { cause, .. } | Step::EntityPost { cause, .. } => Some(cause),
+            Step::Sent { .. } | Step::SentQueued { .. } => None,
         }
     }
 
@@ -103,105 +103,105 @@ impl Logged {
 
 /// The cached state of an account's message store.
 #[derive(Debug, Default)]
-pub(crate) struct AccountLog {
+pub(crate) struct MessageStoreCache {
     /// `None` until the state is loaded from the store.
-    known: Option<Known>,
-    under_way: VecDeque<UnderWay>,
-    last_number: u64,
+    loaded: Option<LoadedState>,
+    pending: VecDeque<PendingWrite>,
+    last_write_number: u64,
     /// Whether a flush of offline messages is in progress.
     is_flushing: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Known {
-    last: LogId,
-    waiting: u64,
+struct LoadedState {
+    last_id: StoredId,
+    offline_count: u64,
     /// Whether there have been offline messages since the state was loaded.
-    has_waited: bool,
+    has_had_offline: bool,
     /// The hash of one pair of sender and recipient full JID that is known to have no offline messages.
-    flushed: Option<Name>,
+    flushed_pair: Option<KeyHash>,
 }
 
-impl Known {
-    fn wait(&mut self) {
-        self.waiting += 1;
-        self.has_waited = true;
+impl LoadedState {
+    fn add_offline(&mut self) {
+        self.offline_count += 1;
+        self.has_had_offline = true;
     }
 }
 
 #[derive(Debug)]
-struct UnderWay {
+struct PendingWrite {
     number: u64,
     /// The sender and the direction.
-    from: Option<(Jid, Way)>,
+    from: Option<(Jid, MessageDirection)>,
     /// The id of the stored entry, or 0 if there is none.
-    id: LogId,
-    wait: Wait,
+    id: StoredId,
+    offline_state: OfflineState,
 }
 
-impl UnderWay {
-    fn is_on_its_way_in(&self) -> bool {
-        self.wait == Wait::No && self.id > LogId(0) && matches!(self.from, Some((_, Way::In)))
+impl PendingWrite {
+    fn is_live_inbound(&self) -> bool {
+        self.offline_state == OfflineState::NotOffline && self.id > StoredId(0) && matches!(self.from, Some((_, MessageDirection::In)))
     }
 }
 
 /// Whether a pending entry is an offline message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Wait {
-    No,
-    Yes,
+pub(crate) enum OfflineState {
+    NotOffline,
+    Offline,
     /// The entry was stored as an offline message, and a flush has already sent it.
     Flushed,
 }
 
 /// The direction of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Way {
+pub(crate) enum MessageDirection {
     /// To the account.
     In,
     /// From the account.
     Out,
 }
 
-impl AccountLog {
-    pub(crate) fn is_known(&self) -> bool {
-        self.known.is_some()
+impl MessageStoreCache {
+    pub(crate) fn is_loaded(&self) -> bool {
+        self.loaded.is_some()
     }
 
-    pub(crate) fn learn(&mut self, state: &LogState) {
-        self.known =
-            Some(Known { last: state.last, waiting: state.waiting, has_waited: state.waiting > 0, flushed: None });
+    pub(crate) fn set_loaded(&mut self, state: &MessageStoreState) {
+        self.loaded =
+            Some(LoadedState { last_id: state.last, offline_count: state.waiting, has_had_offline: state.waiting > 0, flushed_pair: None });
     }
 
     /// Drops the cached state, because the account was created or removed.
-    pub(crate) fn forget(&mut self) {
-        self.known = None;
+    pub(crate) fn invalidate(&mut self) {
+        self.loaded = None;
     }
 
     /// The number of offline messages, or 0 if the state is not loaded.
-    pub(crate) fn waiting(&self) -> u64 {
-        self.known.map_or(0, |known| known.waiting)
+    pub(crate) fn offline_count(&self) -> u64 {
+        self.loaded.map_or(0, |loaded| loaded.offline_count)
     }
 
-    pub(crate) fn has_waited(&self) -> bool {
-        self.known.is_some_and(|known| known.has_waited)
+    pub(crate) fn has_had_offline(&self) -> bool {
+        self.loaded.is_some_and(|loaded| loaded.has_had_offline)
     }
 
     /// Whether the cache knows that this pair of sender and recipient full JID has no offline messages.
-    pub(crate) fn is_flushed(&self, pair: Name) -> bool {
-        self.known.is_some_and(|known| known.flushed == Some(pair))
+    pub(crate) fn is_flushed(&self, pair: KeyHash) -> bool {
+        self.loaded.is_some_and(|loaded| loaded.flushed_pair == Some(pair))
     }
 
     /// Sets or clears the one pair that [`MessageStoreCache::is_flushed`] remembers.
-    pub(crate) fn set_flushed(&mut self, pair: Option<Name>) {
-        if let Some(known) = &mut self.known {
-            known.flushed = pair;
+    pub(crate) fn set_flushed(&mut self, pair: Option<KeyHash>) {
+        if let Some(loaded) = &mut self.loaded {
+            loaded.flushed_pair = pair;
         }
     }
 
     /// Whether writes are pending. Until they complete, only this cache knows the ids in use.
-    pub(crate) fn is_busy(&self) -> bool {
-        !self.under_way.is_empty()
+    pub(crate) fn has_pending_writes(&self) -> bool {
+        !self.pending.is_empty()
     }
 
     /// Whether a sender's [party](crate::RouteTable::party), which is its account or its remote domain, may add a write.
@@ -210,90 +210,90 @@ impl AccountLog {
     }
 
     /// Whether a sender's party may queue another stanza behind the pending writes.
-    pub(crate) fn has_capacity_behind(&self, party: impl FnOnce() -> Option<String>) -> bool {
+    pub(crate) fn has_queue_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
         self.is_within_share(4 * WRITES_MAX, party)
     }
 
     /// Whether a party is within its fair share. The total capacity is twice `share`, and a party may use half of the capacity that the
     /// other parties leave free.
     fn is_within_share(&self, share: usize, party: impl FnOnce() -> Option<String>) -> bool {
-        let all = self.under_way.len();
-        all < share
+        let total = self.pending.len();
+        total < share
             || party().is_some_and(|party| {
-                let senders = self.under_way.iter().filter_map(|it| it.from.as_ref());
-                senders.filter(|(from, _)| is_of_party(from, &party)).count() + all < 2 * share
+                let senders = self.pending.iter().filter_map(|it| it.from.as_ref());
+                senders.filter(|(from, _)| is_of_party(from, &party)).count() + total < 2 * share
             })
     }
 
     /// How many of the pending writes store an offline message from this account.
     pub(crate) fn offline_writes_from(&self, sender: &BareJid) -> usize {
-        let senders = self.under_way.iter().filter(|it| it.wait == Wait::Yes).filter_map(|it| it.from.as_ref());
+        let senders = self.pending.iter().filter(|it| it.offline_state == OfflineState::Offline).filter_map(|it| it.from.as_ref());
         senders.filter(|(from, _)| from.bare_str() == sender.as_str()).count()
     }
 
     /// Whether this sender has a pending write in this direction, which its later stanzas must follow.
-    pub(crate) fn is_under_way(&self, from: &Jid, way: Way) -> bool {
-        self.under_way.iter().any(|it| it.from.as_ref().is_some_and(|(other, its)| *its == way && other == from))
+    pub(crate) fn has_pending_from(&self, from: &Jid, direction: MessageDirection) -> bool {
+        self.pending.iter().any(|it| it.from.as_ref().is_some_and(|(other, other_direction)| *other_direction == direction && other == from))
     }
 
     /// Whether this sender has a queued inbound stanza without an id, which may still get one.
-    pub(crate) fn is_unplaced_under_way(&self, from: &Jid) -> bool {
-        let is_it = |(other, way): &(Jid, Way)| *way == Way::In && other == from;
-        self.under_way.iter().any(|it| it.id == LogId(0) && it.from.as_ref().is_some_and(is_it))
+    pub(crate) fn has_queued_without_id(&self, from: &Jid) -> bool {
+        let is_from_sender = |(other, direction): &(Jid, MessageDirection)| *direction == MessageDirection::In && other == from;
+        self.pending.iter().any(|it| it.id == StoredId(0) && it.from.as_ref().is_some_and(is_from_sender))
     }
 
     /// Whether this entry's write is pending.
-    pub(crate) fn is_entry_under_way(&self, id: LogId) -> bool {
-        self.under_way.iter().any(|it| it.id == id)
+    pub(crate) fn is_entry_pending(&self, id: StoredId) -> bool {
+        self.pending.iter().any(|it| it.id == id)
     }
 
     /// Whether this sender has a pending offline message.
-    pub(crate) fn is_waiting_under_way(&self, from: &Jid) -> bool {
-        self.under_way.iter().any(|it| it.wait == Wait::Yes && it.from.as_ref().is_some_and(|(other, _)| other == from))
+    pub(crate) fn has_pending_offline_from(&self, from: &Jid) -> bool {
+        self.pending.iter().any(|it| it.offline_state == OfflineState::Offline && it.from.as_ref().is_some_and(|(other, _)| other == from))
     }
 
     /// The ids of the pending inbound entries that will be delivered live instead of stored offline.
-    pub(crate) fn on_their_way_in(&self) -> Vec<LogId> {
-        self.under_way.iter().filter(|it| it.is_on_its_way_in()).map(|it| it.id).collect()
+    pub(crate) fn live_inbound_ids(&self) -> Vec<StoredId> {
+        self.pending.iter().filter(|it| it.is_live_inbound()).map(|it| it.id).collect()
     }
 
     /// The id of this sender's first pending inbound entry that will be delivered live.
-    pub(crate) fn first_on_its_way_in(&self, from: &Jid) -> Option<LogId> {
-        let is_of_sender = |it: &&UnderWay| it.from.as_ref().is_some_and(|(other, _)| other == from);
-        self.under_way.iter().filter(is_of_sender).find(|it| it.is_on_its_way_in()).map(|it| it.id)
+    pub(crate) fn first_live_inbound_id(&self, from: &Jid) -> Option<StoredId> {
+        let is_of_sender = |it: &&PendingWrite| it.from.as_ref().is_some_and(|(other, _)| other == from);
+        self.pending.iter().filter(is_of_sender).find(|it| it.is_live_inbound()).map(|it| it.id)
     }
 
     /// Marks these pending entries as offline messages, so that they are not delivered live.
-    pub(crate) fn let_wait(&mut self, ids: &[LogId]) {
-        for entry in self.under_way.iter_mut().filter(|it| it.is_on_its_way_in() && ids.contains(&it.id)) {
-            entry.wait = Wait::Yes;
-            if let Some(known) = &mut self.known {
-                known.wait();
-                known.flushed = None;
+    pub(crate) fn mark_offline(&mut self, ids: &[StoredId]) {
+        for entry in self.pending.iter_mut().filter(|it| it.is_live_inbound() && ids.contains(&it.id)) {
+            entry.offline_state = OfflineState::Offline;
+            if let Some(loaded) = &mut self.loaded {
+                loaded.add_offline();
+                loaded.flushed_pair = None;
             }
         }
     }
 
     /// Assigns the next entry's id. The state must be loaded.
-    pub(crate) fn next_id(&mut self, now: Timestamp, is_opaque: bool) -> LogId {
-        let known = self.known.as_mut().expect("the message store's state is loaded before an id is assigned");
-        let next = LogId::next(known.last, now);
-        known.last = if is_opaque { next.opaque() } else { next };
-        known.last
+    pub(crate) fn next_id(&mut self, now: Timestamp, is_opaque: bool) -> StoredId {
+        let loaded = self.loaded.as_mut().expect("the message store's state is loaded before an id is assigned");
+        let next = StoredId::next(loaded.last_id, now);
+        loaded.last_id = if is_opaque { next.opaque() } else { next };
+        loaded.last_id
     }
 
     /// Registers a pending write. Returns the number for [`MessageStoreCache::end_write`].
-    pub(crate) fn begin(&mut self, from: Option<(Jid, Way)>, id: LogId, wait: Wait) -> u64 {
-        self.last_number += 1;
-        self.under_way.push_back(UnderWay { number: self.last_number, from, id, wait });
-        self.last_number
+    pub(crate) fn begin_write(&mut self, from: Option<(Jid, MessageDirection)>, id: StoredId, offline_state: OfflineState) -> u64 {
+        self.last_write_number += 1;
+        self.pending.push_back(PendingWrite { number: self.last_write_number, from, id, offline_state });
+        self.last_write_number
     }
 
     /// Removes a write that has completed or failed, and returns its offline state.
-    pub(crate) fn end(&mut self, number: u64) -> Wait {
+    pub(crate) fn end_write(&mut self, number: u64) -> OfflineState {
         // The write that ends is almost always the first in the queue.
-        let at = self.under_way.iter().position(|it| it.number == number);
-        at.and_then(|at| self.under_way.remove(at)).map_or(Wait::No, |it| it.wait)
+        let at = self.pending.iter().position(|it| it.number == number);
+        at.and_then(|at| self.pending.remove(at)).map_or(OfflineState::NotOffline, |it| it.offline_state)
     }
 
     pub(crate) fn is_flushing(&self) -> bool {
@@ -310,29 +310,29 @@ impl AccountLog {
     }
 
     /// Increments or decrements the number of offline messages.
-    pub(crate) fn count_waiting(&mut self, one_more: bool) {
-        match &mut self.known {
-            Some(known) if one_more => known.wait(),
-            Some(known) => known.waiting = known.waiting.saturating_sub(1),
+    pub(crate) fn adjust_offline_count(&mut self, increment: bool) {
+        match &mut self.loaded {
+            Some(loaded) if increment => loaded.add_offline(),
+            Some(loaded) => loaded.offline_count = loaded.offline_count.saturating_sub(1),
             None => {}
         }
     }
 
     /// Zeroes the number of offline messages after a complete flush. This also corrects it for undelivered messages that were counted
     /// twice.
-    pub(crate) fn none_waits(&mut self) {
-        if let Some(known) = &mut self.known {
-            known.waiting = 0;
+    pub(crate) fn reset_offline_count(&mut self) {
+        if let Some(loaded) = &mut self.loaded {
+            loaded.offline_count = 0;
         }
     }
 
     /// Records that a flush has delivered these offline messages.
-    pub(crate) fn settle(&mut self, ids: &[LogId]) {
-        for entry in self.under_way.iter_mut().filter(|it| it.wait == Wait::Yes && ids.contains(&it.id)) {
-            entry.wait = Wait::Flushed;
+    pub(crate) fn mark_flushed(&mut self, ids: &[StoredId]) {
+        for entry in self.pending.iter_mut().filter(|it| it.offline_state == OfflineState::Offline && ids.contains(&it.id)) {
+            entry.offline_state = OfflineState::Flushed;
         }
-        if let Some(known) = &mut self.known {
-            known.waiting = known.waiting.saturating_sub(ids.len() as u64);
+        if let Some(loaded) = &mut self.loaded {
+            loaded.offline_count = loaded.offline_count.saturating_sub(ids.len() as u64);
         }
     }
 }

@@ -62,17 +62,17 @@ pub enum AdminError {
     #[error("the password can't be used: {0}")]
     Password(String),
     /// The handler rejected the request with this error.
-    #[error("{}", refusal(.0))]
+    #[error("{}", describe_error(.0))]
     Refused(StanzaError),
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The cluster cannot commit the change for now.
     #[error(transparent)]
-    Undecided(#[from] crate::data::ports::Undecided),
+    Undecided(#[from] crate::data::ports::OutcomeUnknown),
 }
 
-fn refusal(error: &StanzaError) -> String {
+fn describe_error(error: &StanzaError) -> String {
     let condition = error.condition.name();
     error.text.as_ref().map_or_else(|| condition.to_owned(), |text| format!("{condition}: {text}"))
 }
@@ -110,7 +110,7 @@ impl Engine {
             AdminCommand::SetPassword { password } => lifecycle::set_password(&mut context, &password).await?,
             AdminCommand::Remove => lifecycle::remove(&mut context).await?,
             AdminCommand::FinishRemoval => lifecycle::finish_removal(&mut context).await?,
-            AdminCommand::CloseSessions { resource } => lifecycle::close(&context, resource.as_deref())
+            AdminCommand::CloseSessions { resource } => lifecycle::close_sessions(&context, resource.as_deref())
                 .await
                 .then_some(())
                 .ok_or(AdminError::NotFound("session"))?,
@@ -121,7 +121,7 @@ impl Engine {
                 let handler =
                     context.hooks.admin_handlers.iter().find(|(namespace, _)| *namespace == payload.namespace());
                 let answer = match (served, handler, &request.from) {
-                    (Some(served), ..) if !crate::rfc6121::accounts::admin_requests::is_forget(&payload) => {
+                    (Some(served), ..) if !crate::rfc6121::accounts::admin_requests::is_forget_request(&payload) => {
                         served.service.administer(&mut context, &request).await
                     }
                     (_, Some((_, handler)), Some(from)) => {

@@ -20,14 +20,14 @@ use crate::api::module::Module;
 use crate::api::timers;
 use crate::data::access::{Access, Denial, Generation};
 use crate::data::host::{Collision, DomainKind, Host, RouteTable};
-use crate::data::log::LogId;
+use crate::data::message_store::StoredId;
 use crate::data::ports::Ports;
 use crate::data::provider::Policy;
 use crate::data::session::{Activity, Session, SessionKey};
 pub use crate::data::settings::{Limits, PeerSettings, SCRAM_ITERATIONS_MIN, Settings};
 use crate::data::store::{Store, StoreError};
 use crate::data::time::Timestamp;
-use crate::data::writes::Logged;
+use crate::data::writes::WriteContinuation;
 use crate::rfc6121::accounts::devices::SessionLogin;
 use crate::rfc6121::accounts::verification::{Verification, Verified};
 use crate::rfc6121::accounts::{access_checks, admission, internal, verification};
@@ -51,7 +51,7 @@ impl Engine {
     /// Creates an engine for these virtual hosts, each with its enabled modules in execution order. The caller must check
     /// [`Engine::collisions`].
     pub fn new(settings: Settings, hosts: impl IntoIterator<Item = (Host, Vec<Arc<dyn Module>>)>) -> Self {
-        let hooks = hosts.into_iter().map(|(host, modules)| hooks_of(host, modules));
+        let hooks = hosts.into_iter().map(|(host, modules)| build_hooks(host, modules));
         Self { deployment: Deployment::new(settings, hooks) }
     }
 
@@ -106,7 +106,7 @@ impl Engine {
 
     /// The virtual host that a domain belongs to: the domain itself, or the host of the service at that domain.
     pub fn host_of(&self, domain: &str) -> Option<&str> {
-        Some(&self.deployment.governing(domain)?.host().domain)
+        Some(&self.deployment.hooks_for(domain)?.host().domain)
     }
 
     /// The serialized stream features that a virtual host advertises after authentication, in addition to the stream's own. Empty if the
@@ -125,7 +125,7 @@ impl Engine {
     }
 
     /// Whether a virtual host lets invited people register (XEP-0445).
-    pub fn takes_invitations(&self, domain: &str) -> bool {
+    pub fn accepts_invitations(&self, domain: &str) -> bool {
         self.hooks(domain).and_then(Hooks::registration_handler).is_some_and(|handler| handler.takes_invitations())
     }
 
@@ -169,7 +169,7 @@ impl Engine {
     ) {
         if let Some(mut context) = self.deployment.context(account, Some(session), ports) {
             dispatch::outbound(&mut context, session, stanza).await;
-            if let Some(error) = context.parting.take() {
+            if let Some(error) = context.close_error.take() {
                 ports.close(&context.account.jid, session.key, error).await;
             }
         }
@@ -181,25 +181,25 @@ impl Engine {
         let service = self.deployment.services.get(account.jid.domain());
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         match service {
-            Some(served) => dispatch::to_service(&mut context, &*served.service, stanza).await,
+            Some(served) => dispatch::handle_for_service(&mut context, &*served.service, stanza).await,
             None => dispatch::inbound(&mut context, stanza).await,
         }
     }
 
     /// Called when a queued write of messages has become durable, or has failed.
-    pub async fn logged(
+    pub async fn write_completed(
         &self,
         account: &mut Account,
-        logged: Logged,
+        continuation: WriteContinuation,
         outcome: Result<(), StoreError>,
         ports: &dyn Ports,
     ) {
-        let wait = account.log.end(logged.number);
-        let asker = logged.asker().and_then(|asker| {
-            ports.sessions(&account.jid).into_iter().find(|session| session.jid.as_str() == asker.as_str())
+        let offline_state = account.message_store.end_write(continuation.number);
+        let iq_sender = continuation.iq_sender().and_then(|iq_sender| {
+            ports.sessions(&account.jid).into_iter().find(|session| session.jid.as_str() == iq_sender.as_str())
         });
-        if let Some(mut context) = self.deployment.context(account, asker.as_ref(), ports) {
-            dispatch::written(&mut context, logged.step, outcome, wait).await;
+        if let Some(mut context) = self.deployment.context(account, iq_sender.as_ref(), ports) {
+            dispatch::continue_after_write(&mut context, continuation.step, outcome, offline_state).await;
         }
     }
 
@@ -209,16 +209,16 @@ impl Engine {
     /// # Errors
     /// The store failed. Retry later.
     pub async fn prune(&self, domain: &str, store: &dyn Store, now: Timestamp, limit: u32) -> Result<u64, StoreError> {
-        let retention = self.deployment.governing(domain).and_then(|hooks| hooks.log_retention);
+        let retention = self.deployment.hooks_for(domain).and_then(|hooks| hooks.archive_retention);
         let before = retention.map_or(0, |milliseconds| now.0.saturating_sub(milliseconds));
-        store.log_prune(domain, LogId::first_of(Timestamp(before)), limit).await
+        store.log_prune(domain, StoredId::first_of(Timestamp(before)), limit).await
     }
 
     /// Processes the end of a session, for any reason. `session` is its last record, and is no longer among the account's sessions.
-    pub async fn ended(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
+    pub async fn session_ended(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         routing::filter::try_load(&mut context).await;
-        presence::ended(&mut context, session).await;
+        presence::session_ended(&mut context, session).await;
         let hooks = context.hooks;
         if !hooks.session_ended.is_empty() {
             hooks.session_ended.run(&mut context, &mut SessionEnded { session: session.clone() }).await;
@@ -232,7 +232,7 @@ impl Engine {
     /// allow it.
     pub fn admits_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
         !self.deployment.has_filters
-            || account.is_some_and(|it| it.rules.is_some() && it.passes(Direction::Inbound, stanza))
+            || account.is_some_and(|it| it.rules.is_some() && it.rules_allow(Direction::Inbound, stanza))
     }
 
     /// Whether a module watches this broadcast for the account. If so, it must be processed as an account event unless the recipient's
@@ -293,7 +293,7 @@ impl Engine {
         &self,
         account: &mut Account,
         session: SessionKey,
-        entries: &[LogId],
+        entries: &[StoredId],
         ports: &dyn Ports,
     ) -> Result<(), StoreError> {
         match self.deployment.context(account, None, ports) {
@@ -325,12 +325,12 @@ impl Engine {
     pub async fn check_bind(
         &self,
         account: &mut Account,
-        issued: Option<Generation>,
+        stream_generation: Option<Generation>,
         login: &[u8],
         ports: &dyn Ports,
     ) -> Result<(), StanzaError> {
         let mut context = self.deployment.context(account, None, ports).ok_or(Denial::Removed)?;
-        access_checks::check_bind(&self.deployment, &mut context, issued, SessionLogin::parse(login).device).await
+        access_checks::check_bind(&self.deployment, &mut context, stream_generation, SessionLogin::parse(login).device).await
     }
 
     /// Decides whether an authenticated stream may resume a session. This needs no account event, because a later revocation ends that
@@ -341,10 +341,10 @@ impl Engine {
     pub async fn check_resumption(
         &self,
         account: &BareJid,
-        issued: Option<Generation>,
+        stream_generation: Option<Generation>,
         ports: &dyn Ports,
     ) -> Result<(), StanzaError> {
-        access_checks::check_stream(&self.deployment, account, issued, ports).await
+        access_checks::check_stream(&self.deployment, account, stream_generation, ports).await
     }
 
     /// The first step of a login: verifies any kind of credential. It may wait for a provider, so it must not run in an account's event.
@@ -378,7 +378,7 @@ impl Engine {
         let served = self.deployment.services.get(account.jid.domain());
         let answer = match (self.deployment.context(account, None, ports), served) {
             (Some(mut context), None) if http::is_request(stanza) => http::respond(&mut context, stanza).await,
-            (Some(mut context), None) => registration(&mut context, host, stanza).await,
+            (Some(mut context), None) => answer_registration(&mut context, host, stanza).await,
             (Some(mut context), Some(served)) => match stanza.payload_element() {
                 Ok(Some(request)) => served.service.call(&mut context, &request).await,
                 _ => Err(Condition::BadRequest.into()),
@@ -398,7 +398,7 @@ impl Engine {
 }
 
 /// Builds a host's hooks: the engine's own handlers first, then those of the modules.
-fn hooks_of(host: Host, modules: Vec<Arc<dyn Module>>) -> Hooks {
+fn build_hooks(host: Host, modules: Vec<Arc<dyn Module>>) -> Hooks {
     let mut hooks = Hooks::new(host);
     roster::register(&mut hooks);
     routing::register(&mut hooks);
@@ -409,7 +409,7 @@ fn hooks_of(host: Host, modules: Vec<Arc<dyn Module>>) -> Hooks {
     hooks
 }
 
-async fn registration(
+async fn answer_registration(
     context: &mut Context<'_>,
     host: &BareJid,
     stanza: &Envelope,

@@ -11,7 +11,7 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
 use crate::Timestamp;
-use crate::log::{LogEntry, LogId, LogQuery, LogState, LoggedMessage, View};
+use crate::message_store::{MessageEntry, StoredId, StoredQuery, MessageStoreState, StoredMessage, View};
 use crate::login::{Access, Generation};
 use crate::roster::RosterItem;
 use crate::store::{
@@ -23,26 +23,26 @@ use crate::store::{
 #[derive(Default)]
 pub struct MemoryStore {
     data: Mutex<Data>,
-    way: OnceLock<Box<Way>>,
+    latency: OnceLock<Box<Latency>>,
 }
 
 /// Simulates the one-way latency to or from the store.
-type Way = dyn Fn() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync;
+type Latency = dyn Fn() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync;
 
 #[derive(Default)]
 struct Data {
-    accounts: BTreeMap<BareJid, Row>,
+    accounts: BTreeMap<BareJid, AccountRow>,
     pending_removals: BTreeSet<BareJid>,
     secrets: HashMap<String, Secret>,
     generation: u64,
     /// The newest generation and term that has written for each shard.
     fences: HashMap<u32, (u64, u64)>,
-    away: bool,
-    is_held: bool,
+    is_unavailable: bool,
+    is_holding_writes: bool,
     is_full: bool,
     bug: Option<Bug>,
-    held: VecDeque<Held>,
-    asked: Vec<&'static str>,
+    held: VecDeque<HeldWrite>,
+    calls: Vec<&'static str>,
 }
 
 /// A bug that can be planted in the store, to prove that a test detects it.
@@ -57,7 +57,7 @@ pub enum Bug {
 }
 
 /// A pending write with its completion callback.
-struct Held {
+struct HeldWrite {
     fence: Fence,
     account: BareJid,
     changes: Vec<Change>,
@@ -67,13 +67,13 @@ struct Held {
 }
 
 #[derive(Default)]
-struct Row {
+struct AccountRow {
     credentials: Option<Credentials>,
     created_at: Timestamp,
     generation: Generation,
     roster: StoredRoster,
-    log: BTreeMap<LogId, LogEntry>,
-    log_last: LogId,
+    messages: BTreeMap<StoredId, MessageEntry>,
+    last_message_id: StoredId,
     values: BTreeMap<String, Bytes>,
     /// Keys and values by collection and position.
     items: BTreeMap<(String, u64), (String, Bytes)>,
@@ -81,13 +81,13 @@ struct Row {
 
 impl MemoryStore {
     /// While `is_unavailable` is set, every call fails with [`StoreError::Unavailable`].
-    pub fn set_away(&self, away: bool) {
-        self.lock().away = away;
+    pub fn set_unavailable(&self, is_unavailable: bool) {
+        self.lock().is_unavailable = is_unavailable;
     }
 
     /// Takes the names of the calls recorded so far.
-    pub fn take_asked(&self) -> Vec<&'static str> {
-        std::mem::take(&mut self.lock().asked)
+    pub fn take_calls(&self) -> Vec<&'static str> {
+        std::mem::take(&mut self.lock().calls)
     }
 
     /// While `full` is set, submitted writes fail immediately instead of queueing behind the held ones.
@@ -99,24 +99,24 @@ impl MemoryStore {
     ///
     /// # Panics
     /// If called twice.
-    pub fn set_distant<F: Future<Output = ()> + Send + 'static>(&self, way: impl Fn() -> F + Send + Sync + 'static) {
-        assert!(self.way.set(Box::new(move || Box::pin(way()))).is_ok(), "the store's latency is already set");
+    pub fn set_latency<F: Future<Output = ()> + Send + 'static>(&self, latency: impl Fn() -> F + Send + Sync + 'static) {
+        assert!(self.latency.set(Box::new(move || Box::pin(latency()))).is_ok(), "the store's latency is already set");
     }
 
-    async fn travel(&self) {
-        if let Some(way) = self.way.get() {
-            way().await;
+    async fn simulate_latency(&self) {
+        if let Some(latency) = self.latency.get() {
+            latency().await;
         }
     }
 
     /// Plants `bug` in the store.
-    pub fn plant(&self, bug: Bug) {
+    pub fn plant_bug(&self, bug: Bug) {
         self.lock().bug = Some(bug);
     }
 
     /// Discards the matching held writes without reporting a result, as if their writer had died.
-    pub fn lose(&self, is_lost: impl Fn(Fence) -> bool) {
-        let (lost, held) = std::mem::take(&mut self.lock().held).into_iter().partition(|it: &Held| is_lost(it.fence));
+    pub fn discard_held_writes(&self, is_lost: impl Fn(Fence) -> bool) {
+        let (lost, held) = std::mem::take(&mut self.lock().held).into_iter().partition(|it: &HeldWrite| is_lost(it.fence));
         self.lock().held = held;
         // Drop them outside the lock, because dropping a callback may run the waiter's code.
         drop::<VecDeque<_>>(lost);
@@ -124,13 +124,13 @@ impl MemoryStore {
 
     /// Holds all writes submitted from now on.
     pub fn hold(&self) {
-        self.lock().is_held = true;
+        self.lock().is_holding_writes = true;
     }
 
     /// Stops holding writes, and completes the held ones in order.
     pub fn release(&self) {
-        self.lock().is_held = false;
-        while self.tell_next() {}
+        self.lock().is_holding_writes = false;
+        while self.complete_next() {}
     }
 
     /// Commits the next held write without reporting its result. Returns `false` if all are committed.
@@ -150,19 +150,19 @@ impl MemoryStore {
     }
 
     /// Reports the result of the oldest held write, committing it first if necessary. Returns `false` if none is held.
-    pub fn tell_next(&self) -> bool {
+    pub fn complete_next(&self) -> bool {
         if self.lock().held.front().is_some_and(|held| held.outcome.is_none()) {
             self.commit_next();
         }
-        let told = self.lock().held.pop_front();
-        let Some((done, outcome)) = told.and_then(|held| Some((held.done, held.outcome?))) else { return false };
+        let oldest = self.lock().held.pop_front();
+        let Some((done, outcome)) = oldest.and_then(|held| Some((held.done, held.outcome?))) else { return false };
         done(outcome);
         true
     }
 
     /// An account's stored messages, in order.
-    pub fn log(&self, account: &BareJid) -> Vec<LogEntry> {
-        self.lock().accounts.get(account).map(|row| row.log.values().cloned().collect()).unwrap_or_default()
+    pub fn stored_messages(&self, account: &BareJid) -> Vec<MessageEntry> {
+        self.lock().accounts.get(account).map(|row| row.messages.values().cloned().collect()).unwrap_or_default()
     }
 
     fn write_now(
@@ -172,8 +172,8 @@ impl MemoryStore {
         account: &BareJid,
         changes: Vec<Change>,
     ) -> Result<(), StoreError> {
-        let mut data = self.open(call)?;
-        data.pass(fence)?;
+        let mut data = self.begin_call(call)?;
+        data.check_fence(fence)?;
         if changes.is_empty() {
             return Ok(());
         }
@@ -192,16 +192,16 @@ impl MemoryStore {
         self.data.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn open(&self, call: &'static str) -> Result<MutexGuard<'_, Data>, StoreError> {
+    fn begin_call(&self, call: &'static str) -> Result<MutexGuard<'_, Data>, StoreError> {
         let mut data = self.lock();
-        data.asked.push(call);
-        if data.away { Err(StoreError::Unavailable("made to fail".into())) } else { Ok(data) }
+        data.calls.push(call);
+        if data.is_unavailable { Err(StoreError::Unavailable("made to fail".into())) } else { Ok(data) }
     }
 }
 
 impl Data {
     /// Checks the fence: only the newest leader of a shard may write.
-    fn pass(&mut self, fence: Fence) -> Result<(), StoreError> {
+    fn check_fence(&mut self, fence: Fence) -> Result<(), StoreError> {
         let newest = self.fences.entry(fence.shard).or_default();
         let own = (fence.generation, fence.term);
         if own < *newest && self.bug != Some(Bug::Unfenced) {
@@ -212,7 +212,7 @@ impl Data {
     }
 }
 
-impl Row {
+impl AccountRow {
     fn apply(&mut self, change: Change) -> Result<(), StoreError> {
         match change {
             Change::RosterPut { version, item } => {
@@ -225,26 +225,26 @@ impl Row {
                 self.roster.version = version;
                 self.roster.items.retain(|it| it.contact != contact);
             }
-            Change::Log(entry) if entry.archived && entry.id <= self.log_last => {
-                return Err(StoreError::Broken(format!("{} does not come after {}", entry.id, self.log_last)));
+            Change::Log(entry) if entry.archived && entry.id <= self.last_message_id => {
+                return Err(StoreError::Broken(format!("{} does not come after {}", entry.id, self.last_message_id)));
             }
             Change::Log(entry) => {
-                self.log_last = self.log_last.max(entry.id);
-                self.log.entry(entry.id).or_insert(entry);
+                self.last_message_id = self.last_message_id.max(entry.id);
+                self.messages.entry(entry.id).or_insert(entry);
             }
             Change::LogReplace { id, stanza } => {
-                if let Some(entry) = self.log.get_mut(&id) {
+                if let Some(entry) = self.messages.get_mut(&id) {
                     entry.stanza = stanza;
                 }
             }
             Change::LogWait(id) => {
-                if let Some(entry) = self.log.get_mut(&id) {
+                if let Some(entry) = self.messages.get_mut(&id) {
                     entry.waiting = true;
                 }
             }
             Change::LogSettle { from, up_to } => {
-                self.log.range_mut(from..=up_to).for_each(|(_, entry)| entry.waiting = false);
-                self.log.retain(|_, entry| entry.archived || entry.waiting);
+                self.messages.range_mut(from..=up_to).for_each(|(_, entry)| entry.waiting = false);
+                self.messages.retain(|_, entry| entry.archived || entry.waiting);
             }
             Change::DataPut { key, value } => {
                 self.values.insert(key, value);
@@ -253,18 +253,18 @@ impl Row {
                 self.values.remove(&key);
             }
             Change::ItemPut { collection, key, position, value } => {
-                self.items.retain(|(its, _), (other, _)| *its != collection || *other != key);
+                self.items.retain(|(item_collection, _), (other, _)| *item_collection != collection || *other != key);
                 self.items.insert((collection, position), (key, value));
             }
             Change::ItemsRemove { collection, positions } => {
-                self.items.retain(|(its, position), _| *its != collection || !positions.contains(position));
+                self.items.retain(|(item_collection, position), _| *item_collection != collection || !positions.contains(position));
             }
         }
         Ok(())
     }
 
-    fn find(&self, query: &LogQuery) -> Vec<&LogEntry> {
-        let matches = |entry: &&LogEntry| {
+    fn find(&self, query: &StoredQuery) -> Vec<&MessageEntry> {
+        let matches = |entry: &&MessageEntry| {
             let of_view = match query.view {
                 View::Archived => entry.archived,
                 View::Waiting => entry.waiting,
@@ -277,11 +277,11 @@ impl Row {
                 query.after.is_none_or(|after| entry.id > after) && query.before.is_none_or(|before| entry.id < before);
             of_view && of_peer && in_range && query.ids.as_ref().is_none_or(|ids| ids.contains(&entry.id))
         };
-        self.log.values().filter(matches).collect()
+        self.messages.values().filter(matches).collect()
     }
 }
 
-impl Row {
+impl AccountRow {
     fn access(&self) -> Access {
         let links = self.values.iter().filter(|(key, _)| key.starts_with("identity:"));
         Access {
@@ -296,7 +296,7 @@ impl Row {
 #[async_trait]
 impl Store for MemoryStore {
     async fn verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError> {
-        let data = self.open("verifier")?;
+        let data = self.begin_call("verifier")?;
         let credentials = data.accounts.get(account).and_then(|row| row.credentials.as_ref());
         Ok(credentials.and_then(|credentials| credentials.verifiers.get(&hash)).cloned())
     }
@@ -306,13 +306,13 @@ impl Store for MemoryStore {
         account: &BareJid,
         hash: Hash,
     ) -> Result<Option<(Verifier, Generation)>, StoreError> {
-        let data = self.open("verifier")?;
+        let data = self.begin_call("verifier")?;
         let row = data.accounts.get(account).filter(|row| !row.access().is_external());
         Ok(row.and_then(|row| Some((row.credentials.as_ref()?.verifiers.get(&hash)?.clone(), row.generation))))
     }
 
     async fn access(&self, account: &BareJid) -> Result<Option<Access>, StoreError> {
-        Ok(self.open("access")?.accounts.get(account).map(Row::access))
+        Ok(self.begin_call("access")?.accounts.get(account).map(AccountRow::access))
     }
 
     async fn raise_generation(
@@ -322,7 +322,7 @@ impl Store for MemoryStore {
         change: AccessChange,
     ) -> Result<bool, StoreError> {
         {
-            let mut data = self.open("raise_generation")?;
+            let mut data = self.begin_call("raise_generation")?;
             let Some(row) = data.accounts.get_mut(account) else { return Ok(false) };
             row.generation.0 += 1;
             row.credentials = change.credentials.or(row.credentials.take());
@@ -336,7 +336,7 @@ impl Store for MemoryStore {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<Grant>, StoreError> {
-        let of_holder = |(holder, row): (&BareJid, &Row)| {
+        let of_holder = |(holder, row): (&BareJid, &AccountRow)| {
             let values = row.values.iter().filter(|(key, _)| crate::grants::is_granted_to(key, account));
             let only_named = |it: &RosterItem| RosterItem {
                 name: it.name.clone(),
@@ -347,13 +347,13 @@ impl Store for MemoryStore {
             let all = values.map(|(key, value)| Some((key.clone(), value.clone()))).chain(items.map(|_| None));
             Some(Vec::from_iter(all.map(|value| Grant { holder: holder.clone(), value }))).filter(|all| !all.is_empty())
         };
-        let data = self.open("grants_to")?;
+        let data = self.begin_call("grants_to")?;
         let holders = data.accounts.iter().filter(|(holder, _)| after.is_none_or(|after| *holder > after));
         Ok(holders.filter_map(of_holder).take(limit as usize).flatten().collect())
     }
 
     async fn account_exists(&self, account: &BareJid) -> Result<bool, StoreError> {
-        Ok(self.open("account_exists")?.accounts.contains_key(account))
+        Ok(self.begin_call("account_exists")?.accounts.contains_key(account))
     }
 
     async fn create_account(
@@ -363,15 +363,15 @@ impl Store for MemoryStore {
         credentials: &Credentials,
         now: Timestamp,
     ) -> Result<bool, StoreError> {
-        let mut data = self.open("create_account")?;
+        let mut data = self.begin_call("create_account")?;
         if data.accounts.contains_key(account) {
             return Ok(false);
         }
-        let row = Row {
+        let row = AccountRow {
             credentials: Some(credentials.clone()),
             created_at: now,
             generation: Generation::first(now),
-            ..Row::default()
+            ..AccountRow::default()
         };
         data.accounts.insert(account.clone(), row);
         Ok(true)
@@ -383,35 +383,35 @@ impl Store for MemoryStore {
         account: &BareJid,
         credentials: &Credentials,
     ) -> Result<bool, StoreError> {
-        let mut data = self.open("set_credentials")?;
+        let mut data = self.begin_call("set_credentials")?;
         let Some(row) = data.accounts.get_mut(account) else { return Ok(false) };
         row.credentials = Some(credentials.clone());
         Ok(true)
     }
 
     async fn remove_account(&self, _: Fence, account: &BareJid) -> Result<bool, StoreError> {
-        Ok(self.open("remove_account")?.accounts.remove(account).is_some())
+        Ok(self.begin_call("remove_account")?.accounts.remove(account).is_some())
     }
 
     async fn begin_removal(&self, _: Fence, account: &BareJid) -> Result<bool, StoreError> {
-        let mut data = self.open("begin_removal")?;
+        let mut data = self.begin_call("begin_removal")?;
         let existed = data.accounts.remove(account).is_some();
         data.pending_removals.extend(existed.then(|| account.clone()));
         Ok(existed)
     }
 
     async fn finish_removal(&self, _: Fence, account: &BareJid) -> Result<(), StoreError> {
-        self.open("finish_removal")?.pending_removals.remove(account);
+        self.begin_call("finish_removal")?.pending_removals.remove(account);
         Ok(())
     }
 
     async fn is_removal_pending(&self, account: &BareJid) -> Result<bool, StoreError> {
-        Ok(self.open("is_removal_pending")?.pending_removals.contains(account))
+        Ok(self.begin_call("is_removal_pending")?.pending_removals.contains(account))
     }
 
     async fn pending_removals(&self, after: Option<&BareJid>, limit: u32) -> Result<Vec<BareJid>, StoreError> {
         let data = self.lock();
-        if data.away {
+        if data.is_unavailable {
             return Err(StoreError::Unavailable("made to fail".into()));
         }
         // Routers poll this, so it is not among the calls that `take_calls` returns.
@@ -425,78 +425,78 @@ impl Store for MemoryStore {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<AccountRecord>, StoreError> {
-        let data = self.open("accounts")?;
+        let data = self.begin_call("accounts")?;
         let of_host = data.accounts.iter().filter(|(account, _)| account.domain() == host);
         let rest = of_host.filter(|(account, _)| after.is_none_or(|after| *account > after));
         let record =
-            |(account, row): (&BareJid, &Row)| AccountRecord { account: account.clone(), created_at: row.created_at };
+            |(account, row): (&BareJid, &AccountRow)| AccountRecord { account: account.clone(), created_at: row.created_at };
         Ok(rest.take(limit as usize).map(record).collect())
     }
 
     async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError> {
-        Ok(self.open("roster")?.accounts.get(account).map(|row| row.roster.clone()).unwrap_or_default())
+        Ok(self.begin_call("roster")?.accounts.get(account).map(|row| row.roster.clone()).unwrap_or_default())
     }
 
-    async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<LogState, StoreError> {
-        let mut data = self.open("log_state")?;
-        data.pass(fence)?;
-        let Some(row) = data.accounts.get(account) else { return Ok(LogState::default()) };
+    async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError> {
+        let mut data = self.begin_call("log_state")?;
+        data.check_fence(fence)?;
+        let Some(row) = data.accounts.get(account) else { return Ok(MessageStoreState::default()) };
         let recent = if data.bug == Some(Bug::Markless) { 0 } else { recent };
-        let newest = row.log.values().rev().take(recent as usize);
-        Ok(LogState {
-            last: row.log_last,
-            waiting: row.log.values().filter(|entry| entry.waiting).count() as u64,
+        let newest = row.messages.values().rev().take(recent as usize);
+        Ok(MessageStoreState {
+            last: row.last_message_id,
+            waiting: row.messages.values().filter(|entry| entry.waiting).count() as u64,
             recent: newest.map(|entry| (entry.id, entry.ingress, entry.origin)).collect(),
         })
     }
 
-    async fn log_page(&self, account: &BareJid, query: &LogQuery) -> Result<Vec<LoggedMessage>, StoreError> {
-        let data = self.open("log_page")?;
+    async fn log_page(&self, account: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError> {
+        let data = self.begin_call("log_page")?;
         let Some(row) = data.accounts.get(account) else { return Ok(Vec::new()) };
         let found = row.find(query);
         let limit = query.limit as usize;
         let skipped = if query.backwards { found.len().saturating_sub(limit) } else { 0 };
         let message =
-            |entry: &&LogEntry| LoggedMessage { id: entry.id, archived: entry.archived, stanza: entry.stanza.clone() };
+            |entry: &&MessageEntry| StoredMessage { id: entry.id, archived: entry.archived, stanza: entry.stanza.clone() };
         Ok(found[skipped..].iter().take(limit).map(message).collect())
     }
 
-    async fn log_count(&self, account: &BareJid, query: &LogQuery) -> Result<u64, StoreError> {
-        let data = self.open("log_count")?;
+    async fn log_count(&self, account: &BareJid, query: &StoredQuery) -> Result<u64, StoreError> {
+        let data = self.begin_call("log_count")?;
         Ok(data.accounts.get(account).map_or(0, |row| row.find(query).len() as u64))
     }
 
     async fn log_waits(&self, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError> {
-        let data = self.open("log_waits")?;
+        let data = self.begin_call("log_waits")?;
         let rows = accounts.iter().filter_map(|account| data.accounts.get_key_value(account));
-        let waiting = rows.filter(|(_, row)| row.log.values().any(|entry| entry.waiting));
-        Ok(waiting.map(|(account, _)| account.clone()).collect())
+        let with_offline = rows.filter(|(_, row)| row.messages.values().any(|entry| entry.waiting));
+        Ok(with_offline.map(|(account, _)| account.clone()).collect())
     }
 
-    async fn log_prune(&self, host: &str, before: LogId, limit: u32) -> Result<u64, StoreError> {
-        let mut data = self.open("log_prune")?;
-        let mut taken = 0;
+    async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
+        let mut data = self.begin_call("log_prune")?;
+        let mut pruned = 0;
         for (_, row) in data.accounts.iter_mut().filter(|(account, _)| account.domain() == host) {
-            row.log.retain(|id, entry| {
-                let stays = *id >= before || entry.waiting || taken == u64::from(limit);
-                taken += u64::from(!stays);
+            row.messages.retain(|id, entry| {
+                let stays = *id >= before || entry.waiting || pruned == u64::from(limit);
+                pruned += u64::from(!stays);
                 stays
             });
         }
-        Ok(taken)
+        Ok(pruned)
     }
 
     async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
-        Ok(self.open("data")?.accounts.get(account).and_then(|row| row.values.get(key).cloned()))
+        Ok(self.begin_call("data")?.accounts.get(account).and_then(|row| row.values.get(key).cloned()))
     }
 
     async fn all_data(&self, account: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
-        let data = self.open("all_data")?;
+        let data = self.begin_call("all_data")?;
         Ok(data.accounts.get(account).map(|row| row.values.clone().into_iter().collect()).unwrap_or_default())
     }
 
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
-        Ok(self.open("data_keys")?.accounts.get(account).iter().flat_map(|row| row.values.keys().cloned()).collect())
+        Ok(self.begin_call("data_keys")?.accounts.get(account).iter().flat_map(|row| row.values.keys().cloned()).collect())
     }
 
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
@@ -523,9 +523,9 @@ impl Store for MemoryStore {
         positions: RangeInclusive<u64>,
         limit: u32,
     ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
-        let data = self.open("items")?;
+        let data = self.begin_call("items")?;
         let Some(row) = data.accounts.get(account) else { return Ok(Vec::new()) };
-        let found = row.items.iter().filter(|((its, position), _)| its == collection && positions.contains(position));
+        let found = row.items.iter().filter(|((item_collection, position), _)| item_collection == collection && positions.contains(position));
         let mut items = Vec::new();
         for ((_, position), (key, value)) in found.rev().take(limit as usize) {
             items.push((ItemEntry { key: key.clone(), position: *position, bytes: value.len() as u64 }, value.clone()));
@@ -535,7 +535,7 @@ impl Store for MemoryStore {
     }
 
     async fn item_bytes(&self, account: &BareJid) -> Result<u64, StoreError> {
-        let data = self.open("item_bytes")?;
+        let data = self.begin_call("item_bytes")?;
         Ok(data
             .accounts
             .get(account)
@@ -552,7 +552,7 @@ impl Store for MemoryStore {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<(BareJid, Bytes)>, StoreError> {
-        let data = self.open("data_by_account")?;
+        let data = self.begin_call("data_by_account")?;
         let rest = data.accounts.iter().filter(|(it, _)| it.domain() == host && after.is_none_or(|after| *it > after));
         let found = rest.filter_map(|(account, row)| Some((account.clone(), row.values.get(key)?.clone())));
         Ok(found.take(limit as usize).collect())
@@ -560,10 +560,10 @@ impl Store for MemoryStore {
 
     /// Commits all held writes before this one.
     async fn write(&self, fence: Fence, account: &BareJid, changes: Vec<Change>) -> Result<(), StoreError> {
-        self.travel().await;
+        self.simulate_latency().await;
         while self.commit_next() {}
         let outcome = self.write_now("write", fence, account, changes);
-        self.travel().await;
+        self.simulate_latency().await;
         outcome
     }
 
@@ -579,14 +579,14 @@ impl Store for MemoryStore {
             drop(data);
             return done(Err(StoreError::Unavailable("made to be full".into())));
         }
-        if data.is_held || !data.held.is_empty() {
+        if data.is_holding_writes || !data.held.is_empty() {
             if data.bug == Some(Bug::Hasty) {
-                let told = Box::new(drop);
-                data.held.push_back(Held { fence, account: account.clone(), changes, done: told, outcome: None });
+                let ignore_outcome = Box::new(drop);
+                data.held.push_back(HeldWrite { fence, account: account.clone(), changes, done: ignore_outcome, outcome: None });
                 drop(data);
                 return done(Ok(()));
             }
-            data.held.push_back(Held { fence, account: account.clone(), changes, done, outcome: None });
+            data.held.push_back(HeldWrite { fence, account: account.clone(), changes, done, outcome: None });
             return;
         }
         drop(data);
@@ -594,21 +594,21 @@ impl Store for MemoryStore {
     }
 
     async fn ping(&self) -> Result<(), StoreError> {
-        self.open("ping").map(drop)
+        self.begin_call("ping").map(drop)
     }
 
     fn is_away(&self) -> bool {
-        self.lock().away
+        self.lock().is_unavailable
     }
 
     async fn next_generation(&self) -> Result<u64, StoreError> {
-        let mut data = self.open("next_generation")?;
+        let mut data = self.begin_call("next_generation")?;
         data.generation += 1;
         Ok(data.generation)
     }
 
-    async fn deployment_secret(&self, name: &str, fresh: [u8; 32]) -> Result<Secret, StoreError> {
-        let mut data = self.open("deployment_secret")?;
+    async fn deployment_secret(&self, name: &str, initial_value: [u8; 32]) -> Result<Secret, StoreError> {
+        let mut data = self.begin_call("deployment_secret")?;
         Ok(data.secrets.entry(name.to_owned()).or_insert_with(|| Secret::new(fresh)).clone())
     }
 }

@@ -10,7 +10,7 @@ use vesta_xmpp::{Envelope, ns};
 ///
 /// # Panics
 /// If the test's XML is invalid.
-pub(super) fn stanza(xml: &str) -> Envelope {
+pub(super) fn parse_stanza(xml: &str) -> Envelope {
     match Envelope::read_standalone(with_namespace(xml).as_bytes()) {
         Ok(stanza) => stanza,
         Err(error) => panic!("the transcript's stanza can't be read: {error}\n{xml}"),
@@ -24,13 +24,13 @@ pub(super) fn matches(stanza: &Envelope, expected: &str) -> bool {
     let mut actual = stanza.to_element().expect("what the engine sends can be read");
     if expected.attribute("to").is_none() {
         actual.set("to", "*");
-        return same(&actual, &expected.with("to", "*"));
+        return elements_match(&actual, &expected.with("to", "*"));
     }
-    same(&actual, &expected)
+    elements_match(&actual, &expected)
 }
 
 /// Formats a stanza for a failure message.
-pub(super) fn printed(stanza: &Envelope) -> String {
+pub(super) fn format_stanza(stanza: &Envelope) -> String {
     let mut out = Vec::new();
     stanza.write(&mut out, None);
     String::from_utf8_lossy(&out).into_owned()
@@ -42,28 +42,28 @@ fn with_namespace(xml: &str) -> String {
     format!("{} xmlns='{}'{}", &xml[..name_end], ns::CLIENT, &xml[name_end..])
 }
 
-fn same(actual: &Element, expected: &Element) -> bool {
+fn elements_match(actual: &Element, expected: &Element) -> bool {
     let attributes = |element: &Element| element.attributes().count();
     let attribute_matches = |(namespace, name, value): (&str, &str, &str)| {
         let found = actual.attribute_namespaced(namespace, name);
         found.is_some() && (value == "*" || found == Some(value))
     };
-    let (left, right) = (nodes(actual), nodes(expected));
+    let (left, right) = (significant_nodes(actual), significant_nodes(expected));
     actual.is(expected.namespace(), expected.name())
         && attributes(actual) == attributes(expected)
         && expected.attributes().all(attribute_matches)
         && left.len() == right.len()
         && left.iter().zip(right).all(|pair| match pair {
-            (Node::Element(actual), Node::Element(expected)) => same(actual, expected),
+            (Node::Element(actual), Node::Element(expected)) => elements_match(actual, expected),
             (Node::Text(actual), Node::Text(expected)) => actual == expected,
             _ => false,
         })
 }
 
-fn nodes(element: &Element) -> Vec<&Node> {
-    let counts = |node: &&Node| match node {
+fn significant_nodes(element: &Element) -> Vec<&Node> {
+    let is_significant = |node: &&Node| match node {
         Node::Element(child) => !child.is(ns::STANZA_ERRORS, "text"),
         Node::Text(text) => !text.trim().is_empty(),
     };
-    element.nodes().iter().filter(counts).collect()
+    element.nodes().iter().filter(is_significant).collect()
 }

@@ -12,14 +12,14 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, FullJid};
 
 use super::memory::MemoryStore;
-use super::transcript::{matches, printed, stanza};
-use super::world_ports::{Bound, Event, FENCE, State, WorldPorts};
+use super::transcript::{matches, format_stanza, parse_stanza};
+use super::world_ports::{BoundSession, Event, FENCE, State, WorldPorts};
 use crate::archive_ids::ArchiveIds;
 use crate::engine::{AdminCommand, AdminError, Settings, Undelivered};
-use crate::log::{LogEntry, LogId, Mark};
+use crate::message_store::{MessageEntry, StoredId, DedupHash};
 use crate::module::Module;
 use crate::ports::ClockPorts;
-use crate::recent::Recent;
+use crate::dedup::DedupTable;
 use crate::roster::{RosterItem, Subscription};
 use crate::store::{Change, Credentials, Store, StoreError};
 use crate::{Account, DomainKind, Engine, Host, Session, SessionKey};
@@ -53,7 +53,7 @@ impl World {
         let engine = Engine::new(settings, HOSTS.map(|domain| (host(domain), modules.clone())));
         let ports = WorldPorts {
             store: MemoryStore::default(),
-            recent: Recent::default(),
+            recent: DedupTable::default(),
             archive_ids: ArchiveIds::new([7; 16]).into(),
             state: Arc::new(Mutex::new(State { routes: engine.routes().clone(), ..State::default() })),
             engine,
@@ -75,8 +75,8 @@ impl World {
     /// Creates an account if it does not exist. It has no credentials: use [`World::administer`] to create one with a password.
     pub fn account(&self, jid: &str) -> BareJid {
         let jid = BareJid::parse(jid).expect("the test's JID");
-        let nothing = Credentials { verifiers: BTreeMap::new() };
-        if ready(self.ports.store.create_account(FENCE, &jid, &nothing, self.ports.now())) == Ok(true) {
+        let no_credentials = Credentials { verifiers: BTreeMap::new() };
+        if expect_ready(self.ports.store.create_account(FENCE, &jid, &no_credentials, self.ports.now())) == Ok(true) {
             self.ports.accounts().remove(&jid);
         }
         jid
@@ -87,15 +87,15 @@ impl World {
         let jid = FullJid::parse(jid).expect("the test's JID");
         self.account(jid.bare_str());
         let mut state = self.ports.state();
-        state.ids += 1;
-        let key = SessionKey { number: state.ids, epoch: 1 };
+        state.last_id += 1;
+        let key = SessionKey { number: state.last_id, epoch: 1 };
         let session = Session::new(key, jid, state.now);
-        state.bound.push(Bound {
+        state.bound.push(BoundSession {
             session: Arc::new(session),
             inbox: Default::default(),
-            logged: 0,
-            announced: 0,
-            heard: Default::default(),
+            last_stored_id: 0,
+            stored_id_at_leader_change: 0,
+            high_water_marks: Default::default(),
             closed: None,
         });
         Actor { world: self, key }
@@ -122,35 +122,35 @@ impl World {
     /// Writes an item directly to an account's stored roster, without notifications.
     pub fn put_roster_item(&self, account: &str, item: RosterItem) {
         let account = self.account(account);
-        let version = ready(self.ports.store.roster(&account)).expect("the store works").version + 1;
+        let version = expect_ready(self.ports.store.roster(&account)).expect("the store works").version + 1;
         let change = Change::RosterPut { version, item };
-        ready(self.ports.store.write(FENCE, &account, vec![change])).expect("the store works");
+        expect_ready(self.ports.store.write(FENCE, &account, vec![change])).expect("the store works");
         self.ports.accounts().remove(&account);
     }
 
     /// Copies an account's values from another world, as if the server had been restarted with other modules.
     pub fn copy_values(&self, from: &Self, account: &str) {
         let account = self.account(account);
-        let values = ready(from.ports.store.all_data(&account)).expect("the store works");
+        let values = expect_ready(from.ports.store.all_data(&account)).expect("the store works");
         let changes = values.into_iter().map(|(key, value)| Change::DataPut { key, value }).collect();
-        ready(self.ports.store.write(FENCE, &account, changes)).expect("the store works");
+        expect_ready(self.ports.store.write(FENCE, &account, changes)).expect("the store works");
     }
 
     /// Writes an archived offline message directly to the store, unchecked, as an import or an earlier release may have done.
     pub fn put_offline_message(&self, account: &str, xml: &str) {
-        let (account, stanza) = (self.account(account), stanza(xml));
-        let (mut alone, peer) = (Vec::new(), stanza.from.clone().expect("a sender"));
-        stanza.write_standalone(&mut alone);
-        let entry = LogEntry {
-            id: LogId(1),
+        let (account, stanza) = (self.account(account), parse_stanza(xml));
+        let (mut bytes, peer) = (Vec::new(), stanza.from.clone().expect("a sender"));
+        stanza.write_standalone(&mut bytes);
+        let entry = MessageEntry {
+            id: StoredId(1),
             peer,
             ingress: None,
             origin: None,
             archived: true,
             waiting: true,
-            stanza: alone.into(),
+            stanza: bytes.into(),
         };
-        ready(self.ports.store.write(FENCE, &account, vec![Change::Log(entry)])).expect("the store works");
+        expect_ready(self.ports.store.write(FENCE, &account, vec![Change::Log(entry)])).expect("the store works");
         self.ports.accounts().remove(&account);
     }
 
@@ -161,8 +161,8 @@ impl World {
 
     /// Injects a stanza from a remote domain.
     pub fn remote_sends(&self, xml: &str) {
-        self.ports.state().events.push_back(Event::Inbound(Arc::new(stanza(xml)), None));
-        self.settle();
+        self.ports.state().events.push_back(Event::Inbound(Arc::new(parse_stanza(xml)), None));
+        self.run_until_idle();
     }
 
     /// Takes the next stanza that was sent to a remote domain, if there is one.
@@ -189,11 +189,11 @@ impl World {
         let state = self.ports.state();
         for bound in &state.bound {
             if let Some(stanza) = bound.inbox.front() {
-                panic!("{} received, unexpectedly:\n  {}", bound.session.jid, printed(stanza));
+                panic!("{} received, unexpectedly:\n  {}", bound.session.jid, format_stanza(stanza));
             }
         }
         if let Some(stanza) = state.remote.front() {
-            panic!("sent elsewhere, unexpectedly:\n  {}", printed(stanza));
+            panic!("sent elsewhere, unexpectedly:\n  {}", format_stanza(stanza));
         }
     }
 
@@ -208,9 +208,9 @@ impl World {
     pub fn forget_caches(&self) {
         self.ports.accounts().clear();
         // Two rotations empty the deduplication window.
-        self.ports.recent.turn();
-        self.ports.recent.turn();
-        self.ports.state().bound.iter_mut().for_each(|bound| bound.announced = bound.logged);
+        self.ports.recent.rotate();
+        self.ports.recent.rotate();
+        self.ports.state().bound.iter_mut().for_each(|bound| bound.stored_id_at_leader_change = bound.last_stored_id);
     }
 
     /// Holds all store writes from now on, so that none becomes durable.
@@ -221,13 +221,13 @@ impl World {
     /// Makes the held writes durable in order, and processes the resulting events.
     pub fn release_store(&self) {
         self.store().release();
-        self.settle();
+        self.run_until_idle();
     }
 
     /// Makes the oldest held write durable, and processes the resulting events. Returns `false` if none is held.
     pub fn release_next(&self) -> bool {
-        let was_held = self.store().tell_next();
-        self.settle();
+        let was_held = self.store().complete_next();
+        self.run_until_idle();
         was_held
     }
 
@@ -237,14 +237,14 @@ impl World {
         let now = self.ports.now();
         let due: Vec<_> = self.ports.state().timers.extract_if(.., |(due, ..)| *due <= now).collect();
         for (_, account, id) in due {
-            self.with_account(&account, |engine, account, ports| ready(engine.timer(account, id, ports)));
-            self.settle();
+            self.with_account(&account, |engine, account, ports| expect_ready(engine.timer(account, id, ports)));
+            self.run_until_idle();
         }
     }
 
     /// From now on, offline messages are flushed to clients only when they have read everything else.
     pub fn set_slow(&self) {
-        self.ports.state().slow = true;
+        self.ports.state().has_slow_clients = true;
     }
 
     /// From now on new entries get opaque archive ids, as in a server. By default they are plain, so that tests can spell them out.
@@ -255,24 +255,24 @@ impl World {
     /// Removes an account from the store and does nothing else, like a router that dies right after that commit.
     pub fn interrupt_removal(&self, account: &str) {
         let account = BareJid::parse(account).expect("the test's JID");
-        assert_eq!(ready(self.store().begin_removal(FENCE, &account)), Ok(true));
+        assert_eq!(expect_ready(self.store().begin_removal(FENCE, &account)), Ok(true));
         self.forget_caches();
     }
 
     /// Whether the store records the account's removal as pending.
     pub fn is_removal_pending(&self, account: &str) -> bool {
-        ready(self.store().is_removal_pending(&BareJid::parse(account).expect("the test's JID")))
+        expect_ready(self.store().is_removal_pending(&BareJid::parse(account).expect("the test's JID")))
             .expect("the store works")
     }
 
     /// While `undecided` is set, the shard cannot commit changes to sessions.
     pub fn set_undecided(&self, undecided: bool) {
-        self.ports.state().undecided = undecided;
+        self.ports.state().cannot_commit = undecided;
     }
 
     /// Runs [`Engine::prune`] on `host`, and returns the number of messages removed.
     pub fn prune(&self, host: &str, limit: u32) -> u64 {
-        ready(self.ports.engine.prune(host, self.store(), self.ports.now(), limit)).expect("the store works")
+        expect_ready(self.ports.engine.prune(host, self.store(), self.ports.now(), limit)).expect("the store works")
     }
 
     /// Runs an administrator's command.
@@ -296,14 +296,14 @@ impl World {
     fn answer_administrator(&self, account: &str, command: AdminCommand) -> Result<Option<Element>, AdminError> {
         let account = BareJid::parse(account).expect("the test's JID");
         let outcome =
-            self.with_account(&account, |engine, account, ports| ready(engine.administer(account, command, ports)));
-        self.settle();
+            self.with_account(&account, |engine, account, ports| expect_ready(engine.administer(account, command, ports)));
+        self.run_until_idle();
         outcome
     }
 
     /// Runs one SASL step.
     pub fn authenticate(&self, question: Question) -> Answer {
-        ready(self.ports.engine.authenticate(question, &self.ports))
+        expect_ready(self.ports.engine.authenticate(question, &self.ports))
     }
 
     /// Runs a registration before authentication. `account` is the account that the request names.
@@ -311,9 +311,9 @@ impl World {
         let account = BareJid::parse(account).expect("the test's JID");
         let host = BareJid::parse(host).expect("the test's JID");
         let response = self.with_account(&account, |engine, account, ports| {
-            ready(engine.register(account, &host, &stanza(request), ports))
+            expect_ready(engine.register(account, &host, &parse_stanza(request), ports))
         });
-        self.settle();
+        self.run_until_idle();
         response
     }
 
@@ -335,13 +335,13 @@ impl World {
     }
 
     /// Processes events until none is left.
-    fn settle(&self) {
+    fn run_until_idle(&self) {
         for _ in 0..EVENTS_MAX {
             let Some(event) = self.ports.state().events.pop_front() else {
-                let Some(account) = self.ports.state().next_with_room() else { return };
+                let Some(account) = self.ports.state().next_flushable_account() else { return };
                 // The test world does not retry if the store is unavailable.
                 let _ =
-                    self.with_account(&account, |engine, account, ports| ready(engine.flush_offline(account, ports)));
+                    self.with_account(&account, |engine, account, ports| expect_ready(engine.flush_offline(account, ports)));
                 continue;
             };
             self.ports.state().ingress = None;
@@ -349,18 +349,18 @@ impl World {
                 Event::Inbound(stanza, ingress) => {
                     let to = self.ports.engine.recipient(&stanza).expect("a routed stanza has an address").to_bare();
                     self.ports.state().ingress = ingress;
-                    self.with_account(&to, |engine, account, ports| ready(engine.inbound(account, stanza, ports)));
+                    self.with_account(&to, |engine, account, ports| expect_ready(engine.inbound(account, stanza, ports)));
                 }
-                Event::Logged(account, logged, ingress, outcome) => {
+                Event::WriteCompleted(account, continuation, ingress, outcome) => {
                     self.ports.state().ingress = ingress;
                     self.with_account(&account, |engine, account, ports| {
-                        ready(engine.logged(account, logged, outcome, ports));
+                        expect_ready(engine.write_completed(account, continuation, outcome, ports));
                     });
                 }
                 Event::Ended(session) => {
                     let account = session.jid.to_bare();
                     self.with_account(&account, |engine, account, ports| {
-                        ready(engine.ended(account, &session, ports));
+                        expect_ready(engine.session_ended(account, &session, ports));
                     });
                 }
             }
@@ -371,14 +371,14 @@ impl World {
 
 impl Actor<'_> {
     /// Reports that the session was detached or resumed, or that its client changed its state.
-    pub fn becomes(&self, activity: Activity) {
+    pub fn set_activity(&self, activity: Activity) {
         let session = self.session().expect("a bound session");
         let state = if activity == Activity::Resumed { Activity::Active } else { activity };
         self.world.ports.state().activities.insert(self.key, state);
         self.world.with_account(&session.jid.to_bare(), |engine, account, ports| {
-            ready(engine.activity(account, session, activity, ports))
+            expect_ready(engine.activity(account, session, activity, ports))
         });
-        self.world.settle();
+        self.world.run_until_idle();
     }
 
     /// Sends a stanza, with `from` set to the session's full JID.
@@ -387,8 +387,8 @@ impl Actor<'_> {
     /// The session has ended.
     #[track_caller]
     pub fn sends(&self, xml: &str) {
-        self.world.ports.state().frames += 1;
-        self.sends_frame(stanza(xml));
+        self.world.ports.state().frames_sent += 1;
+        self.sends_frame(parse_stanza(xml));
     }
 
     /// Retransmits the last stanza, as if its frame had not been accepted.
@@ -397,7 +397,7 @@ impl Actor<'_> {
     /// If the session has ended.
     #[track_caller]
     pub fn sends_again(&self, xml: &str) {
-        let mut stanza = stanza(xml);
+        let mut stanza = parse_stanza(xml);
         stanza.flags.set(Flags::MAYBE_APPLIED);
         self.sends_frame(stanza);
     }
@@ -406,14 +406,14 @@ impl Actor<'_> {
     fn sends_frame(&self, stanza: Envelope) {
         let session = self.session().expect("the session is still there");
         let stanza = Arc::new(stanza.with_from(session.jid.clone()));
-        let frame = self.world.ports.state().frames;
-        self.world.ports.state().ingress = Some(Mark::ingress(1, 0, self.key.number, frame, 0));
+        let frame = self.world.ports.state().frames_sent;
+        self.world.ports.state().ingress = Some(DedupHash::ingress(1, 0, self.key.number, frame, 0));
         self.world.ports.state().is_client_frame = true;
         self.world.with_account(&session.jid.to_bare(), |engine, account, ports| {
-            ready(engine.outbound(account, &session, stanza, ports));
+            expect_ready(engine.outbound(account, &session, stanza, ports));
         });
         self.world.ports.state().is_client_frame = false;
-        self.world.settle();
+        self.world.run_until_idle();
     }
 
     /// Asserts that the actor's next received stanza matches `expected`.
@@ -433,14 +433,14 @@ impl Actor<'_> {
     #[track_caller]
     pub fn receives_in_any_order(&self, expected: &[&str]) {
         let name = self.name();
-        let mut open = expected.to_vec();
+        let mut remaining = expected.to_vec();
         for _ in expected {
             let Some(stanza) = self.with_bound(|bound| bound.inbox.pop_front()) else {
-                panic!("{name} received nothing, expected one of:\n  {}", open.join("\n  "));
+                panic!("{name} received nothing, expected one of:\n  {}", remaining.join("\n  "));
             };
-            match open.iter().position(|expected| matches(&stanza, expected)) {
-                Some(at) => drop(open.swap_remove(at)),
-                None => panic!("{name} received\n  {}\nexpected one of\n  {}", printed(&stanza), open.join("\n  ")),
+            match remaining.iter().position(|expected| matches(&stanza, expected)) {
+                Some(at) => drop(remaining.swap_remove(at)),
+                None => panic!("{name} received\n  {}\nexpected one of\n  {}", format_stanza(&stanza), remaining.join("\n  ")),
             }
         }
     }
@@ -452,45 +452,45 @@ impl Actor<'_> {
     #[track_caller]
     pub fn receives_nothing(&self) {
         if let Some(stanza) = self.with_bound(|bound| bound.inbox.pop_front()) {
-            panic!("{} received, unexpectedly:\n  {}", self.name(), printed(&stanza));
+            panic!("{} received, unexpectedly:\n  {}", self.name(), format_stanza(&stanza));
         }
     }
 
     /// Takes the actor's next received stanza without checking it.
     pub fn takes(&self) -> Option<Envelope> {
         let taken = self.with_bound(|bound| bound.inbox.pop_front());
-        self.world.settle();
+        self.world.run_until_idle();
         taken
     }
 
     /// Ends the actor's stream.
     pub fn disconnects(&self) {
         self.world.ports.state().end(self.key, None);
-        self.world.settle();
+        self.world.run_until_idle();
     }
 
     /// Ends the actor's stream, and treats its unchecked stanzas as undelivered.
-    pub fn is_lost(&self) {
+    pub fn loses_connection(&self) {
         let undelivered: Vec<_> = self.with_bound(|bound| bound.inbox.drain(..).map(Arc::new).collect());
         let jid = self.with_bound(|bound| bound.session.jid.clone());
         self.disconnects();
         self.world.with_account(&jid.to_bare(), |engine, account, ports| {
             for stanza in undelivered {
                 let is_only = stanza.to.as_ref().is_some_and(|to| *to == *jid);
-                ready(engine.undelivered(account, Undelivered { stanza, is_only }, ports));
+                expect_ready(engine.undelivered(account, Undelivered { stanza, is_only }, ports));
             }
         });
-        self.world.settle();
+        self.world.run_until_idle();
     }
 
     /// Runs [`Engine::send_again`]: a new leader resends stored messages that an earlier leader may not have delivered to this session.
     ///
     /// # Errors
     /// The store query failed.
-    pub fn is_repaid(&self, entries: &[LogId]) -> Result<(), StoreError> {
+    pub fn resend_stored(&self, entries: &[StoredId]) -> Result<(), StoreError> {
         let account = self.with_bound(|bound| bound.session.jid.to_bare());
         self.world.with_account(&account, |engine, account, ports| {
-            ready(engine.send_again(account, self.key, entries, ports))
+            expect_ready(engine.send_again(account, self.key, entries, ports))
         })
     }
 
@@ -509,22 +509,22 @@ impl Actor<'_> {
         self.with_bound(|bound| bound.session.jid.to_string())
     }
 
-    fn with_bound<T>(&self, look: impl FnOnce(&mut Bound) -> T) -> T {
+    fn with_bound<T>(&self, inspect: impl FnOnce(&mut BoundSession) -> T) -> T {
         let mut state = self.world.ports.state();
         let State { bound, ended, .. } = &mut *state;
         let bound = bound.iter_mut().chain(ended).find(|bound| bound.session.key == self.key);
-        look(bound.expect("the session was bound in this world"))
+        inspect(bound.expect("the session was bound in this world"))
     }
 }
 
 #[track_caller]
-fn assert_received(who: &str, received: Option<Envelope>, expected: &str) {
-    let Some(stanza) = received else { panic!("{who} received nothing, expected:\n  {expected}") };
-    assert!(matches(&stanza, expected), "{who} received\n  {}\nexpected\n  {expected}", printed(&stanza));
+fn assert_received(recipient: &str, received: Option<Envelope>, expected: &str) {
+    let Some(stanza) = received else { panic!("{recipient} received nothing, expected:\n  {expected}") };
+    assert!(matches(&stanza, expected), "{recipient} received\n  {}\nexpected\n  {expected}", format_stanza(&stanza));
 }
 
 /// Runs a future that must be ready immediately, as all futures in the test world are.
-fn ready<T>(future: impl Future<Output = T>) -> T {
+fn expect_ready<T>(future: impl Future<Output = T>) -> T {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(value) => value,
         Poll::Pending => panic!("a future in the test world is not ready immediately"),

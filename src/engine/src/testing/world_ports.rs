@@ -13,26 +13,26 @@ use super::memory::MemoryStore;
 use crate::archive_ids::ArchiveIds;
 use crate::engine::{AdminCommand, AdminError};
 use crate::hooks::Activity;
-use crate::log::{LogId, Mark};
-use crate::ports::{ClockPorts, OfflinePorts, RoutingPorts, SessionPorts, Sessions, StorePorts, Undecided};
-use crate::recent::{Recent, before_a_turn};
+use crate::message_store::{StoredId, DedupHash};
+use crate::ports::{ClockPorts, OfflinePorts, RoutingPorts, SessionPorts, Sessions, StorePorts, OutcomeUnknown};
+use crate::dedup::{DedupTable, window_start};
 use crate::service::RecordChange;
 use crate::store::{Change, Fence, Store, StoreError};
 use crate::{
-    Account, DeliveryClass, DomainKind, Engine, Logged, RouteTable, Session, SessionChange, SessionKey, Timestamp,
+    Account, DeliveryClass, DomainKind, Engine, WriteContinuation, RouteTable, Session, SessionChange, SessionKey, Timestamp,
 };
 
 /// The fence of the world's only leader.
 pub(super) const FENCE: Fence = Fence { shard: 0, generation: 1, term: 1 };
 
 /// A bound session, with the received stanzas that the test has not checked yet.
-pub(super) struct Bound {
+pub(super) struct BoundSession {
     /// The highest [`Envelope::logged`] that the session has received.
-    pub(super) logged: u64,
+    pub(super) last_stored_id: u64,
     /// The value of `last_stored_id` at the last leader change.
-    pub(super) announced: u64,
+    pub(super) stored_id_at_leader_change: u64,
     /// The per-room high-water marks.
-    pub(super) heard: BTreeMap<BareJid, u64>,
+    pub(super) high_water_marks: BTreeMap<BareJid, u64>,
     pub(super) session: Arc<Session>,
     pub(super) inbox: VecDeque<Envelope>,
     pub(super) closed: Option<StreamError>,
@@ -40,20 +40,20 @@ pub(super) struct Bound {
 
 /// A pending event.
 pub(super) enum Event {
-    Inbound(Arc<Envelope>, Option<Mark>),
+    Inbound(Arc<Envelope>, Option<DedupHash>),
     Ended(Arc<Session>),
-    Logged(BareJid, Logged, Option<Mark>, Result<(), StoreError>),
+    WriteCompleted(BareJid, WriteContinuation, Option<DedupHash>, Result<(), StoreError>),
 }
 
 #[derive(Default)]
 pub(super) struct State {
     pub(super) now: Timestamp,
-    pub(super) ids: u64,
+    pub(super) last_id: u64,
     pub(super) counts: BTreeMap<String, u64>,
     pub(super) activities: BTreeMap<SessionKey, Activity>,
     pub(super) timers: BTreeSet<(Timestamp, BareJid, u64)>,
-    pub(super) bound: Vec<Bound>,
-    pub(super) ended: Vec<Bound>,
+    pub(super) bound: Vec<BoundSession>,
+    pub(super) ended: Vec<BoundSession>,
     pub(super) events: VecDeque<Event>,
     /// Each entity's records, by name.
     pub(super) records: BTreeMap<BareJid, BTreeMap<String, Bytes>>,
@@ -61,17 +61,17 @@ pub(super) struct State {
     /// The stanzas sent to remote domains.
     pub(super) remote: VecDeque<Envelope>,
     /// Whether the shard is unable to commit.
-    pub(super) undecided: bool,
+    pub(super) cannot_commit: bool,
     /// The deduplication key of the current event's stanza.
-    pub(super) ingress: Option<Mark>,
+    pub(super) ingress: Option<DedupHash>,
     /// Whether the current event is a client's stanza. As on a router, only stanzas that such an event routes have an ingress id.
     pub(super) is_client_frame: bool,
     /// The number of stanzas that clients have sent. A retransmission does not increase it.
-    pub(super) frames: u64,
+    pub(super) frames_sent: u64,
     /// The number of key derivations.
     pub(super) derivations: u64,
     /// Whether clients must have read everything before they have capacity for offline messages.
-    pub(super) slow: bool,
+    pub(super) has_slow_clients: bool,
     /// Whether new entries get opaque archive ids.
     pub(super) opaque_ids: bool,
     /// The accounts whose offline flush waits for their sessions to have capacity.
@@ -80,11 +80,11 @@ pub(super) struct State {
 
 impl State {
     /// Removes and returns a flushing account whose sessions have capacity, or that has no session that accepts messages.
-    pub(super) fn next_with_room(&mut self) -> Option<BareJid> {
+    pub(super) fn next_flushable_account(&mut self) -> Option<BareJid> {
         let has_capacity = |account: &&BareJid| {
-            let is_its_taker =
-                |it: &&Bound| it.session.jid.bare_str() == account.as_str() && it.session.takes_messages();
-            self.bound.iter().filter(is_its_taker).all(|taker| taker.inbox.is_empty())
+            let is_recipient =
+                |it: &&BoundSession| it.session.jid.bare_str() == account.as_str() && it.session.accepts_messages();
+            self.bound.iter().filter(is_recipient).all(|recipient| recipient.inbox.is_empty())
         };
         let account = self.flushing.iter().find(has_capacity)?.clone();
         self.flushing.take(&account)
@@ -103,7 +103,7 @@ pub(super) struct WorldPorts {
     pub(super) engine: Engine,
     pub(super) accounts: Mutex<HashMap<BareJid, Account>>,
     pub(super) store: MemoryStore,
-    pub(super) recent: Recent,
+    pub(super) recent: DedupTable,
     pub(super) archive_ids: OnceLock<ArchiveIds>,
     pub(super) state: Arc<Mutex<State>>,
 }
@@ -134,8 +134,8 @@ impl ClockPorts for WorldPorts {
 
     fn random_id(&self) -> String {
         let mut state = self.state();
-        state.ids += 1;
-        format!("id-{}", state.ids)
+        state.last_id += 1;
+        format!("id-{}", state.last_id)
     }
 
     fn set_timer(&self, account: &BareJid, delay: Duration, id: u64) {
@@ -153,7 +153,7 @@ impl ClockPorts for WorldPorts {
 #[async_trait]
 impl SessionPorts for WorldPorts {
     fn sessions(&self, account: &BareJid) -> Sessions {
-        let of_account = |bound: &&Bound| bound.session.jid.bare_str() == account.as_str();
+        let of_account = |bound: &&BoundSession| bound.session.jid.bare_str() == account.as_str();
         self.state().bound.iter().filter(of_account).map(|bound| bound.session.clone()).collect()
     }
 
@@ -180,10 +180,10 @@ impl SessionPorts for WorldPorts {
         _: &BareJid,
         key: SessionKey,
         change: SessionChange,
-    ) -> Result<Option<Arc<Session>>, Undecided> {
+    ) -> Result<Option<Arc<Session>>, OutcomeUnknown> {
         let mut state = self.state();
-        if state.undecided {
-            return Err(Undecided);
+        if state.cannot_commit {
+            return Err(OutcomeUnknown);
         }
         let Some(bound) = state.bound.iter_mut().find(|it| it.session.key == key) else { return Ok(None) };
         Arc::make_mut(&mut bound.session).apply(change);
@@ -195,17 +195,17 @@ impl SessionPorts for WorldPorts {
         for target in targets {
             let Some(bound) = state.bound.iter_mut().find(|it| it.session.key == *target) else { continue };
             assert_eq!(bound.session.jid.bare_str(), account.as_str(), "delivered to another account's session");
-            let is_again = stanza.flags.has(Flags::MAYBE_DELIVERED);
+            let is_resent = stanza.flags.has(Flags::MAYBE_DELIVERED);
             if stanza.account_stored_id() == 0 && stanza.logged > 0 {
-                let heard = bound.heard.entry(stanza.from_bare().expect("a room's address")).or_default();
-                if is_again && stanza.logged <= *heard {
+                let high_water_mark = bound.high_water_marks.entry(stanza.from_bare().expect("a room's address")).or_default();
+                if is_resent && stanza.logged <= *high_water_mark {
                     continue;
                 }
-                *heard = stanza.logged.max(*heard);
-            } else if is_again && stanza.logged <= bound.announced {
+                *high_water_mark = stanza.logged.max(*high_water_mark);
+            } else if is_resent && stanza.logged <= bound.stored_id_at_leader_change {
                 continue;
             }
-            bound.logged = bound.logged.max(stanza.account_stored_id());
+            bound.last_stored_id = bound.last_stored_id.max(stanza.account_stored_id());
             let mut stanza = (*stanza).clone();
             stanza.to.get_or_insert_with(|| bound.session.jid.clone().into());
             bound.inbox.push_back(stanza);
@@ -224,10 +224,10 @@ impl SessionPorts for WorldPorts {
         self.state().records.get(entity).map(|it| it.clone().into_iter().collect()).unwrap_or_default()
     }
 
-    async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), Undecided> {
+    async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), OutcomeUnknown> {
         let mut state = self.state();
-        if state.undecided {
-            return Err(Undecided);
+        if state.cannot_commit {
+            return Err(OutcomeUnknown);
         }
         let records = state.records.entry(entity.clone()).or_default();
         for RecordChange { name, value } in changes {
@@ -270,32 +270,32 @@ impl RoutingPorts for WorldPorts {
         self.send(DeliveryClass::StateUpdate, &stanza, &to.iter().filter(is_reached).cloned().collect::<Vec<_>>());
     }
 
-    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, Undecided> {
-        if self.state().undecided {
-            return Err(Undecided);
+    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
+        if self.state().cannot_commit {
+            return Err(OutcomeUnknown);
         }
         let mut account = self.accounts().remove(entity).unwrap_or_else(|| Account::new(entity.clone()));
         let outcome = self.engine.administer(&mut account, AdminCommand::Ask { is_set: true, payload }, self).await;
         self.accounts().insert(entity.clone(), account);
         match outcome {
             Err(AdminError::Refused(error)) if error.condition == Condition::ItemNotFound => Ok(None),
-            outcome => outcome.map_err(|_| Undecided),
+            outcome => outcome.map_err(|_| OutcomeUnknown),
         }
     }
 
-    fn ingress(&self) -> Option<Mark> {
+    fn ingress(&self) -> Option<DedupHash> {
         self.state().ingress
     }
 
-    fn await_entry(&self, _account: &BareJid, _entry: LogId) {}
+    fn await_entry(&self, _account: &BareJid, _entry: StoredId) {}
 
-    fn await_unlogged(&self, _account: &BareJid, _postmark: DedupKey) {}
+    fn await_unlogged(&self, _account: &BareJid, _dedup_key: DedupKey) {}
 
     fn remembers_since(&self) -> Timestamp {
-        before_a_turn(self.now())
+        window_start(self.now())
     }
 
-    fn recent(&self) -> &Recent {
+    fn recent(&self) -> &DedupTable {
         &self.recent
     }
 }
@@ -306,12 +306,12 @@ impl OfflinePorts for WorldPorts {
         Vec::new()
     }
 
-    fn has_capacity(&self, takers: &[SessionKey]) -> bool {
+    fn has_capacity(&self, recipients: &[SessionKey]) -> bool {
         let state = self.state();
-        !state.slow || state.bound.iter().all(|it| !takers.contains(&it.session.key) || it.inbox.is_empty())
+        !state.has_slow_clients || state.bound.iter().all(|it| !recipients.contains(&it.session.key) || it.inbox.is_empty())
     }
 
-    async fn have_taken(&self, _takers: &[SessionKey], _handed: &[Vec<SessionKey>]) -> bool {
+    async fn have_taken(&self, _recipients: &[SessionKey], _recipients_by_message: &[Vec<SessionKey>]) -> bool {
         true
     }
 
@@ -326,10 +326,10 @@ impl StorePorts for WorldPorts {
         &self.store
     }
 
-    fn log(&self, account: &BareJid, changes: Vec<Change>, logged: Logged) {
+    fn log(&self, account: &BareJid, changes: Vec<Change>, continuation: WriteContinuation) {
         let (state, owner) = (self.state.clone(), account.clone());
         let ingress = self.ingress();
-        let done = move |outcome| lock(&state).events.push_back(Event::Logged(owner, logged, ingress, outcome));
+        let done = move |outcome| lock(&state).events.push_back(Event::WriteCompleted(owner, continuation, ingress, outcome));
         self.store.submit(FENCE, account, changes, Box::new(done));
     }
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use vesta_engine::Timestamp;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_engine::store::Change;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::payload::date_time::DateTime;
@@ -86,7 +86,7 @@ fn full(bare: &BareJid, resource: Option<&str>) -> Jid {
 }
 
 /// Imports a one-to-one message. Openfire has one row for it, which goes into both the sender's and the recipient's archive.
-fn personal(context: &mut Context<'_>, id: LogId, copies: [(&BareJid, Envelope); 2]) -> RowResult {
+fn personal(context: &mut Context<'_>, id: StoredId, copies: [(&BareJid, Envelope); 2]) -> RowResult {
     let mut is_imported = false;
     for (owner, message) in copies {
         if context.check_open(owner).is_ok() {
@@ -101,7 +101,7 @@ fn personal(context: &mut Context<'_>, id: LogId, copies: [(&BareJid, Envelope);
 fn room_message(
     context: &mut Context<'_>,
     room: &Room,
-    id: LogId,
+    id: StoredId,
     mut message: Envelope,
     nick: Option<&str>,
     sender: Option<&BareJid>,

@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use tokio::runtime::Handle;
-use vesta_engine::log::{LogQuery, LoggedMessage, View};
+use vesta_engine::message_store::{StoredQuery, StoredMessage, View};
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::service::UNTIL_EMPTY;
 use vesta_engine::store::AccountRecord;
@@ -216,7 +216,7 @@ impl Exporter<'_> {
 
     fn messages(&self, out: &mut dyn Write, owner: &BareJid, view: View, outer: &str) -> Result<()> {
         let mut query =
-            LogQuery { view, peer: None, after: None, before: None, ids: None, limit: PAGE, backwards: false };
+            StoredQuery { view, peer: None, after: None, before: None, ids: None, limit: PAGE, backwards: false };
         let mut page = self.runtime.block_on(self.store.log_page(owner, &query))?;
         if page.is_empty() {
             return Ok(());
@@ -247,16 +247,16 @@ impl Exporter<'_> {
     }
 
     /// A message as a result of XEP-0313.
-    pub(crate) fn archived(owner: &BareJid, message: &LoggedMessage) -> Result<Element> {
+    pub(crate) fn archived(owner: &BareJid, message: &StoredMessage) -> Result<Element> {
         let delay =
-            Element::new(ns::DELAY, "delay").with("stamp", DateTime::from_unix_ms(message.id.at().0).to_string());
+            Element::new(ns::DELAY, "delay").with("stamp", DateTime::from_unix_ms(message.id.arrival_time().0).to_string());
         let forwarded =
             Element::new(ns::FORWARD, "forwarded").with_child(delay).with_child(parse(owner, &message.stanza)?);
         Ok(Element::new(ns::ARCHIVE, "result").with("id", message.id.to_string()).with_child(forwarded))
     }
 }
 
-fn offline(owner: &BareJid, message: &LoggedMessage) -> Result<Element> {
+fn offline(owner: &BareJid, message: &StoredMessage) -> Result<Element> {
     let corrupt = |error| StoreError::Broken(format!("a stored message of {owner} is corrupt: {error}"));
     let mut stanza = Envelope::read_standalone(&message.stanza).map_err(corrupt)?;
     if message.archived {
@@ -264,7 +264,7 @@ fn offline(owner: &BareJid, message: &LoggedMessage) -> Result<Element> {
             &Element::new(ns::STANZA_ID, "stanza-id").with("by", owner.as_str()).with("id", message.id.to_string()),
         );
     }
-    message.id.stamp(&mut stanza, owner, None);
+    message.id.add_delay_stamp(&mut stanza, owner, None);
     parse(owner, &xml::serialize(&stanza))
 }
 

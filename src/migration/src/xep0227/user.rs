@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use vesta_engine::Timestamp;
-use vesta_engine::log::{LogEntry, LogId};
+use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{Change, Credentials, Verifier};
 use vesta_modules::stored::{self, WholeNode};
@@ -250,7 +250,7 @@ fn message(
     list: List,
     number: u64,
     now: Timestamp,
-) -> std::result::Result<LogEntry, Reason> {
+) -> std::result::Result<MessageEntry, Reason> {
     let (holder, stanza, old_id) = match list {
         List::Offline => {
             let is_own =
@@ -274,12 +274,12 @@ fn message(
     let new_id = importer.message_id(list, at, number)?;
     // Vesta's own ids are kept, which also joins an offline message with its copy in the archive.
     let own_id =
-        old_id.and_then(|id| u64::from_str_radix(id, 16).ok()).map(LogId).filter(|id| id.at() == at && at.0 > 0);
+        old_id.and_then(|id| u64::from_str_radix(id, 16).ok()).map(StoredId).filter(|id| id.arrival_time() == at && at.0 > 0);
     let mut stanza = xml::stanza(stanza)?;
     if list == List::Offline {
         stanza.to.get_or_insert_with(|| owner.clone().into());
     }
     let peer = stanza.from.clone().filter(|_| list == List::RoomLog);
     let entry = entry(owner, own_id.unwrap_or(new_id), stanza, peer, list)?;
-    Ok(LogEntry { archived: entry.archived || own_id.is_some(), ..entry })
+    Ok(MessageEntry { archived: entry.archived || own_id.is_some(), ..entry })
 }

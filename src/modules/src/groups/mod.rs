@@ -352,7 +352,7 @@ impl Service for Groups {
             }
             return Ok(Some(list));
         }
-        context.fence_off().await?;
+        context.wait_for_fence().await?;
         let request = Request::parse(&payload)?;
         match (&request, self.load(context, &context.account.jid).await?) {
             (Request::Create { name }, None) => self.create(context, name).await,

@@ -80,7 +80,7 @@ pub(super) async fn carry_out(
     let asker = Asker::of(stanza, &command).ok_or(Condition::BadRequest)?;
     let request = Envelope::iq(IqType::Set, &asker.to_id(), Some(&request.to_element()));
     let request = Envelope { from: Some(context.account.jid.clone().into()), ..request };
-    context.say(stanza, vec![Outgoing::to(room, request)]);
+    context.send_in_order(stanza, vec![Outgoing::to(room, request)]);
     Ok(None)
 }
 

@@ -5,7 +5,7 @@
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context};
-use vesta_engine::ports::Undecided;
+use vesta_engine::ports::OutcomeUnknown;
 use vesta_xmpp::{BareJid, Element, Envelope};
 
 use super::room::{is_ban, made_by, person_key};
@@ -26,7 +26,7 @@ pub(super) async fn revoke(context: &Context<'_>, domain: &str) -> Result<(), Ac
                 let mut page = context.store().data_by_account(domain, &key, after.as_ref(), PAGE).await?;
                 for (room, _) in page.iter().filter(|(_, value)| !is_ban(value)) {
                     if is_confirming {
-                        return Err(Undecided.into());
+                        return Err(OutcomeUnknown.into());
                     }
                     context.administer(room, Element::new(NAMESPACE, "forget").with("jid", account.as_str())).await?;
                 }

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use vesta_engine::admin_requests;
 use vesta_engine::extension::{Decision, EventKind};
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
-use vesta_engine::log::{LogQuery, View};
+use vesta_engine::message_store::{StoredQuery, View};
 use vesta_engine::service::{Outgoing, Service, is_service_itself};
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::muc::Affiliation;
@@ -259,10 +259,10 @@ impl Rooms {
             return Ok(None);
         }
         // Load the message store's state first, so that the reads below see every message that an earlier leader has stored.
-        context.load_log().await?;
+        context.load_message_store().await?;
         let (store, jid) = (context.store(), &context.account.jid);
         let data = store.all_data(jid).await?;
-        let newest = LogQuery { limit: HISTORY_MAX as u32, backwards: true, ..ARCHIVED };
+        let newest = StoredQuery { limit: HISTORY_MAX as u32, backwards: true, ..ARCHIVED };
         let newest = store.log_page(jid, &newest).await?;
         let surroundings = self.surroundings(context).await?;
         let room = Room::load(jid, &data, &context.records(), &newest, surroundings);
@@ -272,7 +272,7 @@ impl Rooms {
             return Ok(None);
         }
         if let Some(room) = &room {
-            context.say(asked, room.catch_up());
+            context.send_in_order(asked, room.catch_up());
         }
         Ok(room)
     }
@@ -287,8 +287,8 @@ const CORRECTIONS_WITHIN: u32 = 250;
 const ROOMS_AT_ONCE: u32 = 256;
 
 /// The base query for a room's archived messages.
-const ARCHIVED: LogQuery =
-    LogQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 1, backwards: false };
+const ARCHIVED: StoredQuery =
+    StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 1, backwards: false };
 
 /// The error for a room that does not exist. To a self-ping, `item-not-found` would mean "still joined" (XEP-0410 §3.2).
 fn no_room(stanza: &Envelope) -> StanzaError {
@@ -401,7 +401,7 @@ async fn say(context: &mut Context<'_>, mut room: Room, stanza: &Arc<Envelope>) 
         }
     } else {
         let message = Arc::new(said.message);
-        context.say(stanza, vec![Outgoing { stanza: message.clone(), to: said.to }]);
+        context.send_in_order(stanza, vec![Outgoing { stanza: message.clone(), to: said.to }]);
         Some(message).filter(|_| said.lasts)
     };
     if let Some(message) = message {
@@ -418,11 +418,11 @@ async fn say(context: &mut Context<'_>, mut room: Room, stanza: &Arc<Envelope>) 
 
 /// Replaces an archived message with its tombstone. Returns `false` if there is no such message, or this retraction may not retract it.
 pub(super) async fn bury(context: &Context<'_>, room: &mut Room, retraction: &Retraction) -> Result<bool, StanzaError> {
-    let query = LogQuery { ids: Some(vec![retraction.message]), ..ARCHIVED };
+    let query = StoredQuery { ids: Some(vec![retraction.message]), ..ARCHIVED };
     let found = context.store().log_page(&room.jid, &query).await?;
     let Some(original) = found.first() else { return Ok(false) };
     let Some(tombstone) = room.bury(retraction, original, context.now()) else { return Ok(false) };
-    let later = LogQuery { after: Some(original.id), limit: CORRECTIONS_WITHIN, ..ARCHIVED };
+    let later = StoredQuery { after: Some(original.id), limit: CORRECTIONS_WITHIN, ..ARCHIVED };
     let corrections = corrections(original, context.store().log_page(&room.jid, &later).await?);
     let tombstones = corrections.iter().filter_map(|it| room.bury(retraction, it, context.now())).chain([tombstone]);
     context.write(tombstones.map(|it| Change::LogReplace { id: it.id, stanza: it.stanza }).collect()).await?;
@@ -437,7 +437,7 @@ async fn prepare(context: &mut Context<'_>, asked: &Arc<Envelope>, effects: Effe
     if !effects.remember.is_empty() && context.change_records(effects.remember).await.is_err() {
         return Ok(false);
     }
-    context.say(asked, effects.send);
+    context.send_in_order(asked, effects.send);
     Ok(true)
 }
 
@@ -462,6 +462,6 @@ pub(super) fn answer(context: &mut Context<'_>, asked: &Arc<Envelope>, answer: O
     if let Some(mut answer) = answer
         && let Some(to) = answer.to.take()
     {
-        context.say(asked, vec![Outgoing::to(to, answer)]);
+        context.send_in_order(asked, vec![Outgoing::to(to, answer)]);
     }
 }

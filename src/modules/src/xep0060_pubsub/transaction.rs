@@ -217,7 +217,7 @@ impl<'p> Transaction<'p> {
             for node in self.state.nodes.values_mut().filter(|_| self.profile.is_personal) {
                 node.index.take_if(|index| index.len() > CACHED_ENTRIES_MAX);
             }
-            context.account.linger();
+            context.account.keep_cached();
             context.account.cache(self.state);
         }
     }
@@ -276,7 +276,7 @@ impl<'p> Transaction<'p> {
         }
         let qualifies = |jid: &Jid| match model {
             Model::Presence => rosters.iter().any(|roster| roster.sees_presence(jid)),
-            Model::Roster => rosters.iter().any(|roster| roster.is_in_any(jid, node.options.groups())),
+            Model::Roster => rosters.iter().any(|roster| roster.is_in_any_group(jid, node.options.groups())),
             Model::Authorize => node.is_subscribed(jid, now),
             Model::Open | Model::Whitelist => false,
         };
@@ -344,7 +344,7 @@ async fn load(context: &mut Context<'_>, profile: &Profile) -> Result<State, Sto
     let value = if profile.is_personal {
         context.data(NODES).await?
     } else {
-        context.fence_off().await?;
+        context.wait_for_fence().await?;
         context.store().data(&context.account.jid, NODES).await?
     };
     let Some(value) = value else { return Ok(State::default()) };

@@ -122,7 +122,7 @@ fn happens(steps: &[Step], ordered: Kind, is_slow: bool) -> TestCaseResult {
             (Step::Comes, Some(juliet)) => juliet.sends("<presence/>"),
             (Step::IsLost { after }, Some(actor)) => {
                 reads(actor, &mut talk, after)?;
-                actor.is_lost();
+                actor.loses_connection();
                 talk.seen_in_session.clear();
                 juliet = None;
             }

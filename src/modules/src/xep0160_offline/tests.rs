@@ -148,7 +148,7 @@ fn unacked_messages_are_stored_again_with_original_timestamps() {
     }
     world.advance(60_000);
     let juliet = logs_in(&world, "juliet@example.com/balcony", "<presence/>");
-    juliet.is_lost();
+    juliet.loses_connection();
     world.forget_received();
     world.advance(60_000);
     let juliet = logs_in(&world, "juliet@example.com/balcony", "<presence/>");
@@ -184,9 +184,9 @@ fn flush_marks_each_page_delivered_before_reading_the_next() {
     for number in 1..3 * FLUSH_PAGE_MAX {
         romeo.sends(&message("juliet@example.com", &format!("<body>{number}</body>")));
     }
-    world.store().take_asked();
+    world.store().take_calls();
     logs_in(&world, "juliet@example.com/balcony", "<presence/>");
-    let asked = world.store().take_asked().into_iter().filter(|call| ["log_page", "write"].contains(call));
+    let asked = world.store().take_calls().into_iter().filter(|call| ["log_page", "write"].contains(call));
     assert_eq!(asked.collect::<Vec<_>>(), ["log_page", "write"].repeat(3));
 }
 
@@ -194,7 +194,7 @@ fn flush_marks_each_page_delivered_before_reading_the_next() {
 fn sender_gets_wait_error_while_store_is_unavailable() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
-    world.store().set_away(true);
+    world.store().set_unavailable(true);
     romeo.sends(&message("juliet@example.com", "<body>Hello</body>"));
     romeo.receives(
         "<message type='error' from='juliet@example.com'><body>Hello</body><error type='wait'>\
@@ -369,11 +369,11 @@ fn unstored_message_is_delivered_while_offline_messages_are_unreadable() {
     romeo.sends(&message("juliet@example.com", "<body>1</body>"));
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends("<presence><priority>-1</priority></presence>");
-    world.store().set_away(true);
+    world.store().set_unavailable(true);
     juliet.sends("<presence/>");
     romeo.sends(&message("juliet@example.com", "<body>fleeting</body><no-store xmlns='urn:xmpp:hints'/>"));
     assert_eq!(bodies(&juliet), ["fleeting"]);
-    world.store().set_away(false);
+    world.store().set_unavailable(false);
     romeo.receives_nothing();
 }
 
@@ -387,9 +387,9 @@ fn offline_messages_are_flushed_when_the_store_recovers() {
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends("<presence><priority>-1</priority></presence>");
     world.set_slow();
-    world.store().set_away(true);
+    world.store().set_unavailable(true);
     juliet.sends("<presence/>");
-    world.store().set_away(false);
+    world.store().set_unavailable(false);
     assert_eq!(bodies(&juliet), ["1"]);
 }
 
@@ -403,11 +403,11 @@ fn new_leader_delivers_unstored_messages_while_store_is_unavailable() {
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends("<presence><priority>-1</priority></presence>");
     world.set_slow();
-    world.store().set_away(true);
-    world.store().take_asked();
+    world.store().set_unavailable(true);
+    world.store().take_calls();
     juliet.sends("<presence/>");
     romeo.sends(&message("juliet@example.com", "<body>Hi</body>"));
-    assert!(!world.store().take_asked().contains(&"log_state"));
+    assert!(!world.store().take_calls().contains(&"log_state"));
     assert_eq!(bodies(&juliet), ["Hi"]);
     romeo.receives_nothing();
 }
@@ -453,10 +453,10 @@ fn a_resource_without_presence_gets_what_is_addressed_to_it() {
         let early = numbers().map(|number| format!("early {number}"));
         assert_eq!(bodies(&bot), early.chain(["command".into()]).collect::<Vec<_>>());
 
-        world.store().take_asked();
+        world.store().take_calls();
         says("/bot", "another command");
         assert_eq!(bodies(&bot), ["another command"]);
-        assert!(!world.store().take_asked().contains(&"log_page"), "the offline messages are searched once");
+        assert!(!world.store().take_calls().contains(&"log_page"), "the offline messages are searched once");
 
         bot.sends("<presence/>");
         assert_eq!(bodies(&bot), numbers().chain(["last".into()]).collect::<Vec<_>>());
@@ -469,9 +469,9 @@ fn unacked_messages_of_a_removed_account_are_not_stored() {
         let (romeo, juliet) = (world.online("romeo@example.net/orchard"), world.online("juliet@example.com/balcony"));
         (0..10).for_each(|_| romeo.sends(&message("juliet@example.com/balcony", "<body>Hi</body>")));
         world.administer("juliet@example.com", vesta_engine::engine::AdminCommand::Remove).expect("removed");
-        world.store().take_asked();
-        juliet.is_lost();
-        assert!(!world.store().take_asked().contains(&"submit"));
+        world.store().take_calls();
+        juliet.loses_connection();
+        assert!(!world.store().take_calls().contains(&"submit"));
     }
 }
 

@@ -131,7 +131,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Sets the retention of a host's archives, including those of its rooms, to `days`. 0 keeps messages forever.
 pub(crate) fn keep_for(days: u32, hooks: &mut Hooks) {
     if days > 0 {
-        hooks.log_retention(u64::from(days) * DAY_MS);
+        hooks.archive_retention(u64::from(days) * DAY_MS);
     }
 }
 

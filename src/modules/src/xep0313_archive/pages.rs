@@ -9,7 +9,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
-use vesta_engine::log::{LogId, LogQuery, LoggedMessage, View};
+use vesta_engine::message_store::{StoredId, StoredQuery, StoredMessage, View};
 use vesta_engine::{Session, StoreError, Timestamp};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::payload::archive::{ArchiveResult, Bound, Fin, Metadata, Query};
@@ -71,12 +71,12 @@ impl IqHandler for Pages {
         query.unknown_fields.retain(|name| text.is_none() || name != FULL_TEXT_FIELD);
         let (results, end) = self.search(context, &query, text, Some).await?;
         // A session that is available for messages has already received the offline messages.
-        if !session.takes_messages()
+        if !session.accepts_messages()
             && text.is_none()
             && let Some(newest) = newest_read(context, session, &query, &end).await?
             && session.reads_archive < Some(newest)
         {
-            context.note_archive_read(session.key, newest).await?;
+            context.record_archive_read(session.key, newest).await?;
         }
         for result in results {
             context.deliver(session.key, result);
@@ -127,7 +127,7 @@ impl Pages {
         if let Some(text) = text {
             let is_one_page = asked.max != Some(0) && question.ids.is_none();
             let wider =
-                LogQuery { limit: if is_one_page { question.limit + 1 } else { IDS_MAX as u32 }, ..question.clone() };
+                StoredQuery { limit: if is_one_page { question.limit + 1 } else { IDS_MAX as u32 }, ..question.clone() };
             let mut found =
                 context.store().log_search(owner, text, &wider).await?.ok_or(Condition::FeatureNotImplemented)?;
             found.retain(|id| question.ids.as_ref().is_none_or(|named| named.contains(id)));
@@ -137,7 +137,7 @@ impl Pages {
             return Ok((Vec::new(), count(context, &question).await?));
         }
         let (messages, complete) = page(context, question).await?;
-        let end = |message: Option<&LoggedMessage>| message.map(|message| ids.format(owner, message.id));
+        let end = |message: Option<&StoredMessage>| message.map(|message| ids.format(owner, message.id));
         let page = rsm::Page { first: end(messages.first()), last: end(messages.last()), ..rsm::Page::default() };
         let shown = |message| Some(result(message, query, owner, ids, shown(read(context, message, ids)?)?));
         let mut results: Vec<_> = messages.iter().filter_map(shown).collect();
@@ -154,7 +154,7 @@ impl Pages {
         ids: ArchiveIds,
         query: &Query,
         asked: &rsm::Request,
-    ) -> Result<LogQuery, StanzaError> {
+    ) -> Result<StoredQuery, StanzaError> {
         let (mut after, mut before) = (None, None);
         match &asked.position {
             Position::First | Position::Last => {}
@@ -168,7 +168,7 @@ impl Pages {
         let named: Vec<_> = [&behind[..], &ahead, &query.ids.iter().map(Some).collect::<Vec<_>>()].concat();
         let id = |id: Option<&String>| ids.parse(&context.account.jid, id?);
         self.check_presence(context, named.into_iter().filter(Option::is_some).map(id)).await?;
-        Ok(LogQuery {
+        Ok(StoredQuery {
             view: View::Archived,
             peer: query.with.clone(),
             after: behind.into_iter().filter_map(id).chain(query.start.and_then(last_before)).max(),
@@ -183,9 +183,9 @@ impl Pages {
     async fn check_presence(
         &self,
         context: &Context<'_>,
-        named: impl Iterator<Item = Option<LogId>>,
+        named: impl Iterator<Item = Option<StoredId>>,
     ) -> Result<(), StanzaError> {
-        let ids: Option<BTreeSet<LogId>> = named.collect();
+        let ids: Option<BTreeSet<StoredId>> = named.collect();
         let Some(ids) = ids else { return Err(Condition::ItemNotFound.into()) };
         if ids.is_empty() {
             return Ok(());
@@ -195,7 +195,7 @@ impl Pages {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         let wanted = ids.len() as u64;
-        let query = LogQuery { ids: Some(ids.into_iter().collect()), limit: IDS_MAX as u32, ..everything() };
+        let query = StoredQuery { ids: Some(ids.into_iter().collect()), limit: IDS_MAX as u32, ..everything() };
         match context.store().log_count(&context.account.jid, &query).await? {
             found if found == wanted => Ok(()),
             _ => Err(Condition::ItemNotFound.into()),
@@ -210,7 +210,7 @@ async fn newest_read(
     session: &Session,
     query: &Query,
     end: &Fin,
-) -> Result<Option<LogId>, StoreError> {
+) -> Result<Option<StoredId>, StoreError> {
     let page = query.page.as_ref();
     let is_forwards = page.is_none_or(|page| matches!(page.position, Position::First | Position::After(_)));
     let is_narrowed = query.with.is_some() || !query.ids.is_empty() || query.end.is_some() || query.before_id.is_some();
@@ -220,7 +220,7 @@ async fn newest_read(
     }
     let start = query.start.and_then(last_before);
     // A client's clock may be ahead.
-    if start.is_some_and(|before| before >= LogId::first_of(context.now())) {
+    if start.is_some_and(|before| before >= StoredId::first_of(context.now())) {
         return Ok(None);
     }
     let after = match page.map(|page| &page.position) {
@@ -237,8 +237,8 @@ async fn newest_read(
     let asked_from = named.chain(start).max();
     // There may be offline messages that the client has seen neither on this page nor on earlier ones.
     if let Some(from) = asked_from.filter(|from| waiting > 0 && session.reads_archive < Some(*from)) {
-        let (after, before) = (session.reads_archive, Some(LogId(from.0 + 1)));
-        let between = LogQuery { view: View::Waiting, after, before, limit: 1, ..everything() };
+        let (after, before) = (session.reads_archive, Some(StoredId(from.0 + 1)));
+        let between = StoredQuery { view: View::Waiting, after, before, limit: 1, ..everything() };
         if !context.store().log_page(&context.account.jid, &between).await?.is_empty() {
             return Ok(None);
         }
@@ -261,7 +261,7 @@ pub(crate) async fn ends(context: &Context<'_>) -> Result<Element, StanzaError> 
 
 /// The oldest or the newest message.
 async fn end(context: &Context<'_>, newest: bool) -> Result<Option<Bound>, StanzaError> {
-    let query = LogQuery { limit: 1, backwards: newest, ..everything() };
+    let query = StoredQuery { limit: 1, backwards: newest, ..everything() };
     let found = context.store().log_page(&context.account.jid, &query).await?;
     let ids = context.load_archive_ids().await?;
     Ok(found
@@ -270,22 +270,22 @@ async fn end(context: &Context<'_>, newest: bool) -> Result<Option<Bound>, Stanz
 }
 
 /// XEP-0059 §2.6: returns only the number of matching messages.
-async fn count(context: &Context<'_>, question: &LogQuery) -> Result<Fin, StanzaError> {
+async fn count(context: &Context<'_>, question: &StoredQuery) -> Result<Fin, StanzaError> {
     let count = context.store().log_count(&context.account.jid, question).await?;
     let page = rsm::Page { count: Some(count.try_into().unwrap_or(u32::MAX)), ..rsm::Page::default() };
     Ok(Fin { complete: count == 0, unstable: false, page })
 }
 
 /// The messages of a page in chronological order, and whether it is the last page.
-async fn page(context: &Context<'_>, question: LogQuery) -> Result<(Vec<LoggedMessage>, bool), StanzaError> {
+async fn page(context: &Context<'_>, question: StoredQuery) -> Result<(Vec<StoredMessage>, bool), StanzaError> {
     let (limit, backwards) = (question.limit as usize, question.backwards);
-    let question = LogQuery { limit: question.limit + 1, ..question };
+    let question = StoredQuery { limit: question.limit + 1, ..question };
     let mut messages = context.store().log_page(&context.account.jid, &question).await?;
     if backwards {
         messages.reverse();
     }
     let mut bytes = 0;
-    let fits = |message: &&LoggedMessage| {
+    let fits = |message: &&StoredMessage| {
         bytes += message.stanza.len();
         bytes <= PAGE_BYTES_MAX
     };
@@ -300,9 +300,9 @@ async fn page(context: &Context<'_>, question: LogQuery) -> Result<(Vec<LoggedMe
     Ok((messages, complete))
 }
 
-fn read(context: &Context<'_>, message: &LoggedMessage, ids: ArchiveIds) -> Option<Envelope> {
+fn read(context: &Context<'_>, message: &StoredMessage, ids: ArchiveIds) -> Option<Envelope> {
     let owner = &context.account.jid;
-    let stanza = message.read_within(owner, ids, context.limits());
+    let stanza = message.read_size_limited(owner, ids, context.limits());
     if stanza.is_none() {
         tracing::error!(account = %owner, id = %message.id, "skipping a corrupt archived message; check the database");
     }
@@ -310,7 +310,7 @@ fn read(context: &Context<'_>, message: &LoggedMessage, ids: ArchiveIds) -> Opti
 }
 
 /// Wraps an archived message in a result message for the client.
-fn result(message: &LoggedMessage, query: &Query, owner: &BareJid, ids: ArchiveIds, stanza: Envelope) -> Envelope {
+fn result(message: &StoredMessage, query: &Query, owner: &BareJid, ids: ArchiveIds, stanza: Envelope) -> Envelope {
     let delay = Some(Delay { from: None, stamp: stamp(message), reason: None });
     let forwarded = Forwarded { delay, stanza };
     let mut content = Vec::with_capacity(message.stanza.len() + 512);
@@ -323,23 +323,23 @@ fn result(message: &LoggedMessage, query: &Query, owner: &BareJid, ids: ArchiveI
     result
 }
 
-fn stamp(message: &LoggedMessage) -> DateTime {
-    DateTime::from_unix_ms(message.id.at().0)
+fn stamp(message: &StoredMessage) -> DateTime {
+    DateTime::from_unix_ms(message.id.arrival_time().0)
 }
 
-fn everything() -> LogQuery {
-    LogQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 0, backwards: false }
+fn everything() -> StoredQuery {
+    StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 0, backwards: false }
 }
 
 /// The greatest id whose time is before `instant`, or `None` if there can be no such id.
-fn last_before(instant: DateTime) -> Option<LogId> {
-    let first = LogId::first_of(timestamp(instant)?);
-    first.0.checked_sub(1).map(LogId)
+fn last_before(instant: DateTime) -> Option<StoredId> {
+    let first = StoredId::first_of(timestamp(instant)?);
+    first.0.checked_sub(1).map(StoredId)
 }
 
 /// The least id whose time is after `instant`. No id is older than 1970.
-fn first_behind(instant: DateTime) -> Option<LogId> {
-    Some(timestamp(DateTime(instant.0.saturating_add(1))).map_or(LogId(0), LogId::first_of))
+fn first_behind(instant: DateTime) -> Option<StoredId> {
+    Some(timestamp(DateTime(instant.0.saturating_add(1))).map_or(StoredId(0), StoredId::first_of))
 }
 
 /// Converts `instant`. Returns `None` if it is before 1970.

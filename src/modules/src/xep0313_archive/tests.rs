@@ -127,9 +127,9 @@ fn delivered_message_carries_the_recipients_archive_id() {
 fn message_between_online_users_costs_only_two_store_writes() {
     let world = world(Config::default());
     let (romeo, _juliet) = five_messages(&world);
-    world.store().take_asked();
+    world.store().take_calls();
     says(&romeo, "juliet@example.com", "Hi");
-    assert_eq!(world.store().take_asked(), ["submit", "submit"]);
+    assert_eq!(world.store().take_calls(), ["submit", "submit"]);
 }
 
 /// §4.3: paging works forwards and backwards, with full and partial pages, each in chronological order.
@@ -304,7 +304,7 @@ fn message_is_archived_once_per_account() {
     says(&romeo, "juliet@example.com", "Hi");
     says(&romeo, "romeo@example.net", "Do not forget the ladder");
     world.forget_received();
-    let count = |account: &str| world.store().log(&BareJid::parse(account).expect("a JID")).len();
+    let count = |account: &str| world.store().stored_messages(&BareJid::parse(account).expect("a JID")).len();
     assert_eq!((count("romeo@example.net"), count("juliet@example.com")), (2, 1));
 }
 
@@ -351,10 +351,10 @@ fn archiving_preferences_are_stored_and_size_limited() {
     };
     let archived = |from: &Actor<'_>| {
         let account = BareJid::parse("juliet@example.com").expect("a JID");
-        let before = world.store().log(&account).len();
+        let before = world.store().stored_messages(&account).len();
         says(from, "juliet@example.com", "Hi");
         juliet.takes().expect("it is delivered in any case");
-        world.store().log(&account).len() - before == 1
+        world.store().stored_messages(&account).len() - before == 1
     };
     get(&prefs("always", "", ""));
     assert!(archived(&romeo));
@@ -389,7 +389,7 @@ fn archiving_preferences_are_stored_and_size_limited() {
 fn store_outage_bounces_archivable_messages_but_not_other_stanzas() {
     let world = world(Config::default());
     let (romeo, juliet) = five_messages(&world);
-    world.store().set_away(true);
+    world.store().set_unavailable(true);
     says(&romeo, "juliet@example.com", "Hi");
     let error = |from: &str| {
         format!(
@@ -419,7 +419,7 @@ fn offline_messages_are_archived_once_and_flushed_only_to_non_mam_clients() {
         "<message type='chat' to='juliet@example.com'><body>not archived</body>\
          <no-permanent-store xmlns='urn:xmpp:hints'/></message>",
     );
-    assert_eq!(world.store().log(&account).len(), 2, "one entry each");
+    assert_eq!(world.store().stored_messages(&account).len(), 2, "one entry each");
 
     let reader = world.connect("juliet@example.com/reader");
     // A query for another correspondent does not count as reading the archive.
@@ -441,7 +441,7 @@ fn offline_messages_are_archived_once_and_flushed_only_to_non_mam_clients() {
          </message>"
     ));
     reader.receives_nothing();
-    assert_eq!(world.store().log(&account).len(), 1, "the unarchived message is deleted after delivery");
+    assert_eq!(world.store().stored_messages(&account).len(), 1, "the unarchived message is deleted after delivery");
     reader.disconnects();
     world.forget_received();
 
@@ -467,7 +467,7 @@ fn unacked_archived_message_returns_to_offline_queue_as_the_same_entry() {
     let juliet = world.online(JULIET);
     world.advance(1_000);
     says(&romeo, "juliet@example.com", "1");
-    juliet.is_lost();
+    juliet.loses_connection();
     world.forget_received();
     let juliet = world.connect(JULIET);
     juliet.sends("<presence/>");
@@ -496,14 +496,14 @@ fn unacked_message_reaches_a_session_started_before_it_was_requeued() {
         stanza_id("juliet@example.com", &id(1_000))
     ));
     let account = world.account("juliet@example.com");
-    let waiting = || world.store().log(&account).iter().map(|entry| entry.waiting).collect::<Vec<_>>();
+    let waiting = || world.store().stored_messages(&account).iter().map(|entry| entry.waiting).collect::<Vec<_>>();
     assert_eq!(waiting(), [false, true]);
 
     // The second message is offline, and the first is about to become so.
     let lost = world.online("juliet@example.com/chamber");
     says(&romeo, "juliet@example.com/chamber", "3");
     world.hold_store();
-    lost.is_lost();
+    lost.loses_connection();
     let next = world.connect("juliet@example.com/attic");
     next.sends("<presence/>");
     next.receives("<presence from='juliet@example.com/attic'/>");
@@ -528,7 +528,7 @@ fn unacked_message_is_not_redelivered_to_a_session_that_read_the_archive() {
     asks(&laptop, "");
     laptop.sends("<presence/>");
     while laptop.takes().is_some() {}
-    phone.is_lost();
+    phone.loses_connection();
     laptop.receives("<presence type='unavailable' from='juliet@example.com/phone'/>");
     laptop.receives_nothing();
 }
@@ -544,7 +544,7 @@ fn unacked_message_is_flushed_before_newer_offline_messages() {
     world.advance(1_000);
     says(&romeo, "juliet@example.com", "2");
     world.hold_store();
-    juliet.is_lost();
+    juliet.loses_connection();
     let next = world.connect("juliet@example.com/attic");
     next.sends("<presence/>");
     next.receives("<presence from='juliet@example.com/attic'/>");
@@ -613,7 +613,7 @@ fn undelivered_query_results_are_not_stored() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
     asks(&juliet, "");
-    juliet.is_lost();
+    juliet.loses_connection();
     let juliet = world.online(JULIET);
     page(&juliet, "", true, &[1, 2, 3, 4, 5]);
 }
@@ -625,7 +625,7 @@ fn undelivered_query_results_are_not_rerouted() {
     let (_, juliet) = five_messages(&world);
     let laptop = world.online("juliet@example.com/laptop");
     asks(&juliet, "");
-    juliet.is_lost();
+    juliet.loses_connection();
     laptop.receives(&format!("<presence type='unavailable' from='{JULIET}'/>"));
     laptop.receives_nothing();
 }
@@ -638,7 +638,7 @@ fn a_message_that_is_sent_again_is_stored_and_delivered_once() {
     let message = "<message type='chat' to='juliet@example.com'><body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>";
     let counts = || {
         ["romeo@example.net", "juliet@example.com"]
-            .map(|account| world.store().log(&BareJid::parse(account).expect("a JID")).len())
+            .map(|account| world.store().stored_messages(&BareJid::parse(account).expect("a JID")).len())
     };
     romeo.sends(message);
     juliet.takes().expect("the message");

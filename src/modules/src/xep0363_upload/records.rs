@@ -90,7 +90,7 @@ impl Record {
 
 /// Returns the entity's unexpired records, and deletes the expired ones.
 pub(super) async fn live(context: &Context<'_>) -> Result<Vec<Record>, StoreError> {
-    context.fence_off().await?;
+    context.wait_for_fence().await?;
     let (mut live, mut expired) = (Vec::new(), Vec::new());
     for (key, value) in context.store().data_with_prefix(&context.account.jid, PREFIX).await? {
         match Record::parse(&value)? {
@@ -106,7 +106,7 @@ pub(super) async fn live(context: &Context<'_>) -> Result<Vec<Record>, StoreErro
 
 /// Answers a connection manager's request about one file.
 pub(super) async fn answer(context: &Context<'_>, config: &Config, request: &Element) -> IqAnswer {
-    context.fence_off().await?;
+    context.wait_for_fence().await?;
     let key = format!("{PREFIX}{}", request.attribute("id").ok_or(Condition::BadRequest)?);
     let record = context.store().data(&context.account.jid, &key).await?.map(|it| Record::parse(&it)).transpose()?;
     let now = now(context);

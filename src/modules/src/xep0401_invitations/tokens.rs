@@ -195,7 +195,7 @@ impl Request for DeleteEnded {
 #[async_trait]
 impl Respond<DeleteEnded> for Invitations {
     async fn respond(&self, context: &mut Context<'_>, _: DeleteEnded) -> vesta_management::Result<()> {
-        context.fence_off().await?;
+        context.wait_for_fence().await?;
         let (_, ended) = partition(context).await?;
         if !ended.is_empty() {
             context.write(ended.iter().map(remove).collect()).await?;
@@ -218,7 +218,7 @@ impl Service for Invitations {
             NAMESPACE => {}
             _ => return Err(Condition::BadRequest.into()),
         }
-        context.fence_off().await?;
+        context.wait_for_fence().await?;
         match request.name() {
             "create" => self.create(context, &request).await,
             "list" => {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use vesta_engine::StoreError;
-use vesta_engine::log::{LogEntry, LogId, LogQuery, LoggedMessage, Mark, View};
+use vesta_engine::message_store::{MessageEntry, StoredId, StoredQuery, StoredMessage, DedupHash, View};
 use vesta_engine::store::{Change, Credentials};
 use vesta_wire::peers::QueuedStanza;
 use vesta_xmpp::hash::digest128;
@@ -39,9 +39,9 @@ pub(super) struct Journal {
     owner: BareJid,
     is_loaded: bool,
     is_created: bool,
-    last: LogId,
+    last: StoredId,
     /// The entries after this id have not been read into the in-memory window. `None` if all entries have been read.
-    unread_after: Option<LogId>,
+    unread_after: Option<StoredId>,
     /// The store's own queue bounds this channel.
     completions: mpsc::UnboundedSender<Box<Written>>,
     pub(super) writing: usize,
@@ -61,7 +61,7 @@ pub(super) async fn queues(leader: &dyn Leadership) -> Result<Vec<BareJid>, Stor
     }
 }
 
-fn parse(entry: &LoggedMessage) -> Option<(u128, Envelope)> {
+fn parse(entry: &StoredMessage) -> Option<(u128, Envelope)> {
     let (id, stanza) = entry.stanza.split_at_checked(32)?;
     Some((u128::from_str_radix(str::from_utf8(id).ok()?, 16).ok()?, Envelope::read_standalone(stanza).ok()?))
 }
@@ -100,12 +100,12 @@ impl Journal {
     /// Whether a message with this id was stored recently.
     pub(super) fn contains(&self, id: u128) -> bool {
         let recent = &self.leader.peers().recent;
-        recent.newest(recent.name((&self.queue, id))) == Some(1)
+        recent.newest(recent.hash_key((&self.queue, id))) == Some(1)
     }
 
     pub(super) fn remember(&self, id: u128, is_stored: bool) {
         let recent = &self.leader.peers().recent;
-        recent.note(recent.name((&self.queue, id)), is_stored.into());
+        recent.record_latest(recent.hash_key((&self.queue, id)), is_stored.into());
     }
 
     async fn load(&mut self) -> Result<(), StoreError> {
@@ -117,7 +117,7 @@ impl Journal {
                 self.usage = self.read_usage().await?;
             }
             (self.is_loaded, self.last, self.messages) = (true, state.last, state.waiting);
-            self.unread_after = (state.waiting > 0).then_some(LogId(0));
+            self.unread_after = (state.waiting > 0).then_some(StoredId(0));
         }
         Ok(())
     }
@@ -125,7 +125,7 @@ impl Journal {
     /// Computes the usage of the messages that an earlier leader stored. Stops reading at the queue's byte limit.
     async fn read_usage(&self) -> Result<Usage, StoreError> {
         let (limit, mut usage, mut after) =
-            (self.leader.peers().router.engine().limits().queue_bytes, Usage::default(), LogId(0));
+            (self.leader.peers().router.engine().limits().queue_bytes, Usage::default(), StoredId(0));
         while usage.total.bytes < limit {
             let page = self.page(after).await?;
             let Some(last) = page.last() else { break };
@@ -135,9 +135,9 @@ impl Journal {
         Ok(usage)
     }
 
-    async fn page(&self, after: LogId) -> Result<Vec<LoggedMessage>, StoreError> {
+    async fn page(&self, after: StoredId) -> Result<Vec<StoredMessage>, StoreError> {
         let (view, after) = (View::Waiting, Some(after));
-        let query = LogQuery { view, peer: None, after, before: None, ids: None, limit: PAGE, backwards: false };
+        let query = StoredQuery { view, peer: None, after, before: None, ids: None, limit: PAGE, backwards: false };
         self.leader.peers().router.store.log_page(&self.owner, &query).await
     }
 
@@ -164,13 +164,13 @@ impl Journal {
         let (mut changes, mut position) = (Vec::new(), None);
         if !self.contains(id) {
             let (before, now) = (self.last, clock::now());
-            (self.last, self.messages) = (LogId::next(before, now), self.messages + 1);
+            (self.last, self.messages) = (StoredId::next(before, now), self.messages + 1);
             self.remember(id, true);
             self.usage.add(&arrived.stanza);
             let mut content = format!("{id:032x}").into_bytes();
             arrived.stanza.write_standalone(&mut content);
-            let (peer, ingress, stanza) = (self.queue.clone().into(), Some(Mark(id)), content.into());
-            changes.push(Change::Log(LogEntry {
+            let (peer, ingress, stanza) = (self.queue.clone().into(), Some(DedupHash(id)), content.into());
+            changes.push(Change::Log(MessageEntry {
                 id: self.last,
                 peer,
                 ingress,
@@ -210,7 +210,7 @@ impl Journal {
                 continue;
             };
             let queued = QueuedStanza { id: Some(id), position: entry.id.0, stanza: Arc::new(stanza) };
-            window.push(Item { queued, since: entry.id.at(), state: State::Ready });
+            window.push(Item { queued, since: entry.id.arrival_time(), state: State::Ready });
         }
         if self.unread_after == Some(self.last) || (page.len() < PAGE as usize && self.writing == 0) {
             self.unread_after = None;
@@ -219,7 +219,7 @@ impl Journal {
     }
 
     /// Deletes `count` messages. If that fails, the next leader sends them again.
-    pub(super) fn settle(&mut self, ranges: Vec<(LogId, LogId)>, count: usize) {
+    pub(super) fn settle(&mut self, ranges: Vec<(StoredId, StoredId)>, count: usize) {
         if ranges.is_empty() {
             return;
         }

@@ -25,8 +25,8 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use vesta_common::pool::{Budget, Permit, Pool};
-use vesta_engine::log::Mark;
-use vesta_engine::recent::Recent;
+use vesta_engine::message_store::DedupHash;
+use vesta_engine::dedup::DedupTable;
 use vesta_engine::{Fence, StoreError, Timestamp};
 use vesta_wire::ShardId;
 use vesta_wire::attach::{RequestId, ToManager};
@@ -98,7 +98,7 @@ pub trait Leadership: Send + Sync {
     /// Since when the leader has had a quorum.
     fn has_quorum_since(&self) -> Instant;
     /// The deduplication key of an ingress id.
-    fn mark_of(&self, ingress: IngressId) -> Mark;
+    fn mark_of(&self, ingress: IngressId) -> DedupHash;
     /// Waits until no write of an earlier leader can still arrive.
     fn await_earlier_writes<'a>(&'a self, owner: &'a BareJid) -> BoxFuture<'a, Result<(), StoreError>>;
     /// Retries a stanza after a delay.
@@ -114,14 +114,14 @@ pub struct Peers {
     /// Cancelled when the leadership ends.
     over: CancellationToken,
     /// The shard's deduplication window.
-    recent: Arc<Recent>,
+    recent: Arc<DedupTable>,
     queues: Mutex<BTreeMap<BareJid, Handle>>,
     by_sender: Pool<String>,
     by_domain: Pool<String>,
 }
 
 impl Peers {
-    pub fn new(router: Arc<RouterCore>, fence: Fence, over: CancellationToken, recent: Arc<Recent>) -> Self {
+    pub fn new(router: Arc<RouterCore>, fence: Fence, over: CancellationToken, recent: Arc<DedupTable>) -> Self {
         Self {
             router,
             fence,

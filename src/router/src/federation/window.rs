@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use vesta_engine::Timestamp;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_wire::peers::QueuedStanza;
 use vesta_xmpp::Envelope;
 
@@ -36,7 +36,7 @@ pub(super) struct Item {
 #[derive(Default)]
 pub(super) struct Removed {
     pub(super) stanzas: Vec<QueuedStanza>,
-    pub(super) ranges: Vec<(LogId, LogId)>,
+    pub(super) ranges: Vec<(StoredId, StoredId)>,
 }
 
 #[derive(Default)]
@@ -107,7 +107,7 @@ impl Window {
     pub(super) fn remove(&mut self, mut is_removed: impl FnMut(&Item) -> bool) -> Removed {
         let (mut removed, mut is_in_range) = (Removed::default(), false);
         self.items.retain(|item| {
-            let (goes, position) = (is_removed(item), LogId(item.queued.position));
+            let (goes, position) = (is_removed(item), StoredId(item.queued.position));
             if position.0 > 0 {
                 match removed.ranges.last_mut() {
                     Some((_, end)) if goes && is_in_range => *end = position,
@@ -165,6 +165,6 @@ mod tests {
     fn settled_ranges_leave_out_messages_that_still_wait() {
         let mut window = window(&[1, 0, 2, 3, 4].map(|position| (position, State::Ready)));
         let removed = window.remove(|item| ![0, 3].contains(&item.queued.position));
-        assert_eq!(removed.ranges, [(LogId(1), LogId(2)), (LogId(4), LogId(4))]);
+        assert_eq!(removed.ranges, [(StoredId(1), StoredId(2)), (StoredId(4), StoredId(4))]);
     }
 }

@@ -287,7 +287,7 @@ async fn messages_of_a_detached_session_are_shared_while_the_store_is_unavailabl
     // The roster is read with the first presence.
     it.manager.says(it.desktop, "<presence><priority>-1</priority></presence>");
     it.manager.all_accepted(it.desktop).await;
-    it.world.store.set_away(true);
+    it.world.store.set_unavailable(true);
     it.manager.says(it.desktop, "<presence/>");
     // The message must arrive before the phone's resumption timeout expires.
     it.manager.take_frames_for(Duration::from_secs(60)).await;

@@ -275,10 +275,10 @@ async fn slow_device_does_not_block_the_offline_flush_to_another() {
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_when_the_store_recovers() {
     let mut it = Phone::aside().await;
-    it.world.store.set_away(true);
+    it.world.store.set_unavailable(true);
     it.manager.says(it.session, "<presence/>");
     it.manager.take_frames_for(Duration::from_secs(2)).await;
-    it.world.store.set_away(false);
+    it.world.store.set_unavailable(false);
     it.receives_all().await;
 }
 
@@ -289,16 +289,16 @@ async fn in_flight_offline_messages_are_not_reread_from_the_store() {
     it.manager.set_deaf(true);
     it.manager.says(it.session, "<presence/>");
     it.manager.take_frames_for(Duration::from_secs(1)).await;
-    assert!(it.world.store.take_asked().contains(&"log_page"));
+    assert!(it.world.store.take_calls().contains(&"log_page"));
     it.manager.take_frames_for(Duration::from_secs(2)).await;
-    assert!(!it.world.store.take_asked().contains(&"log_page"));
+    assert!(!it.world.store.take_calls().contains(&"log_page"));
 }
 
 /// P7: the cost of a message to an offline account does not grow with the number of earlier ones.
 #[tokio::test(start_paused = true)]
 async fn store_state_of_an_offline_account_is_read_once() {
     let it = Backlog::gather().await;
-    let asked = it.world.store.take_asked();
+    let asked = it.world.store.take_calls();
     // Once for the recipient and once for the sender.
     assert!(asked.iter().filter(|call| **call == "log_state").count() <= 2, "{asked:?}");
 }

@@ -16,7 +16,7 @@ fn ids(count: usize) -> Vec<String> {
 }
 
 fn entries(world: &World, account: &BareJid) -> usize {
-    world.store.log(account).len()
+    world.store.stored_messages(account).len()
 }
 
 /// P1: the frame waits for the sender's and the recipient's entries. Unstored stanzas of other sessions are delivered meanwhile, while
@@ -50,7 +50,7 @@ async fn message_that_cannot_be_stored_bounces() {
     let Cast { world, mut manager, sending, recipient, receiving, .. } = Cast::together(NAMES[0], NAMES[1]).await;
     manager.says(sending, &chat(&recipient, "log-0"));
     assert_eq!(manager.next_ids(receiving, 1).await, ["log-0"]);
-    world.store.set_away(true);
+    world.store.set_unavailable(true);
     manager.says(sending, &chat(&recipient, "log-1"));
     for _entry_of_each_side in 0..2 {
         let answer = manager.next(sending).await;

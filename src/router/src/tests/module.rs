@@ -48,7 +48,7 @@ impl Module for TestModule {
         hooks.inbound_message(Order::Records, self.clone());
         hooks.message_delivered(Order::Copies, self.clone());
         hooks.registration(self.clone());
-        hooks.log_retention(LOG_KEPT_MS);
+        hooks.archive_retention(LOG_KEPT_MS);
         hooks.iq_get(BUG, "query", Scope::OwnAccount, self);
     }
 }

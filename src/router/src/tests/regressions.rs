@@ -126,7 +126,7 @@ async fn iq_answer_survives_a_broken_link_followed_by_a_leader_change() {
     let session = manager.online(&world.account_at(NAMES[0]).await, "pc").await;
     manager.all_accepted(session).await;
     // The write ends after the link is cut.
-    world.store.set_distant(|| tokio::time::sleep(Duration::from_millis(140)));
+    world.store.set_latency(|| tokio::time::sleep(Duration::from_millis(140)));
     let item = "<query xmlns='jabber:iq:roster'><item jid='nurse@example.com'/></query>";
     manager.says(session, &format!("<iq type='set' id='add'>{item}</iq>"));
     manager.take_frames_for(Duration::from_millis(200)).await;

@@ -322,7 +322,7 @@ async fn expired_room_archive_messages_are_pruned() {
     world.make_account(&room).await;
     world.log_entry(&room, 1).await;
     soon("the old message is gone", async {
-        while !world.store.log(&room).is_empty() {
+        while !world.store.stored_messages(&room).is_empty() {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
     })

@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use vesta_engine::engine::Settings;
-use vesta_engine::log::{LogEntry, LogId};
+use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::module::Module;
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{Change, Credentials, Fence, Store};
@@ -527,7 +527,7 @@ impl World {
     pub(super) fn crash(&self, name: &str) {
         let fences: Vec<_> = self.router(name).held_shards().iter().map(|led| led.state.fence).collect();
         self.kill(name);
-        self.store.lose(|fence| fences.contains(&fence));
+        self.store.discard_held_writes(|fence| fences.contains(&fence));
     }
 
     /// Stops a router gracefully, after handing over its leaderships.
@@ -591,8 +591,8 @@ impl World {
 
     /// Adds an old entry to an account's message store, dated `at` milliseconds after the Unix epoch.
     pub(super) async fn log_entry(&self, account: &BareJid, at: u64) {
-        let entry = LogEntry {
-            id: LogId::first_of(Timestamp(at)),
+        let entry = MessageEntry {
+            id: StoredId::first_of(Timestamp(at)),
             peer: account.clone().into(),
             ingress: None,
             origin: None,

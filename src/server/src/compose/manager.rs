@@ -35,7 +35,7 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
     for host in &settings.hosts {
         let offer = config.host_offers.entry(host.domain.clone()).or_default();
         offer.features = engine.stream_features(&host.domain);
-        offer.invitations = engine.takes_invitations(&host.domain);
+        offer.invitations = engine.accepts_invitations(&host.domain);
     }
     super::authentication::configure_manager(&mut config, settings, engine)?;
     config.tls = tls(settings, data);

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use async_trait::async_trait;
 use vesta_engine::StoreError;
-use vesta_engine::log::{LogId, LoggedMessage};
+use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_management::database::{AccountValue, Database, Item};
 use vesta_xmpp::BareJid;
 
@@ -42,12 +42,12 @@ impl Database for SqlStore {
         &self,
         owner: &BareJid,
         text: &str,
-        after: LogId,
-    ) -> Result<(Vec<LoggedMessage>, Option<LogId>), StoreError> {
+        after: StoredId,
+    ) -> Result<(Vec<StoredMessage>, Option<StoredId>), StoreError> {
         SqlStore::messages_containing(self, owner, text, after).await
     }
 
-    async fn delete_messages(&self, owner: &BareJid, ids: &[LogId]) -> Result<u64, StoreError> {
+    async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError> {
         SqlStore::delete_messages(self, owner, ids).await
     }
 

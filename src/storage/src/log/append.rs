@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use vesta_engine::log::{LogEntry, LogId, LogState, Mark};
+use vesta_engine::message_store::{MessageEntry, StoredId, MessageStoreState, DedupHash};
 use vesta_xmpp::BareJid;
 
 use super::peer;
@@ -39,7 +39,7 @@ fn appending(on_conflict: &str) -> Bulk {
 
 /// Unwritten entries of many accounts, batched into few statements.
 pub(crate) struct Pending<'a> {
-    entries: Vec<(&'a BareJid, &'a LogEntry)>,
+    entries: Vec<(&'a BareJid, &'a MessageEntry)>,
     /// Whether any of the entries may already be stored.
     is_again: bool,
 }
@@ -50,7 +50,7 @@ impl<'a> Pending<'a> {
         Self { entries: Vec::new(), is_again }
     }
 
-    pub(crate) fn push(&mut self, account: &'a BareJid, entry: &'a LogEntry) {
+    pub(crate) fn push(&mut self, account: &'a BareJid, entry: &'a MessageEntry) {
         self.entries.push((account, entry));
     }
 
@@ -65,11 +65,11 @@ impl<'a> Pending<'a> {
     /// Writes the whole batch.
     pub(crate) async fn flush(&mut self, connection: &mut Connection) -> Result<(), Fault> {
         // Only unarchived entries can be submitted again (`Change::Log`).
-        let is_new = |(_, entry): &(&BareJid, &LogEntry)| entry.archived && !self.is_again;
+        let is_new = |(_, entry): &(&BareJid, &MessageEntry)| entry.archived && !self.is_again;
         let (new, others): (Vec<_>, Vec<_>) = std::mem::take(&mut self.entries).into_iter().partition(is_new);
         write(connection, &APPEND, &new).await?;
         write(connection, &APPEND_MISSING, &others).await?;
-        let count = |is: fn(&LogEntry) -> bool| new.iter().chain(&others).filter(|(_, entry)| is(entry)).count();
+        let count = |is: fn(&MessageEntry) -> bool| new.iter().chain(&others).filter(|(_, entry)| is(entry)).count();
         crate::metrics::METRICS.messages(count(|entry| entry.archived), count(|entry| entry.waiting));
         Ok(())
     }
@@ -78,7 +78,7 @@ impl<'a> Pending<'a> {
 async fn write(
     connection: &mut Connection,
     statement: &'static Bulk,
-    entries: &[(&BareJid, &LogEntry)],
+    entries: &[(&BareJid, &MessageEntry)],
 ) -> Result<(), Fault> {
     if entries.is_empty() {
         return Ok(());
@@ -105,7 +105,7 @@ async fn write(
 pub(crate) async fn replace(
     connection: &mut Connection,
     account: &BareJid,
-    id: LogId,
+    id: StoredId,
     stanza: &[u8],
 ) -> Result<(), Fault> {
     let sql = "UPDATE log_entries SET stanza = $3 \
@@ -115,7 +115,7 @@ pub(crate) async fn replace(
 }
 
 /// Marks an entry as an offline message.
-pub(crate) async fn wait(connection: &mut Connection, account: &BareJid, id: LogId) -> Result<(), Fault> {
+pub(crate) async fn wait(connection: &mut Connection, account: &BareJid, id: StoredId) -> Result<(), Fault> {
     let sql = "UPDATE log_entries SET waiting = TRUE \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
     connection.execute(sql, &[Value::Text(account.as_str()), Value::number(id.0)]).await.map(drop)
@@ -125,8 +125,8 @@ pub(crate) async fn wait(connection: &mut Connection, account: &BareJid, id: Log
 pub(crate) async fn settle(
     connection: &mut Connection,
     account: &BareJid,
-    from: LogId,
-    up_to: LogId,
+    from: StoredId,
+    up_to: StoredId,
 ) -> Result<(), Fault> {
     let values = [Value::Text(account.as_str()), Value::number(from.0), Value::number(up_to.0)];
     // The newest entry may be deleted, so record its id to prevent reuse.
@@ -149,7 +149,7 @@ pub(crate) async fn begin(connection: &mut Connection, account: &BareJid) -> Res
 }
 
 /// Loads the state of an account's message store. The state is empty if the account does not exist.
-pub(crate) async fn state(connection: &mut Connection, account: &BareJid, recent: u32) -> Result<LogState, Fault> {
+pub(crate) async fn state(connection: &mut Connection, account: &BareJid, recent: u32) -> Result<MessageStoreState, Fault> {
     let sql = "SELECT l.last_id, e.id, e.ingress, e.origin, (SELECT COUNT(*) FROM log_entries \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting) AS waiting \
                FROM logs l LEFT JOIN (SELECT id, ingress, origin FROM log_entries \
@@ -160,10 +160,10 @@ pub(crate) async fn state(connection: &mut Connection, account: &BareJid, recent
     let rows = connection.rows(sql, &values).await?;
     let Some(first) = rows.first() else {
         begin(connection, account).await?;
-        return Ok(LogState::default());
+        return Ok(MessageStoreState::default());
     };
     let mut state =
-        LogState { last: LogId(first.number("last_id")?), waiting: first.number("waiting")?, recent: Vec::new() };
+        MessageStoreState { last: StoredId(first.number("last_id")?), waiting: first.number("waiting")?, recent: Vec::new() };
     for row in &rows {
         state.recent.extend(read_marks(row)?);
     }
@@ -174,23 +174,23 @@ pub(crate) async fn state(connection: &mut Connection, account: &BareJid, recent
 }
 
 /// An entry's id and deduplication keys, as in [`LogState::recent`].
-type Marks = (LogId, Option<Mark>, Option<Mark>);
+type Marks = (StoredId, Option<DedupHash>, Option<DedupHash>);
 
 /// Returns `None` for the single row that an empty message store yields.
 fn read_marks(row: &Row) -> Result<Option<Marks>, Fault> {
     if row.get::<Option<i64>>("id")?.is_none() {
         return Ok(None);
     }
-    Ok(Some((LogId(row.number("id")?), read_mark(row, "ingress")?, read_mark(row, "origin")?)))
+    Ok(Some((StoredId(row.number("id")?), read_mark(row, "ingress")?, read_mark(row, "origin")?)))
 }
 
-fn mark_bytes(mark: Option<Mark>) -> Option<[u8; 16]> {
-    mark.map(|Mark(mark)| mark.to_be_bytes())
+fn mark_bytes(mark: Option<DedupHash>) -> Option<[u8; 16]> {
+    mark.map(|DedupHash(mark)| mark.to_be_bytes())
 }
 
-fn read_mark(row: &Row, column: &'static str) -> Result<Option<Mark>, Fault> {
+fn read_mark(row: &Row, column: &'static str) -> Result<Option<DedupHash>, Fault> {
     let Some(bytes) = row.get::<Option<Vec<u8>>>(column)? else { return Ok(None) };
     let length = bytes.len();
     let mark = bytes.try_into().map_err(|_| Fault::Broken(format!("the column {column} holds {length} bytes")))?;
-    Ok(Some(Mark(u128::from_be_bytes(mark))))
+    Ok(Some(DedupHash(u128::from_be_bytes(mark))))
 }

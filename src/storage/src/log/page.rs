@@ -4,7 +4,7 @@
 use std::sync::LazyLock;
 
 use vesta_engine::StoreError;
-use vesta_engine::log::{LogId, LogQuery, LoggedMessage, View};
+use vesta_engine::message_store::{StoredId, StoredQuery, StoredMessage, View};
 use vesta_xmpp::BareJid;
 
 use super::peer;
@@ -109,16 +109,16 @@ impl Form {
 pub(crate) struct Question<'a> {
     reader: &'a Reader,
     account: &'a BareJid,
-    query: &'a LogQuery,
+    query: &'a StoredQuery,
 }
 
 impl<'a> Question<'a> {
-    pub(crate) fn new(reader: &'a Reader, account: &'a BareJid, query: &'a LogQuery) -> Self {
+    pub(crate) fn new(reader: &'a Reader, account: &'a BareJid, query: &'a StoredQuery) -> Self {
         Self { reader, account, query }
     }
 
     /// The matching entries, in id order.
-    pub(crate) async fn page(&self) -> Result<Vec<LoggedMessage>, StoreError> {
+    pub(crate) async fn page(&self) -> Result<Vec<StoredMessage>, StoreError> {
         let limit = self.query.limit as usize;
         let answer = if self.query.backwards { Answer::Last } else { Answer::First };
         let mut found = Vec::new();
@@ -154,9 +154,9 @@ impl<'a> Question<'a> {
 
     /// The requested ids that are within the query's range, in result order, in chunks that fit one statement. Returns a single `None` if
     /// the query does not filter by id.
-    fn id_chunks(&self) -> Vec<Option<Vec<LogId>>> {
-        let LogQuery { ids: Some(ids), after, before, backwards, .. } = self.query else { return vec![None] };
-        let between = |id: &LogId| after.is_none_or(|after| *id > after) && before.is_none_or(|before| *id < before);
+    fn id_chunks(&self) -> Vec<Option<Vec<StoredId>>> {
+        let StoredQuery { ids: Some(ids), after, before, backwards, .. } = self.query else { return vec![None] };
+        let between = |id: &StoredId| after.is_none_or(|after| *id > after) && before.is_none_or(|before| *id < before);
         let mut ids: Vec<_> = ids.iter().copied().filter(between).collect();
         ids.sort_unstable();
         ids.dedup();
@@ -166,16 +166,16 @@ impl<'a> Question<'a> {
         ids.chunks(ID_SIZES[ID_SIZES.len() - 1]).map(|chunk| Some(chunk.to_vec())).collect()
     }
 
-    async fn ask(&self, answer: Answer, ids: Option<&[LogId]>) -> Result<Vec<Row>, StoreError> {
-        let LogQuery { view, peer, after, before, limit, .. } = self.query;
+    async fn ask(&self, answer: Answer, ids: Option<&[StoredId]>) -> Result<Vec<Row>, StoreError> {
+        let StoredQuery { view, peer, after, before, limit, .. } = self.query;
         let size = ids.map(|ids| ID_SIZES.iter().position(|size| *size >= ids.len()).unwrap_or(ID_SIZES.len() - 1));
         let peer_kind = peer.as_ref().map(|peer| if peer.is_full() { PeerKind::Full } else { PeerKind::Bare });
         let form = Form { view: *view, peer: peer_kind, ids: size, answer };
         let mut values = vec![Value::Text(self.account.as_str())];
         if ids.is_none() {
             values.extend([
-                after.map_or(NO_ID, |LogId(id)| Value::number(id)),
-                before.map_or(Value::Integer(i64::MAX), |LogId(id)| Value::number(id)),
+                after.map_or(NO_ID, |StoredId(id)| Value::number(id)),
+                before.map_or(Value::Integer(i64::MAX), |StoredId(id)| Value::number(id)),
             ]);
             if answer != Answer::Count {
                 values.push(Value::Integer((*limit).into()));
@@ -185,16 +185,16 @@ impl<'a> Question<'a> {
             values.extend([Value::Integer(peer::hash(peer)), Value::Text(peer.as_str())]);
         }
         if let (Some(ids), Some(size)) = (ids, size) {
-            let ids = ids.iter().map(|LogId(id)| Value::number(*id));
+            let ids = ids.iter().map(|StoredId(id)| Value::number(*id));
             values.extend(ids.chain(std::iter::repeat(NO_ID)).take(ID_SIZES[size]));
         }
         self.reader.rows(form.prepared()?, &values).await
     }
 }
 
-fn read_message(row: &Row) -> Result<LoggedMessage, Fault> {
-    Ok(LoggedMessage {
-        id: LogId(row.number("id")?),
+fn read_message(row: &Row) -> Result<StoredMessage, Fault> {
+    Ok(StoredMessage {
+        id: StoredId(row.number("id")?),
         archived: row.get("archived")?,
         stanza: row.get::<Vec<u8>>("stanza")?.into(),
     })

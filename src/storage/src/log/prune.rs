@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use parking_lot::Mutex;
 use vesta_engine::StoreError;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 
 use crate::database::{Row, Value};
 use crate::reader::Reader;
@@ -24,13 +24,13 @@ pub(crate) struct Pruner {
 
 impl Pruner {
     /// Deletes at most `limit` entries and returns the count. A count below `limit` means that none are left.
-    pub(crate) async fn step(&self, reader: &Reader, host: &str, before: LogId, limit: u32) -> Result<u64, StoreError> {
+    pub(crate) async fn step(&self, reader: &Reader, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
         let limit = u64::from(limit);
         let taken = forsaken(reader, limit).await?;
         Ok(taken + self.aged(reader, host, before, limit - taken).await?)
     }
 
-    async fn aged(&self, reader: &Reader, host: &str, before: LogId, limit: u64) -> Result<u64, StoreError> {
+    async fn aged(&self, reader: &Reader, host: &str, before: StoredId, limit: u64) -> Result<u64, StoreError> {
         let mut reached = self.reached.lock().get(host).cloned().unwrap_or_default();
         let mut taken = 0;
         while taken < limit {
@@ -56,7 +56,7 @@ impl Pruner {
 }
 
 /// The next accounts of a host, each with whether it has expired entries.
-async fn accounts(reader: &Reader, host: &str, after: &str, before: LogId) -> Result<Vec<Row>, StoreError> {
+async fn accounts(reader: &Reader, host: &str, after: &str, before: StoredId) -> Result<Vec<Row>, StoreError> {
     let sql = "SELECT a.account, CAST(COALESCE(l.number, 0) AS BIGINT) AS number, \
                EXISTS (SELECT 1 FROM log_entries e WHERE e.owner = l.number AND e.id < $3 AND NOT e.waiting) AS aged \
                FROM (SELECT account FROM accounts WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $4) a \
@@ -66,7 +66,7 @@ async fn accounts(reader: &Reader, host: &str, after: &str, before: LogId) -> Re
 }
 
 /// Deletes up to `limit` of an account's oldest expired entries.
-async fn take(reader: &Reader, number: u64, before: LogId, limit: u64) -> Result<u64, StoreError> {
+async fn take(reader: &Reader, number: u64, before: StoredId, limit: u64) -> Result<u64, StoreError> {
     let number = Value::number(number);
     // The newest entry may be deleted, so record its id to prevent reuse. The update is harmless if the deletion does not follow.
     let sql = "UPDATE logs SET last_id = (SELECT MAX(id) FROM log_entries WHERE owner = $1) WHERE number = $1 \

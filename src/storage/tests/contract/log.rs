@@ -1,6 +1,6 @@
 //! Contract tests for the message store: appending, querying and deleting messages.
 
-use vesta_engine::log::{LogEntry, LogId, LogQuery, LogState, LoggedMessage, Mark, View};
+use vesta_engine::message_store::{MessageEntry, StoredId, StoredQuery, MessageStoreState, StoredMessage, DedupHash, View};
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_storage::SqlStore;
@@ -12,17 +12,17 @@ const JULIET: &str = "juliet@capulet.example/balcony";
 const NURSE: &str = "nurse@capulet.example/kitchen";
 
 /// The id of an entry stored `number` milliseconds after [`NOW`].
-pub fn id(number: u64) -> LogId {
-    LogId::first_of(Timestamp(NOW.0 + number))
+pub fn id(number: u64) -> StoredId {
+    StoredId::first_of(Timestamp(NOW.0 + number))
 }
 
 /// An archived message.
-pub fn entry(number: u64, peer: &str) -> LogEntry {
-    LogEntry {
+pub fn entry(number: u64, peer: &str) -> MessageEntry {
+    MessageEntry {
         id: id(number),
         peer: peer.parse().expect("a JID"),
-        ingress: Some(Mark(u128::MAX - u128::from(number))),
-        origin: number.is_multiple_of(2).then_some(Mark(number.into())),
+        ingress: Some(DedupHash(u128::MAX - u128::from(number))),
+        origin: number.is_multiple_of(2).then_some(DedupHash(number.into())),
         archived: true,
         waiting: false,
         stanza: format!("<message xmlns='jabber:client'><body>{number}</body></message>").into(),
@@ -30,26 +30,26 @@ pub fn entry(number: u64, peer: &str) -> LogEntry {
 }
 
 /// A message that is both archived and an offline message.
-pub fn waiting(number: u64) -> LogEntry {
-    LogEntry { waiting: true, ..entry(number, JULIET) }
+pub fn waiting(number: u64) -> MessageEntry {
+    MessageEntry { waiting: true, ..entry(number, JULIET) }
 }
 
 /// An offline message that is not archived.
-pub fn passing(number: u64) -> LogEntry {
-    LogEntry { archived: false, ..waiting(number) }
+pub fn passing(number: u64) -> MessageEntry {
+    MessageEntry { archived: false, ..waiting(number) }
 }
 
-pub async fn append(store: &SqlStore, account: &BareJid, entries: impl IntoIterator<Item = LogEntry>) {
+pub async fn append(store: &SqlStore, account: &BareJid, entries: impl IntoIterator<Item = MessageEntry>) {
     let changes = entries.into_iter().map(Change::Log).collect();
     assert_eq!(store.write(LEADER, account, changes).await, Ok(()));
 }
 
-async fn settle(store: &SqlStore, account: &BareJid, up_to: LogId) {
-    assert_eq!(store.write(LEADER, account, vec![Change::LogSettle { from: LogId(0), up_to }]).await, Ok(()));
+async fn settle(store: &SqlStore, account: &BareJid, up_to: StoredId) {
+    assert_eq!(store.write(LEADER, account, vec![Change::LogSettle { from: StoredId(0), up_to }]).await, Ok(()));
 }
 
 /// A query for all archived messages.
-pub const ARCHIVED: LogQuery = LogQuery {
+pub const ARCHIVED: StoredQuery = StoredQuery {
     view: View::Archived,
     peer: None,
     after: None,
@@ -58,21 +58,21 @@ pub const ARCHIVED: LogQuery = LogQuery {
     limit: 10_000,
     backwards: false,
 };
-pub const WAITING: LogQuery = LogQuery { view: View::Waiting, ..ARCHIVED };
+pub const WAITING: StoredQuery = StoredQuery { view: View::Waiting, ..ARCHIVED };
 
 /// An empty list of entry numbers.
 pub const NONE: [u64; 0] = [];
 
 /// Returns the numbers of the entries that `query` selects. Also asserts that `log_count` agrees with an unlimited page.
-pub async fn numbers(store: &SqlStore, account: &BareJid, query: &LogQuery) -> Vec<u64> {
+pub async fn numbers(store: &SqlStore, account: &BareJid, query: &StoredQuery) -> Vec<u64> {
     let found = store.log_page(account, query).await.expect("reads");
-    let all = LogQuery { limit: u32::MAX, ..query.clone() };
+    let all = StoredQuery { limit: u32::MAX, ..query.clone() };
     let count = store.log_page(account, &all).await.expect("reads").len() as u64;
     assert_eq!(store.log_count(account, query).await, Ok(count), "{query:?}");
-    found.iter().map(|message| message.id.at().0 - NOW.0).collect()
+    found.iter().map(|message| message.id.arrival_time().0 - NOW.0).collect()
 }
 
-async fn state(store: &SqlStore, account: &BareJid) -> LogState {
+async fn state(store: &SqlStore, account: &BareJid) -> MessageStoreState {
     store.log_state(LEADER, account, 0).await.expect("reads")
 }
 
@@ -80,7 +80,7 @@ pub async fn stored_message_round_trips_unchanged(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [entry(1, JULIET), passing(2)]).await;
-    let shown = |entry: LogEntry| LoggedMessage { id: entry.id, archived: entry.archived, stanza: entry.stanza };
+    let shown = |entry: MessageEntry| StoredMessage { id: entry.id, archived: entry.archived, stanza: entry.stanza };
     assert_eq!(store.log_page(&romeo, &ARCHIVED).await, Ok(vec![shown(entry(1, JULIET))]));
     assert_eq!(store.log_page(&romeo, &WAITING).await, Ok(vec![shown(passing(2))]));
     store.close().await;
@@ -101,19 +101,19 @@ pub async fn stored_message_is_replaced_in_place(place: &Place) {
 pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_keys(place: &Place) {
     let store = place.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    assert_eq!(store.log_state(LEADER, &romeo, 5).await, Ok(LogState::default()));
+    assert_eq!(store.log_state(LEADER, &romeo, 5).await, Ok(MessageStoreState::default()));
     append(&store, &romeo, [entry(1, JULIET), waiting(2), passing(3)]).await;
     let marks = |number| {
         let entry = entry(number, JULIET);
         (entry.id, entry.ingress, entry.origin)
     };
-    let two = LogState { last: id(3), waiting: 2, recent: vec![marks(3), marks(2)] };
+    let two = MessageStoreState { last: id(3), waiting: 2, recent: vec![marks(3), marks(2)] };
     assert_eq!(store.log_state(leader(1, 2), &romeo, 2).await, Ok(two));
-    let none = LogState { last: id(3), waiting: 2, recent: Vec::new() };
+    let none = MessageStoreState { last: id(3), waiting: 2, recent: Vec::new() };
     assert_eq!(store.log_state(leader(1, 2), &romeo, 0).await, Ok(none));
-    let all = LogState { last: id(3), waiting: 2, recent: vec![marks(3), marks(2), marks(1)] };
+    let all = MessageStoreState { last: id(3), waiting: 2, recent: vec![marks(3), marks(2), marks(1)] };
     assert_eq!(store.log_state(leader(1, 2), &romeo, 9).await, Ok(all));
-    assert_eq!(store.log_state(leader(1, 2), &jid("nobody@montague.example"), 9).await, Ok(LogState::default()));
+    assert_eq!(store.log_state(leader(1, 2), &jid("nobody@montague.example"), 9).await, Ok(MessageStoreState::default()));
     store.close().await;
 }
 
@@ -142,7 +142,7 @@ pub async fn offline_messages_stay_pending_until_marked_delivered(place: &Place)
 
     assert_eq!(store.write(LEADER, &romeo, vec![Change::LogWait(id(3)), Change::LogWait(id(99))]).await, Ok(()));
     assert_eq!(numbers(&store, &romeo, &WAITING).await, [3, 5]);
-    settle(&store, &romeo, LogId(u64::MAX)).await;
+    settle(&store, &romeo, StoredId(u64::MAX)).await;
     assert_eq!(numbers(&store, &romeo, &WAITING).await, NONE);
     assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [2, 3, 5]);
     store.close().await;
@@ -170,10 +170,10 @@ pub async fn last_id_is_kept_after_its_message_is_deleted(place: &Place) {
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [entry(1, JULIET), passing(2)]).await;
     settle(&store, &romeo, id(2)).await;
-    assert_eq!(state(&store, &romeo).await, LogState { last: id(2), ..LogState::default() });
+    assert_eq!(state(&store, &romeo).await, MessageStoreState { last: id(2), ..MessageStoreState::default() });
     append(&store, &romeo, [entry(3, JULIET)]).await;
     assert_eq!(store.log_prune("montague.example", id(99), 10).await, Ok(2));
-    assert_eq!(state(&store, &romeo).await, LogState { last: id(3), ..LogState::default() });
+    assert_eq!(state(&store, &romeo).await, MessageStoreState { last: id(3), ..MessageStoreState::default() });
     store.close().await;
 }
 
@@ -207,7 +207,7 @@ pub async fn appending_an_existing_id_leaves_the_message_unchanged(place: &Place
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [waiting(1), entry(2, JULIET)]).await;
     settle(&store, &romeo, id(1)).await;
-    let other = LogEntry { stanza: "<message/>".into(), ..waiting(1) };
+    let other = MessageEntry { stanza: "<message/>".into(), ..waiting(1) };
     append(&store, &romeo, [other, entry(3, JULIET)]).await;
     assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [1, 2, 3]);
     assert_eq!(numbers(&store, &romeo, &WAITING).await, NONE);
@@ -242,36 +242,36 @@ pub async fn message_query_applies_all_filters_together(place: &Place) {
 
     let of = |peer: &str| Some(peer.parse().expect("a JID"));
     let some = |numbers: &[u64]| Some(numbers.iter().map(|number| id(*number)).collect());
-    let juliet = LogQuery { peer: of("juliet@capulet.example"), ..ARCHIVED };
+    let juliet = StoredQuery { peer: of("juliet@capulet.example"), ..ARCHIVED };
     let cases = [
         (ARCHIVED, (1..=20).collect::<Vec<u64>>()),
-        (LogQuery { limit: 3, ..ARCHIVED }, vec![1, 2, 3]),
-        (LogQuery { limit: 3, backwards: true, ..ARCHIVED }, vec![18, 19, 20]),
-        (LogQuery { limit: 0, ..ARCHIVED }, vec![]),
-        (LogQuery { after: Some(id(17)), ..ARCHIVED }, vec![18, 19, 20]),
-        (LogQuery { after: Some(LogId(id(17).0 - 1)), before: Some(id(19)), ..ARCHIVED }, vec![17, 18]),
-        (LogQuery { after: Some(id(5)), limit: 2, ..ARCHIVED }, vec![6, 7]),
-        (LogQuery { before: Some(id(5)), limit: 2, backwards: true, ..ARCHIVED }, vec![3, 4]),
-        (LogQuery { after: Some(LogId(u64::MAX)), ..ARCHIVED }, vec![]),
-        (LogQuery { before: Some(LogId(0)), ..ARCHIVED }, vec![]),
+        (StoredQuery { limit: 3, ..ARCHIVED }, vec![1, 2, 3]),
+        (StoredQuery { limit: 3, backwards: true, ..ARCHIVED }, vec![18, 19, 20]),
+        (StoredQuery { limit: 0, ..ARCHIVED }, vec![]),
+        (StoredQuery { after: Some(id(17)), ..ARCHIVED }, vec![18, 19, 20]),
+        (StoredQuery { after: Some(StoredId(id(17).0 - 1)), before: Some(id(19)), ..ARCHIVED }, vec![17, 18]),
+        (StoredQuery { after: Some(id(5)), limit: 2, ..ARCHIVED }, vec![6, 7]),
+        (StoredQuery { before: Some(id(5)), limit: 2, backwards: true, ..ARCHIVED }, vec![3, 4]),
+        (StoredQuery { after: Some(StoredId(u64::MAX)), ..ARCHIVED }, vec![]),
+        (StoredQuery { before: Some(StoredId(0)), ..ARCHIVED }, vec![]),
         (juliet.clone(), vec![2, 3, 5, 7, 8, 10, 12, 13, 15, 17, 18, 20]),
-        (LogQuery { limit: 2, backwards: true, ..juliet.clone() }, vec![18, 20]),
-        (LogQuery { after: Some(id(5)), before: Some(id(12)), ..juliet.clone() }, vec![7, 8, 10]),
-        (LogQuery { peer: of(JULIET), ..ARCHIVED }, vec![5, 10, 15, 20]),
+        (StoredQuery { limit: 2, backwards: true, ..juliet.clone() }, vec![18, 20]),
+        (StoredQuery { after: Some(id(5)), before: Some(id(12)), ..juliet.clone() }, vec![7, 8, 10]),
+        (StoredQuery { peer: of(JULIET), ..ARCHIVED }, vec![5, 10, 15, 20]),
         (
-            LogQuery { peer: of("juliet@capulet.example/balcony2"), after: Some(id(3)), limit: 2, ..ARCHIVED },
+            StoredQuery { peer: of("juliet@capulet.example/balcony2"), after: Some(id(3)), limit: 2, ..ARCHIVED },
             vec![8, 13],
         ),
-        (LogQuery { peer: of("romeo@montague.example"), ..ARCHIVED }, vec![]),
-        (LogQuery { ids: some(&[4, 2, 99, 4, 22]), ..ARCHIVED }, vec![2, 4]),
-        (LogQuery { ids: some(&[2, 4, 7]), limit: 2, backwards: true, ..ARCHIVED }, vec![4, 7]),
-        (LogQuery { ids: some(&[2, 4, 7]), after: Some(id(2)), ..juliet }, vec![7]),
-        (LogQuery { ids: some(&[]), ..ARCHIVED }, vec![]),
-        (LogQuery { ids: Some((0..400).map(id).collect()), limit: 19, ..ARCHIVED }, (1..=19).collect()),
-        (LogQuery { ids: Some((0..400).map(id).collect()), limit: 2, backwards: true, ..ARCHIVED }, vec![19, 20]),
+        (StoredQuery { peer: of("romeo@montague.example"), ..ARCHIVED }, vec![]),
+        (StoredQuery { ids: some(&[4, 2, 99, 4, 22]), ..ARCHIVED }, vec![2, 4]),
+        (StoredQuery { ids: some(&[2, 4, 7]), limit: 2, backwards: true, ..ARCHIVED }, vec![4, 7]),
+        (StoredQuery { ids: some(&[2, 4, 7]), after: Some(id(2)), ..juliet }, vec![7]),
+        (StoredQuery { ids: some(&[]), ..ARCHIVED }, vec![]),
+        (StoredQuery { ids: Some((0..400).map(id).collect()), limit: 19, ..ARCHIVED }, (1..=19).collect()),
+        (StoredQuery { ids: Some((0..400).map(id).collect()), limit: 2, backwards: true, ..ARCHIVED }, vec![19, 20]),
         (WAITING, vec![21, 22, 23, 24]),
-        (LogQuery { peer: of(JULIET), after: Some(id(21)), limit: 2, ..WAITING }, vec![22, 23]),
-        (LogQuery { ids: some(&[1, 24]), ..WAITING }, vec![24]),
+        (StoredQuery { peer: of(JULIET), after: Some(id(21)), limit: 2, ..WAITING }, vec![22, 23]),
+        (StoredQuery { ids: some(&[1, 24]), ..WAITING }, vec![24]),
     ];
     for (query, expected) in cases {
         assert_eq!(numbers(&store, &romeo, &query).await, expected, "{query:?}");
@@ -288,11 +288,11 @@ pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(place: 
 
     // A new account with the same name starts empty, and pruning the old account's messages does not affect it.
     account(&store, "romeo@montague.example").await;
-    assert_eq!(state(&store, &romeo).await, LogState::default());
+    assert_eq!(state(&store, &romeo).await, MessageStoreState::default());
     append(&store, &romeo, [entry(1, JULIET)]).await;
-    assert_eq!(store.log_prune("capulet.example", LogId(0), 3).await, Ok(3), "whatever the host and the age");
-    assert_eq!(store.log_prune("capulet.example", LogId(0), 3).await, Ok(2));
-    assert_eq!(store.log_prune("capulet.example", LogId(0), 3).await, Ok(0));
+    assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(3), "whatever the host and the age");
+    assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(2));
+    assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(0));
     assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [1]);
     store.close().await;
 }
@@ -358,7 +358,7 @@ pub async fn migration_moves_legacy_offline_messages_into_the_message_store(plac
     let found = store.log_page(&romeo, &WAITING).await.expect("reads");
     let stanzas: Vec<_> = found.iter().map(|message| message.stanza.as_ref()).collect();
     assert_eq!(stanzas, [&b"one"[..], b"two", b"five"]);
-    let times: Vec<_> = found.iter().map(|message| message.id.at().0 - NOW.0).collect();
+    let times: Vec<_> = found.iter().map(|message| message.id.arrival_time().0 - NOW.0).collect();
     assert_eq!(times, [5, 5, 9], "the clock went back, the ids do not");
     assert_eq!(store.log_count(&romeo, &ARCHIVED).await, Ok(0));
     let state = store.log_state(LEADER, &romeo, 0).await.expect("reads");
@@ -374,7 +374,7 @@ pub async fn legacy_account_gets_a_message_store_when_its_state_is_read(place: &
         .execute("INSERT INTO accounts (account, domain, created_at) VALUES ('romeo@montague.example', 'montague.example', 1)")
         .await;
     let romeo = jid("romeo@montague.example");
-    assert_eq!(state(&store, &romeo).await, LogState::default());
+    assert_eq!(state(&store, &romeo).await, MessageStoreState::default());
     append(&store, &romeo, [entry(1, JULIET)]).await;
     assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [1]);
     store.close().await;

@@ -27,14 +27,14 @@ impl Context<'_> {
     }
 
     /// Caches the credential generation of a login that was just accepted, for the login's verdict and the later bind.
-    pub(super) fn note_login(&self, generation: Generation) {
-        self.logins.accept(self.logins.moment(), self.ports.fence(), &self.account.jid, generation);
+    pub(super) fn cache_accepted_login(&self, generation: Generation) {
+        self.logins.record_accepted(self.logins.change_count(), self.ports.fence(), &self.account.jid, generation);
     }
 
     /// Drops the cached access and login data. Call it whenever the account's access may have changed.
-    pub(crate) fn forget_access(&mut self) {
+    pub(crate) fn invalidate_access(&mut self) {
         self.account.forget_cached::<Access>();
-        self.logins.forget(&self.account.jid);
+        self.logins.invalidate(&self.account.jid);
     }
 }
 
@@ -42,33 +42,33 @@ impl Context<'_> {
 pub(crate) async fn check_stream(
     deployment: &Deployment,
     account: &BareJid,
-    issued: Option<Generation>,
+    stream_generation: Option<Generation>,
     ports: &dyn Ports,
 ) -> Result<(), StanzaError> {
-    if issued.is_some() && deployment.logins.accepted(ports.fence(), account) == issued {
+    if stream_generation.is_some() && deployment.logins.accepted_generation(ports.fence(), account) == stream_generation {
         return Ok(());
     }
-    let access = ports.store().access(account).await.map_err(unavailable)?;
-    Ok(access.ok_or(Denial::Removed)?.check(issued)?)
+    let access = ports.store().access(account).await.map_err(store_unavailable_error)?;
+    Ok(access.ok_or(Denial::Removed)?.check(stream_generation)?)
 }
 
 /// Like [`check_stream`], and also checks that the stream's device, if it named one, has not been revoked.
 pub(crate) async fn check_bind(
     deployment: &Deployment,
     context: &mut Context<'_>,
-    issued: Option<Generation>,
+    stream_generation: Option<Generation>,
     device: &str,
 ) -> Result<(), StanzaError> {
-    check_stream(deployment, &context.account.jid, issued, context.ports).await?;
+    check_stream(deployment, &context.account.jid, stream_generation, context.ports).await?;
     // Guests have no devices.
     if device.is_empty() || context.login_policy().has(ANONYMOUS) {
         return Ok(());
     }
-    let is_known = context.devices().await.map_err(unavailable)?.iter().any(|known| known.id == device);
+    let is_known = context.devices().await.map_err(store_unavailable_error)?.iter().any(|known| known.id == device);
     Ok(is_known.then_some(()).ok_or(Denial::Revoked)?)
 }
 
-fn unavailable(error: StoreError) -> StanzaError {
+fn store_unavailable_error(error: StoreError) -> StanzaError {
     tracing::warn!(%error, "cannot check a stream's access, so it gets no session for now; check the database");
     StanzaError::new(Condition::ResourceConstraint).with_type(ErrorType::Wait).with_text("Try again later.")
 }

@@ -34,20 +34,20 @@ use crate::rfc6121::roster::saving;
 use crate::rfc6121::routing::iq;
 
 pub(crate) fn register(hooks: &mut Hooks) {
-    hooks.admin(NAMESPACE, Arc::new(Requests));
+    hooks.admin(NAMESPACE, Arc::new(AdminRequestHandler));
 }
 
-struct Requests;
+struct AdminRequestHandler;
 
 #[async_trait]
-impl IqHandler for Requests {
+impl IqHandler for AdminRequestHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
         // These also work for an account that does not exist.
         match payload.name() {
             "provision" => {
                 let identity = Identity::from_request(context.account.jid.clone(), &payload);
-                return answer(
+                return provisioning_answer(
                     provisioning::provision(context, &identity, Lookup::from_request(&payload).as_ref()).await?,
                 );
             }
@@ -59,9 +59,9 @@ impl IqHandler for Requests {
         }
         let provider = payload.attribute("provider").unwrap_or_default();
         match (payload.name(), payload.children().next()) {
-            ("as-owner", Some(query)) => return as_owner(context, request.is_set(), query).await,
+            ("as-owner", Some(query)) => return run_iq_as_owner(context, request.is_set(), query).await,
             ("subscription", _) => return set_subscription(context, &payload).await,
-            ("disable", _) => return answer(provisioning::disable(context, provider).await?),
+            ("disable", _) => return provisioning_answer(provisioning::disable(context, provider).await?),
             ("set-provider", _) => {
                 let password = (provider == INTERNAL).then(|| vesta_xmpp::sasl::decode_base64(&payload.text()));
                 let password = password.transpose().map_err(|_| Condition::BadRequest)?.map(Secret::new);
@@ -69,7 +69,7 @@ impl IqHandler for Requests {
             }
             ("forget", _) => {
                 let grantee = payload.attribute("jid").and_then(|jid| BareJid::parse(jid).ok());
-                grants::forget(context, &grantee.ok_or(Condition::JidMalformed)?).await?;
+                grants::revoke_from_holder(context, &grantee.ok_or(Condition::JidMalformed)?).await?;
             }
             ("devices", _) => return list_devices(context).await,
             ("revoke", _) => match payload.attribute("id") {
@@ -77,7 +77,7 @@ impl IqHandler for Requests {
                 None => {
                     // Release 0.1.1 sends this request only for a lock.
                     let cause = payload.attribute("cause").and_then(Cause::from_name).unwrap_or(Cause::Lock);
-                    revocation::end_derived(context, cause).await?;
+                    revocation::revoke_derived_credentials(context, cause).await?;
                 }
             },
             ("message", Some(body)) => send_message(context, &payload, body),
@@ -91,15 +91,15 @@ impl IqHandler for Requests {
 }
 
 /// Whether the request is `<forget/>`, which the engine handles itself even for a service's entity.
-pub(crate) fn is_forget(request: &Element) -> bool {
+pub(crate) fn is_forget_request(request: &Element) -> bool {
     request.is(NAMESPACE, "forget")
 }
 
-fn answer(outcome: Result<(), Refusal>) -> IqAnswer {
+fn provisioning_answer(outcome: Result<(), Refusal>) -> IqAnswer {
     let text = match outcome {
         Ok(()) => return Ok(None),
         Err(Refusal::Disabled) => "the directory has disabled or removed this user".into(),
-        Err(Refusal::Foreign(reason)) => format!("the provider cannot use the account, because {reason}"),
+        Err(Refusal::ForeignAccount(reason)) => format!("the provider cannot use the account, because {reason}"),
     };
     Err(StanzaError::new(Condition::Conflict).with_text(text))
 }
@@ -120,7 +120,7 @@ async fn list_devices(context: &mut Context<'_>) -> IqAnswer {
     ))
 }
 
-pub(crate) async fn as_owner(context: &mut Context<'_>, is_set: bool, query: &Element) -> IqAnswer {
+pub(crate) async fn run_iq_as_owner(context: &mut Context<'_>, is_set: bool, query: &Element) -> IqAnswer {
     let (from, kind) = (Jid::from(context.account.jid.clone()), if is_set { IqType::Set } else { IqType::Get });
     let stanza = Envelope::iq(kind, "administration", Some(query)).with_from(from.clone());
     match context.hooks.responders.iter().find(|(namespace, _)| *namespace == query.namespace()) {
@@ -128,7 +128,7 @@ pub(crate) async fn as_owner(context: &mut Context<'_>, is_set: bool, query: &El
             responder.respond(context, &IqRequest { stanza: &stanza, from: &from, scope: Scope::OwnAccount }).await;
             Ok(None)
         }
-        None => iq::ask(context, &stanza, Scope::OwnAccount).await,
+        None => iq::call_handler(context, &stanza, Scope::OwnAccount).await,
     }
 }
 

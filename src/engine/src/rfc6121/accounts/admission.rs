@@ -34,7 +34,7 @@ async fn try_admit(
     let Verified { attempt, identity, signature, generation, lookup, is_internal } = verified;
     let mut grant = Grant::new(attempt.account.clone(), signature);
     match &attempt.credential {
-        Credential::Token(proof) => return Ok(devices::log_in(context, &attempt, proof).await?),
+        Credential::Token(proof) => return Ok(devices::log_in_with_token(context, &attempt, proof).await?),
         Credential::Upgrade { task, salted_password } => {
             add_verifier(context, task, salted_password).await?;
             return Ok(Verdict::Granted(grant));
@@ -42,7 +42,7 @@ async fn try_admit(
         _ => {}
     }
     if let Some(identity) = &identity
-        && let Some(condition) = open(context, identity, lookup.as_ref()).await?
+        && let Some(condition) = provision_for_login(context, identity, lookup.as_ref()).await?
     {
         return Ok(Verdict::Denied(condition));
     }
@@ -65,18 +65,18 @@ async fn try_admit(
         (_, None) => grant.upgrades = missing_verifiers(context, &attempt.upgrades).await?,
     }
     if is_internal && access.owner().is_none() {
-        ownership::keep_internal(context).await?;
+        ownership::mark_internal(context).await?;
     }
     let provider = identity.as_ref().map_or(INTERNAL, |identity| identity.provider.as_str());
     if let Some(agent) = attempt.agent.as_ref().filter(|_| provider != ANONYMOUS) {
-        grant.token = devices::record(context, agent, provider, attempt.token_request, access.generation).await?;
+        grant.token = devices::record_login(context, agent, provider, attempt.token_request, access.generation).await?;
     }
-    context.note_login(access.generation);
+    context.cache_accepted_login(access.generation);
     Ok(Verdict::Granted(grant))
 }
 
 /// Creates, updates or takes over the account of a provider's user. Returns why the login fails, if it does.
-async fn open(
+async fn provision_for_login(
     context: &mut Context<'_>,
     identity: &Identity,
     lookup: Option<&Lookup>,
@@ -85,13 +85,13 @@ async fn open(
         return Ok(Some(SaslCondition::AccountDisabled));
     }
     // A refusal is ignored: if the directory does not own the account, the login's own provider may still be allowed to use it.
-    if let Some(Lookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
-        provisioning::provision(context, listed, None).await?.ok();
+    if let Some(Lookup { outcome: Outcome::Accepted(Some(directory_identity)), .. }) = lookup {
+        provisioning::provision(context, directory_identity, None).await?.ok();
     }
     Ok(match provisioning::provision(context, identity, lookup).await? {
         Ok(()) => None,
         Err(Refusal::Disabled) => Some(SaslCondition::AccountDisabled),
-        Err(Refusal::Foreign(reason)) => {
+        Err(Refusal::ForeignAccount(reason)) => {
             tracing::warn!(account = %identity.account, provider = identity.provider, reason, "refused a login, because the account is not this user's; if it is, run `vesta ctl user set-provider`");
             context.count("login", "foreign_account", 1);
             Some(SaslCondition::NotAuthorized)
@@ -105,7 +105,7 @@ async fn missing_verifiers(context: &Context<'_>, offered: &[Hash]) -> Result<Ve
         if context.store().verifier(&context.account.jid, hash).await?.is_none() {
             missing.push(Upgrade {
                 hash,
-                salt: lifecycle::salt(context.ports),
+                salt: lifecycle::random_salt(context.ports),
                 iterations: context.settings.scram_iterations,
             });
         }
@@ -140,15 +140,15 @@ async fn complete_verifiers(context: &mut Context<'_>, password: &Secret) -> Res
         return Ok(());
     }
     let (password, iterations) = (password.clone(), context.settings.scram_iterations);
-    let salts = HASHES.map(|_| lifecycle::salt(context.ports));
-    let derived = run_blocking(context.ports, move || Credentials::of_accepted(&password, salts, iterations));
+    let salts = HASHES.map(|_| lifecycle::random_salt(context.ports));
+    let derived = run_blocking(context.ports, move || Credentials::from_existing_password(&password, salts, iterations));
     save_upgrade(context, derived.await?).await
 }
 
 async fn save_upgrade(context: &Context<'_>, credentials: Credentials) -> Result<(), AccountError> {
     let (ports, account) = (context.ports, &context.account.jid);
-    let changed = ports.heed(ports.store().set_credentials(ports.fence(), account, &credentials).await);
-    context.logins.forget(account);
+    let changed = ports.yield_if_fenced(ports.store().set_credentials(ports.fence(), account, &credentials).await);
+    context.logins.invalidate(account);
     changed?;
     context.count("login", "verifier_upgraded", 1);
     Ok(())

@@ -21,7 +21,7 @@ use crate::data::session::{Session, Slot};
 use crate::data::store::{Change, StoreError};
 use crate::data::time::Timestamp;
 
-const KEY: &str = "devices";
+const DEVICES_KEY: &str = "devices";
 /// The maximum number of devices per account. Beyond it, the least recently seen device is dropped.
 const DEVICES_MAX: usize = 32;
 const ROTATION_MS: u64 = 24 * 3600 * 1000;
@@ -148,7 +148,7 @@ impl Context<'_> {
         if let Some(Devices(devices)) = self.account.cached() {
             return Ok(devices.clone());
         }
-        let stored = self.data(KEY).await?.map(|value| Element::parse(&value)).transpose();
+        let stored = self.data(DEVICES_KEY).await?.map(|value| Element::parse(&value)).transpose();
         let stored = stored.map_err(|error| StoreError::Broken(format!("the list of devices is corrupt: {error}")))?;
         let devices: Vec<_> = stored.iter().flat_map(Element::children).map(Device::parse).collect();
         self.account.cache(Devices(devices.clone()));
@@ -169,7 +169,7 @@ impl Context<'_> {
             let error =
                 StreamError::new(StreamCondition::NotAuthorized).with_text("this device's access has been revoked");
             match self.session.is_some_and(|own| own.key == session.key) {
-                true => self.parting = Some(error),
+                true => self.close_error = Some(error),
                 false => self.ports.close(&self.account.jid, session.key, error).await,
             }
         }
@@ -178,9 +178,9 @@ impl Context<'_> {
 }
 
 async fn save(context: &mut Context<'_>, devices: Vec<Device>) -> Result<(), StoreError> {
-    let value = Element::new("", KEY).with_children(devices.iter().map(Device::to_element)).to_bytes("");
+    let value = Element::new("", DEVICES_KEY).with_children(devices.iter().map(Device::to_element)).to_bytes("");
     context.account.forget_cached::<Devices>();
-    context.write(vec![Change::DataPut { key: KEY.into(), value }]).await?;
+    context.write(vec![Change::DataPut { key: DEVICES_KEY.into(), value }]).await?;
     context.account.cache(Devices(devices));
     Ok(())
 }
@@ -194,7 +194,7 @@ pub(crate) async fn revoke_all(context: &mut Context<'_>) -> Result<(), StoreErr
     }
 }
 
-async fn key(context: &Context<'_>) -> Result<Secret, StoreError> {
+async fn token_key(context: &Context<'_>) -> Result<Secret, StoreError> {
     if let Some(key) = context.logins.token_key.get() {
         return Ok(key.clone());
     }
@@ -202,12 +202,12 @@ async fn key(context: &Context<'_>) -> Result<Secret, StoreError> {
     Ok(context.logins.token_key.get_or_init(|| key).clone())
 }
 
-fn secret(key: &Secret, token: &StoredToken) -> Secret {
+fn token_secret(key: &Secret, token: &StoredToken) -> Secret {
     encode_base64(&secrets::hmac(key, token.seed.as_bytes())).as_str().into()
 }
 
 /// Adds a token to a device.
-fn issue(
+fn issue_token(
     context: &Context<'_>,
     key: &Secret,
     device: &mut Device,
@@ -223,15 +223,15 @@ fn issue(
         count: 0,
         generation: Some(generation),
     });
-    Token { secret: secret(key, token), expiry: DateTime::from_unix_ms(expires) }
+    Token { secret: token_secret(key, token), expiry: DateTime::from_unix_ms(expires) }
 }
 
-fn after(context: &Context<'_>, lifetime: Duration) -> u64 {
+fn expiry_time(context: &Context<'_>, lifetime: Duration) -> u64 {
     context.now().0.saturating_add(lifetime.as_millis().try_into().unwrap_or(u64::MAX))
 }
 
 /// Records a login without a token, and issues one if the client has asked for it.
-pub(super) async fn record(
+pub(super) async fn record_login(
     context: &mut Context<'_>,
     agent: &UserAgent,
     provider: &str,
@@ -253,7 +253,7 @@ pub(super) async fn record(
     if let Some(mechanism) = request.filter(|_| !lifetime.is_zero()) {
         device.tokens.clear();
         token =
-            Some(issue(context, &key(context).await?, &mut device, mechanism, after(context, lifetime), generation));
+            Some(issue_token(context, &token_key(context).await?, &mut device, mechanism, expiry_time(context, lifetime), generation));
     }
     devices.sort_by_key(|device| std::cmp::Reverse(device.last_seen));
     devices.truncate(DEVICES_MAX - 1);
@@ -263,14 +263,14 @@ pub(super) async fn record(
 }
 
 /// Verifies a login with a FAST token, and rotates the token when that is due.
-pub(super) async fn log_in(
+pub(super) async fn log_in_with_token(
     context: &mut Context<'_>,
     attempt: &Attempt,
     proof: &TokenProof,
 ) -> Result<Verdict, StoreError> {
     let refused = Ok(Verdict::Denied(SaslCondition::NotAuthorized));
     let (mut devices, key, now, policy) =
-        (context.devices().await?, key(context).await?, context.now(), context.login_policy());
+        (context.devices().await?, token_key(context).await?, context.now(), context.login_policy());
     let id = attempt.agent.as_ref().map(|agent| agent.public_id(&attempt.account));
     let Some(device) =
         devices.iter_mut().find(|device| Some(&device.id) == id.as_ref() && policy.has(&device.provider))
@@ -279,7 +279,7 @@ pub(super) async fn log_in(
     };
     let is_proven = |token: &StoredToken| {
         token.mechanism == proof.mechanism
-            && fast::client_proof(&secret(&key, token), &proof.binding).matches(proof.proof.expose())
+            && fast::client_proof(&token_secret(&key, token), &proof.binding).matches(proof.proof.expose())
     };
     let Some(index) = device.tokens.iter().position(is_proven) else { return refused };
     let mut used = device.tokens[index].clone();
@@ -297,19 +297,19 @@ pub(super) async fn log_in(
     }
     used.count = proof.count.unwrap_or(0);
     let mut grant =
-        Grant::new(attempt.account.clone(), fast::server_proof(&secret(&key, &used), &proof.binding).expose().to_vec());
+        Grant::new(attempt.account.clone(), fast::server_proof(&token_secret(&key, &used), &proof.binding).expose().to_vec());
     let is_fresh = used.mechanism.0 == Some(ChannelBindingType::TlsExporter)
         && now.0 < used.issued + ROTATION_MS.min((used.expires - used.issued) / 2);
     let rotation = attempt.token_request.or((!is_fresh && !proof.invalidate).then_some(used.mechanism));
     let must_save = rotation.is_some() || proof.invalidate || device.tokens.len() > 1;
     // An external provider must confirm the user from time to time, so rotation does not extend its tokens.
-    let expires = if device.provider == INTERNAL { after(context, policy.token_lifetime) } else { used.expires };
+    let expires = if device.provider == INTERNAL { expiry_time(context, policy.token_lifetime) } else { used.expires };
     (device.tokens, device.last_seen) = (Vec::from_iter((!proof.invalidate).then_some(used)), now);
-    grant.token = rotation.map(|mechanism| issue(context, &key, device, mechanism, expires, access.generation));
+    grant.token = rotation.map(|mechanism| issue_token(context, &key, device, mechanism, expires, access.generation));
     match must_save {
         true => save(context, devices).await?,
         false => context.account.cache(Devices(devices)),
     }
-    context.note_login(access.generation);
+    context.cache_accepted_login(access.generation);
     Ok(Verdict::Granted(grant))
 }

@@ -11,13 +11,13 @@ use vesta_xmpp::{BareJid, Element, Jid};
 
 use super::admin_requests::NAMESPACE;
 use crate::api::hooks::{AccountError, Context, Flow, GranteeRemoved, Hooks};
-use crate::data::ports::Undecided;
+use crate::data::ports::OutcomeUnknown;
 use crate::data::roster::RosterItem;
 use crate::data::store::{Change, Grant};
 use crate::rfc6121::roster::saving;
 
 /// The number of holders that one query reads.
-const PAGE: u32 = 256;
+const PAGE_SIZE: u32 = 256;
 
 /// Whether a key names this account as its grantee.
 pub fn is_granted_to(key: &str, account: &BareJid) -> bool {
@@ -34,13 +34,13 @@ pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError
     let (store, account) = (context.store(), &context.account.jid);
     let mut after = None;
     loop {
-        let grants = store.grants_to(account, after.as_ref(), PAGE).await?;
+        let grants = store.grants_to(account, after.as_ref(), PAGE_SIZE).await?;
         let Some(last) = grants.last() else { return Ok(()) };
         after = Some(last.holder.clone());
         let mut served = BTreeSet::new();
         for Grant { holder, value } in &grants {
             match value {
-                Some((key, value)) if is_ban(context.deployment.owning(holder.domain()), key, value) => {}
+                Some((key, value)) if is_ban(context.deployment.owner_hooks(holder.domain()), key, value) => {}
                 _ if context.routes.is_local(holder.domain()) => drop(served.insert(holder)),
                 _ => revoke_unserved(context, holder, value.as_ref().map(|(key, _)| key)).await?,
             }
@@ -59,11 +59,11 @@ async fn revoke_unserved(context: &Context<'_>, holder: &BareJid, key: Option<&S
         Some(key) => Change::DataRemove { key: key.clone() },
         None => Change::RosterRemove { version: ports.store().roster(holder).await?.version + 1, contact },
     };
-    Ok(ports.heed(ports.store().write(ports.fence(), holder, vec![change]).await)?)
+    Ok(ports.yield_if_fenced(ports.store().write(ports.fence(), holder, vec![change]).await)?)
 }
 
 /// Revokes the grants of the event's account or entity to the removed `grantee`.
-pub(crate) async fn forget(context: &mut Context<'_>, grantee: &BareJid) -> Result<(), AccountError> {
+pub(crate) async fn revoke_from_holder(context: &mut Context<'_>, grantee: &BareJid) -> Result<(), AccountError> {
     // A delayed request may arrive after the name has been registered again.
     if !context.store().is_removal_pending(grantee).await? {
         return Ok(());
@@ -71,7 +71,7 @@ pub(crate) async fn forget(context: &mut Context<'_>, grantee: &BareJid) -> Resu
     let hooks = context.hooks;
     if let Flow::Reject(_) = hooks.grantee_removed.run(context, &mut GranteeRemoved { account: grantee.clone() }).await
     {
-        return Err(Undecided.into());
+        return Err(OutcomeUnknown.into());
     }
     let (store, holder, mut removals) = (context.store(), context.account.jid.clone(), Vec::new());
     for key in store.data_keys(&holder).await?.into_iter().filter(|key| is_granted_to(key, grantee)) {
@@ -106,7 +106,7 @@ mod tests {
     use crate::testing::World;
     use crate::{Fence, Store};
 
-    fn now<T>(future: impl Future<Output = Result<T, crate::StoreError>>) -> T {
+    fn expect_ready<T>(future: impl Future<Output = Result<T, crate::StoreError>>) -> T {
         match std::pin::pin!(future).poll(&mut std::task::Context::from_waker(std::task::Waker::noop())) {
             std::task::Poll::Ready(outcome) => outcome.expect("the store answers"),
             std::task::Poll::Pending => panic!("the store waits"),
@@ -115,15 +115,15 @@ mod tests {
 
     /// No module is loaded, so none can have declared these values.
     #[test]
-    fn a_grant_of_an_unknown_module_ends_before_its_name_is_used_again() {
+    fn unknown_modules_grant_is_revoked_before_account_name_is_reused() {
         let world = World::new(Vec::new());
         let (juliet, _) = (world.account("juliet@example.com"), world.account("romeo@example.com"));
         let keys = ["future:reader:ex-romeo@example.com", "future:reader:romeo@example.com"];
         let grants = keys.map(|key| Change::DataPut { key: key.into(), value: "yes".into() });
-        now(world.store().write(Fence { shard: u32::MAX, generation: 1, term: 1 }, &juliet, grants.into()));
+        expect_ready(world.store().write(Fence { shard: u32::MAX, generation: 1, term: 1 }, &juliet, grants.into()));
         for command in [AdminCommand::Remove, AdminCommand::Create { password: Secret::from("heir") }] {
             assert_eq!(world.administer("romeo@example.com", command), Ok(()));
         }
-        assert_eq!(now(world.store().data_keys(&juliet)), keys[..1]);
+        assert_eq!(expect_ready(world.store().data_keys(&juliet)), keys[..1]);
     }
 }

@@ -10,7 +10,7 @@ use vesta_xmpp::{BareJid, Secret};
 use super::lifecycle::SALT_BYTES;
 use crate::api::deployment::Deployment;
 use crate::data::access::Generation;
-use crate::data::login_cache::Found;
+use crate::data::login_cache::LoginVerifier;
 use crate::data::passwords;
 use crate::data::ports::Ports;
 use crate::data::provider::Outcome;
@@ -29,16 +29,16 @@ pub(crate) async fn answer(
     if deployment.login_policy(question.account().domain()).is_some_and(|policy| !policy.allows_scram()) {
         return (Answer::Denied(SaslCondition::NotAuthorized), None);
     }
-    let (account, moment) = (question.account().clone(), deployment.logins.moment());
+    let (account, moment) = (question.account().clone(), deployment.logins.change_count());
     let (answer, generation) = try_answer(deployment, question, ports).await.unwrap_or_else(|error| {
-        report(&error);
+        log_lookup_failure(&error);
         (Answer::Denied(SaslCondition::TemporaryAuthFailure), None)
     });
-    generation.inspect(|generation| deployment.logins.accept(moment, ports.fence(), &account, *generation));
+    generation.inspect(|generation| deployment.logins.record_accepted(moment, ports.fence(), &account, *generation));
     (answer, generation)
 }
 
-pub(super) fn report(error: &StoreError) {
+pub(super) fn log_lookup_failure(error: &StoreError) {
     tracing::warn!(%error, "credential lookup failed, so the login fails temporarily; check the database");
 }
 
@@ -49,7 +49,7 @@ pub(super) async fn check_password(
     password: &Secret,
     ports: &dyn Ports,
 ) -> (Outcome, Option<Generation>) {
-    let Ok((hash, Found { verifier, generation })) = find_any(deployment, account, ports).await.inspect_err(report)
+    let Ok((hash, LoginVerifier { verifier, generation })) = find_plain_verifier(deployment, account, ports).await.inspect_err(log_lookup_failure)
     else {
         return (Outcome::Unavailable, None);
     };
@@ -69,23 +69,23 @@ async fn try_answer(
 ) -> Result<(Answer, Option<Generation>), StoreError> {
     Ok(match question {
         Question::Salt { account, hash } => {
-            let moment = deployment.logins.moment();
-            let found = find(deployment, &account, hash, ports).await?;
+            let moment = deployment.logins.change_count();
+            let found = find_verifier(deployment, &account, hash, ports).await?;
             // The client may then try its next mechanism.
             if has_partial_verifiers(deployment, &account)
-                && find_any(deployment, &account, ports).await?.1.is_genuine()
+                && find_plain_verifier(deployment, &account, ports).await?.1.is_genuine()
                 && !found.is_genuine()
             {
                 return Ok((Answer::Denied(SaslCondition::InvalidMechanism), None));
             }
             let Verifier { salt, iterations, .. } = found.verifier.clone();
-            deployment.logins.keep(moment, ports.fence(), &account, hash, found);
+            deployment.logins.insert(moment, ports.fence(), &account, hash, found);
             (Answer::Salt { salt, iterations }, None)
         }
         Question::Proof { account, hash, auth_message, proof } => {
-            let Found { verifier, generation } = match deployment.logins.take(ports.fence(), &account, hash) {
+            let LoginVerifier { verifier, generation } = match deployment.logins.take(ports.fence(), &account, hash) {
                 Some(found) => found,
-                None => find(deployment, &account, hash, ports).await?,
+                None => find_verifier(deployment, &account, hash, ports).await?,
             };
             let signature = verifier.into_keys().iter().find_map(|keys| keys.verify_proof(hash, &auth_message, &proof));
             verdict(signature.zip(generation))
@@ -119,11 +119,11 @@ pub(super) fn has_partial_verifiers(deployment: &Deployment, account: &BareJid) 
 }
 
 /// The verifier that a PLAIN password is compared with. Every account of a host takes the same number of reads.
-async fn find_any(deployment: &Deployment, account: &BareJid, ports: &dyn Ports) -> Result<(Hash, Found), StoreError> {
-    let mut best = (PLAIN_HASH, find(deployment, account, PLAIN_HASH, ports).await?);
+async fn find_plain_verifier(deployment: &Deployment, account: &BareJid, ports: &dyn Ports) -> Result<(Hash, LoginVerifier), StoreError> {
+    let mut best = (PLAIN_HASH, find_verifier(deployment, account, PLAIN_HASH, ports).await?);
     if has_partial_verifiers(deployment, account) {
         for hash in [Hash::Sha512, Hash::Sha1] {
-            let found = find(deployment, account, hash, ports).await?;
+            let found = find_verifier(deployment, account, hash, ports).await?;
             if found.is_genuine() && !best.1.is_genuine() {
                 best = (hash, found);
             }
@@ -132,18 +132,18 @@ async fn find_any(deployment: &Deployment, account: &BareJid, ports: &dyn Ports)
     Ok(best)
 }
 
-async fn find(deployment: &Deployment, account: &BareJid, hash: Hash, ports: &dyn Ports) -> Result<Found, StoreError> {
+async fn find_verifier(deployment: &Deployment, account: &BareJid, hash: Hash, ports: &dyn Ports) -> Result<LoginVerifier, StoreError> {
     // Compute the decoy for existing accounts too, so that timing does not reveal which accounts exist.
-    let decoy = decoy(&secret(deployment, ports).await?, account, hash, deployment.settings.scram_iterations);
+    let decoy = decoy_verifier(&decoy_secret(deployment, ports).await?, account, hash, deployment.settings.scram_iterations);
     let verifier = ports.store().login_verifier(account, hash).await?;
     let served = deployment.hosts.contains_key(account.domain());
     Ok(match verifier.filter(|_| served) {
-        Some((verifier, generation)) => Found { verifier, generation: Some(generation) },
-        None => Found { verifier: decoy, generation: None },
+        Some((verifier, generation)) => LoginVerifier { verifier, generation: Some(generation) },
+        None => LoginVerifier { verifier: decoy, generation: None },
     })
 }
 
-fn decoy(secret: &Secret, account: &BareJid, hash: Hash, iterations: u32) -> Verifier {
+fn decoy_verifier(secret: &Secret, account: &BareJid, hash: Hash, iterations: u32) -> Verifier {
     let part = |name: &str| hmac(secret, format!("{name} {hash:?} {account}").as_bytes());
     let mut salt = part("salt");
     salt.truncate(SALT_BYTES);
@@ -151,7 +151,7 @@ fn decoy(secret: &Secret, account: &BareJid, hash: Hash, iterations: u32) -> Ver
     Verifier { salt, iterations, stored_key: key.clone(), server_key: key, alternatives: Vec::new() }
 }
 
-async fn secret(deployment: &Deployment, ports: &dyn Ports) -> Result<Secret, StoreError> {
+async fn decoy_secret(deployment: &Deployment, ports: &dyn Ports) -> Result<Secret, StoreError> {
     if let Some(secret) = deployment.decoy_secret.get() {
         return Ok(secret.clone());
     }
@@ -250,7 +250,7 @@ mod tests {
                 salts.push(decoy);
                 assert!(is_denied(&log_in_by_scram(&world, unknown, "pencil", hash)));
             }
-            assert_eq!(work(&world, known), work(&world, unknown));
+            assert_eq!(failed_login_cost(&world, known), failed_login_cost(&world, unknown));
         }
         salts.sort();
         salts.dedup();
@@ -258,11 +258,11 @@ mod tests {
     }
 
     /// The cost of a failed PLAIN login: key derivations and store queries.
-    fn work(world: &World, account: &str) -> (u64, Vec<&'static str>) {
+    fn failed_login_cost(world: &World, account: &str) -> (u64, Vec<&'static str>) {
         let before = world.derivations();
-        world.store().take_asked();
+        world.store().take_calls();
         assert!(is_denied(&log_in_by_plain(world, account, "wrong")));
-        (world.derivations() - before, world.store().take_asked())
+        (world.derivations() - before, world.store().take_calls())
     }
 
     #[test]
@@ -270,9 +270,9 @@ mod tests {
         let world = world();
         let juliet = "juliet@example.com";
         log_in_by_scram(&world, juliet, "pencil", Hash::Sha1);
-        world.store().take_asked();
+        world.store().take_calls();
         assert!(!is_denied(&log_in_by_scram(&world, juliet, "pencil", Hash::Sha1)));
-        assert_eq!(world.store().take_asked(), ["verifier"]);
+        assert_eq!(world.store().take_calls(), ["verifier"]);
 
         let (salt, iterations) = salt(&world, juliet, Hash::Sha1);
         let password = AdminCommand::SetPassword { password: Secret::from("crayon") };
@@ -287,7 +287,7 @@ mod tests {
     #[test]
     fn unavailable_store_gives_temporary_auth_failure() {
         let world = world();
-        world.store().set_away(true);
+        world.store().set_unavailable(true);
         let answer = log_in_by_plain(&world, "juliet@example.com", "pencil");
         assert!(matches!(answer, Answer::Denied(SaslCondition::TemporaryAuthFailure)));
     }

@@ -23,7 +23,7 @@ use crate::rfc6121::roster::subscribing;
 pub(crate) const SALT_BYTES: usize = 16;
 
 pub(crate) async fn create(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
-    let credentials = credentials(context, password).await?;
+    let credentials = derive_credentials(context, password).await?;
     create_with(context, &credentials).await
 }
 
@@ -49,12 +49,12 @@ async fn create_with(context: &mut Context<'_>, credentials: &Credentials) -> Re
     // The new owner of the name must inherit nothing.
     finish_removal(context).await?;
     context.account.reset(None);
-    let made = ports.store().create_account(ports.fence(), &context.account.jid, credentials, ports.now()).await;
-    let made = ports.heed(made);
-    context.logins.forget(&context.account.jid);
-    let made = made?;
+    let created = ports.store().create_account(ports.fence(), &context.account.jid, credentials, ports.now()).await;
+    let created = ports.yield_if_fenced(created);
+    context.logins.invalidate(&context.account.jid);
+    let created = created?;
     context.account.reset(Some(true));
-    if !made {
+    if !created {
         return Err(AccountError::Exists);
     }
     context.emit(EventKind::AccountCreated, || vec![("account", context.account.jid.to_string())]);
@@ -69,8 +69,8 @@ pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -
             "the provider {owner} manages this account's password; an administrator can change that with `user set-provider`"
         ))),
         None => {
-            let credentials = Some(credentials(context, password).await?);
-            revocation::raise(context, Cause::Password, AccessChange { credentials, ..AccessChange::default() }).await
+            let credentials = Some(derive_credentials(context, password).await?);
+            revocation::raise_generation(context, Cause::Password, AccessChange { credentials, ..AccessChange::default() }).await
         }
     }
 }
@@ -80,8 +80,8 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     // Read the roster before the removal, but notify the contacts only once the removal has succeeded.
     let contacts: Vec<_> = context.account.roster(ports).await?.items().cloned().collect();
     context.account.reset(None);
-    let removed = ports.heed(ports.store().begin_removal(ports.fence(), &context.account.jid).await);
-    context.logins.forget(&context.account.jid);
+    let removed = ports.yield_if_fenced(ports.store().begin_removal(ports.fence(), &context.account.jid).await);
+    context.logins.invalidate(&context.account.jid);
     if !removed? {
         return Err(AccountError::NotFound);
     }
@@ -96,7 +96,7 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
         tracing::warn!(account = %context.account.jid, %error, "could not revoke a removed account's affiliations; will retry");
     }
     end_other_sessions(context, removed_error).await;
-    context.parting = Some(removed_error());
+    context.close_error = Some(removed_error());
     Ok(())
 }
 
@@ -107,15 +107,15 @@ pub(crate) async fn finish_removal(context: &mut Context<'_>) -> Result<(), Acco
         return Ok(());
     }
     // A router of an older release may have registered the name again.
-    let is_vacant = !context.account.exists(ports).await?;
-    if is_vacant {
+    let is_name_unused = !context.account.exists(ports).await?;
+    if is_name_unused {
         end_other_sessions(context, removed_error).await;
     }
     notify_services(context).await?;
-    if is_vacant {
+    if is_name_unused {
         grants::revoke_all(context).await?;
     }
-    Ok(ports.heed(ports.store().finish_removal(ports.fence(), &context.account.jid).await)?)
+    Ok(ports.yield_if_fenced(ports.store().finish_removal(ports.fence(), &context.account.jid).await)?)
 }
 
 async fn notify_services(context: &Context<'_>) -> Result<(), AccountError> {
@@ -130,11 +130,11 @@ fn removed_error() -> StreamError {
 }
 
 /// Ends one session of the account, or all. `false`: it has no session with that resource.
-pub(crate) async fn close(context: &Context<'_>, resource: Option<&str>) -> bool {
+pub(crate) async fn close_sessions(context: &Context<'_>, resource: Option<&str>) -> bool {
     let sessions = context.sessions();
-    let meant = sessions.iter().filter(|session| resource.is_none_or(|resource| session.jid.resource() == resource));
+    let targets = sessions.iter().filter(|session| resource.is_none_or(|resource| session.jid.resource() == resource));
     let mut found = resource.is_none();
-    for session in meant {
+    for session in targets {
         found = true;
         let error = StreamError::new(StreamCondition::UndefinedCondition).with_text("closed by an administrator");
         context.ports.close(&context.account.jid, session.key, error).await;
@@ -151,7 +151,7 @@ pub(crate) async fn end_other_sessions(context: &Context<'_>, error: impl Fn() -
 }
 
 /// Derives the verifiers of a password that is not yet normalized.
-pub(crate) async fn credentials(context: &Context<'_>, password: &Secret) -> Result<Credentials, AccountError> {
+pub(crate) async fn derive_credentials(context: &Context<'_>, password: &Secret) -> Result<Credentials, AccountError> {
     let policy = context.login_policy();
     if !policy.has(INTERNAL) {
         return Err(AccountError::Password(
@@ -161,12 +161,12 @@ pub(crate) async fn credentials(context: &Context<'_>, password: &Secret) -> Res
     let forms = passwords::forms(password).map_err(|reason| AccountError::Password(reason.into()))?;
     policy.passwords.check(password).map_err(AccountError::Password)?;
     let iterations = context.settings.scram_iterations;
-    let salts = HASHES.map(|_| salt(context.ports));
+    let salts = HASHES.map(|_| random_salt(context.ports));
     Ok(run_blocking(context.ports, move || forms.derive(salts, iterations)).await?)
 }
 
 /// A random salt: 128 random bits, hashed so that its bytes are uniformly distributed.
-pub(crate) fn salt(ports: &dyn Ports) -> Vec<u8> {
+pub(crate) fn random_salt(ports: &dyn Ports) -> Vec<u8> {
     let mut salt = hmac(&Secret::from(ports.random_id().as_str()), b"salt");
     salt.truncate(SALT_BYTES);
     salt

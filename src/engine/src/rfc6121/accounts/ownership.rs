@@ -14,7 +14,7 @@ use crate::data::store::{AccessChange, Change, Credentials};
 
 /// How a login through an external provider treats an existing account of the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Claim {
+pub(super) enum ClaimDecision {
     /// The user may log in. If the account had no owner and no password, the provider owns it from now on.
     Open,
     /// The user may log in by single sign-on. The account stays internal and keeps its password.
@@ -27,13 +27,13 @@ pub(super) enum Claim {
 
 /// The configuration that [`decide_claim`] needs in addition to the account's [`Access`].
 #[derive(Clone, Copy)]
-pub(super) struct Surroundings<'a> {
+pub(super) struct ClaimContext<'a> {
     pub(super) policy: &'a Policy,
     pub(super) is_privileged: bool,
     pub(super) offers_registration: bool,
 }
 
-impl<'a> Surroundings<'a> {
+impl<'a> ClaimContext<'a> {
     pub(super) fn of(context: &Context<'a>) -> Self {
         Self {
             policy: context.login_policy(),
@@ -45,28 +45,28 @@ impl<'a> Surroundings<'a> {
 
 /// Decides whether a provider's user may use an existing account. The first matching rule wins. A provider still owns its accounts after it
 /// is removed from the host's providers.
-pub(super) fn claim(provider: &str, access: &Access, around: Surroundings<'_>) -> Claim {
-    let (policy, owner) = (around.policy, access.owner());
+pub(super) fn decide_claim(provider: &str, access: &Access, claim_context: ClaimContext<'_>) -> ClaimDecision {
+    let (policy, owner) = (claim_context.policy, access.owner());
     let is_sso = !policy.password_providers().any(|name| name == provider);
     let is_linked = access.link(provider).is_some();
     let has_password = access.has_password && !access.is_external();
     let is_internal = owner == Some(INTERNAL) || (has_password && policy.precedes(INTERNAL, provider));
     // With open registration, anyone may have registered this name, so the provider's user may not be the one who knows the password.
-    let may_share = is_sso && policy.precedes(INTERNAL, provider) && !around.offers_registration;
+    let may_share = is_sso && policy.precedes(INTERNAL, provider) && !claim_context.offers_registration;
     match owner {
-        _ if provider == CERTIFICATE => Claim::Open,
+        _ if provider == CERTIFICATE => ClaimDecision::Open,
         // Earlier releases kept the password of an account that they linked.
-        Some(owner) if owner == provider && access.has_password => Claim::TakeOver,
-        Some(owner) if owner == provider => Claim::Open,
-        _ if is_sso && is_linked => Claim::Open,
-        Some(owner) if owner != INTERNAL && is_sso => Claim::Open,
-        Some(owner) if owner != INTERNAL => Claim::Refuse("it belongs to another provider"),
-        _ if access.has_role || around.is_privileged => Claim::Refuse("it has a role, and is not this provider's"),
-        _ if is_sso && access.is_self_registered() => Claim::Refuse("a user has registered it"),
-        _ if is_internal && may_share => Claim::Share,
-        _ if is_internal => Claim::Refuse("it is an internal account"),
-        _ if access.has_password => Claim::TakeOver,
-        _ => Claim::Open,
+        Some(owner) if owner == provider && access.has_password => ClaimDecision::TakeOver,
+        Some(owner) if owner == provider => ClaimDecision::Open,
+        _ if is_sso && is_linked => ClaimDecision::Open,
+        Some(owner) if owner != INTERNAL && is_sso => ClaimDecision::Open,
+        Some(owner) if owner != INTERNAL => ClaimDecision::Refuse("it belongs to another provider"),
+        _ if access.has_role || claim_context.is_privileged => ClaimDecision::Refuse("it has a role, and is not this provider's"),
+        _ if is_sso && access.is_self_registered() => ClaimDecision::Refuse("a user has registered it"),
+        _ if is_internal && may_share => ClaimDecision::Share,
+        _ if is_internal => ClaimDecision::Refuse("it is an internal account"),
+        _ if access.has_password => ClaimDecision::TakeOver,
+        _ => ClaimDecision::Open,
     }
 }
 
@@ -77,9 +77,9 @@ fn empty_link(context: &Context<'_>, provider: &str) -> Change {
 }
 
 /// Records that the account is an internal one, so that no provider takes it over later.
-pub(super) async fn keep_internal(context: &mut Context<'_>) -> Result<(), AccountError> {
+pub(super) async fn mark_internal(context: &mut Context<'_>) -> Result<(), AccountError> {
     let written = context.write(vec![empty_link(context, INTERNAL)]).await;
-    context.forget_access();
+    context.invalidate_access();
     written?;
     context.reload_access().await?;
     Ok(())
@@ -95,7 +95,7 @@ async fn transfer(
 ) -> Result<(), AccountError> {
     let values = access.links.iter().map(|(key, _)| Change::DataRemove { key: key.clone() }).chain([link]).collect();
     let audit = audited_owner.map(|provider| (provider, context.now()));
-    revocation::raise(context, Cause::Owner, AccessChange { credentials: Some(credentials), values, audit }).await
+    revocation::raise_generation(context, Cause::Owner, AccessChange { credentials: Some(credentials), values, audit }).await
 }
 
 /// Makes `provider` the account's owner without an administrator's command. The store records the takeover in the audit log.
@@ -117,7 +117,7 @@ pub(crate) async fn set_owner(
     password: Option<&Secret>,
 ) -> Result<(), AccountError> {
     let credentials = match password {
-        Some(password) => lifecycle::credentials(context, password).await?,
+        Some(password) => lifecycle::derive_credentials(context, password).await?,
         None => Credentials { verifiers: BTreeMap::new() },
     };
     let (access, link) = (context.reload_access().await?.ok_or(AccountError::NotFound)?, empty_link(context, provider));

@@ -2,13 +2,13 @@
 
 use vesta_xmpp::{Element, ns};
 
-use super::ownership::{Claim, Surroundings};
+use super::ownership::{ClaimDecision, ClaimContext};
 use super::revocation::Cause;
 use super::{admin_requests, lifecycle, ownership, revocation};
 use crate::api::hooks::{AccountError, Context};
 use crate::data::access::Access;
 use crate::data::identity::{Identity, Lookup, identity_key};
-use crate::data::ports::Undecided;
+use crate::data::ports::OutcomeUnknown;
 use crate::data::store::{AccessChange, Change, StoreError};
 
 /// Why a provider's user may not use the account of the same name.
@@ -17,25 +17,25 @@ pub(crate) enum Refusal {
     /// The directory has disabled or removed the user.
     Disabled,
     /// The account belongs to someone else, for this reason.
-    Foreign(&'static str),
+    ForeignAccount(&'static str),
 }
 
-fn stored(access: &Access, provider: &str) -> Result<Option<Element>, StoreError> {
+fn stored_link(access: &Access, provider: &str) -> Result<Option<Element>, StoreError> {
     let link = access.link(provider).map(|link| Element::parse(link)).transpose();
     link.map_err(|error| StoreError::Broken(format!("an identity is corrupt: {error}")))
 }
 
 /// Applies the decision of [`ownership::decide_claim`], and returns the account's updated access.
-async fn claim(
+async fn claim_account(
     context: &mut Context<'_>,
     access: Access,
     provider: &str,
 ) -> Result<Result<Access, Refusal>, AccountError> {
-    match ownership::claim(provider, &access, Surroundings::of(context)) {
-        Claim::Refuse(reason) => return Ok(Err(Refusal::Foreign(reason))),
-        Claim::Open => return Ok(Ok(access)),
-        Claim::Share => ownership::keep_internal(context).await?,
-        Claim::TakeOver => ownership::take_over(context, &access, provider).await?,
+    match ownership::decide_claim(provider, &access, ClaimContext::of(context)) {
+        ClaimDecision::Refuse(reason) => return Ok(Err(Refusal::ForeignAccount(reason))),
+        ClaimDecision::Open => return Ok(Ok(access)),
+        ClaimDecision::Share => ownership::mark_internal(context).await?,
+        ClaimDecision::TakeOver => ownership::take_over(context, &access, provider).await?,
     }
     Ok(Ok(context.access().await?.ok_or(AccountError::NotFound)?))
 }
@@ -46,43 +46,43 @@ pub(crate) async fn provision(
     identity: &Identity,
     lookup: Option<&Lookup>,
 ) -> Result<Result<(), Refusal>, AccountError> {
-    let (access, provider, now) = (context.reload_access().await?, &identity.provider, identity.record_element());
+    let (access, provider, new_link) = (context.reload_access().await?, &identity.provider, identity.record_element());
     if !lookup.map_or(Ok(true), |lookup| lookup.allows(provider, access.as_ref()))? {
         return Ok(Err(Refusal::Disabled));
     }
-    let mut before = None;
+    let mut old_link = None;
     if let Some(access) = access {
-        let link = stored(&access, provider)?;
+        let link = stored_link(&access, provider)?;
         let subject = link.as_ref().and_then(|link| link.attribute("subject")).unwrap_or_default();
         if !subject.is_empty() && subject != identity.subject {
-            return Ok(Err(Refusal::Foreign("it belongs to another subject of this provider")));
+            return Ok(Err(Refusal::ForeignAccount("it belongs to another subject of this provider")));
         }
-        match claim(context, access, provider).await? {
-            Ok(access) => before = stored(&access, provider)?,
+        match claim_account(context, access, provider).await? {
+            Ok(access) => old_link = stored_link(&access, provider)?,
             Err(refusal) => return Ok(Err(refusal)),
         }
     } else {
         lifecycle::create_without_password(context).await?;
     }
-    if before.as_ref() == Some(&now) {
+    if old_link.as_ref() == Some(&new_link) {
         return Ok(Ok(()));
     }
-    let differs = |name| before.as_ref().is_some_and(|before| before.attribute(name) != now.attribute(name));
-    if !identity.profile.is_empty() && (before.is_none() || differs("profile")) {
+    let differs = |name| old_link.as_ref().is_some_and(|before| before.attribute(name) != new_link.attribute(name));
+    if !identity.profile.is_empty() && (old_link.is_none() || differs("profile")) {
         fill_vcard(context, &identity.profile).await?;
     }
-    let is_first = before == Some(Identity::new(provider, identity.account.clone()).record_element());
+    let is_first = old_link == Some(Identity::new(provider, identity.account.clone()).record_element());
     if differs("password") && !is_first {
-        revocation::raise(context, Cause::Password, AccessChange::default()).await?;
+        revocation::raise_generation(context, Cause::Password, AccessChange::default()).await?;
     }
-    save(context, provider, &now).await.map(Ok)
+    save_link(context, provider, &new_link).await.map(Ok)
 }
 
 /// Stores the provider link. Call it after any revocation that the new link causes, so that the next synchronization retries a failed
 /// revocation.
-async fn save(context: &mut Context<'_>, provider: &str, link: &Element) -> Result<(), AccountError> {
+async fn save_link(context: &mut Context<'_>, provider: &str, link: &Element) -> Result<(), AccountError> {
     let written = context.write(vec![Change::DataPut { key: identity_key(provider), value: link.to_bytes("") }]).await;
-    context.forget_access();
+    context.invalidate_access();
     Ok(written?)
 }
 
@@ -90,21 +90,21 @@ async fn save(context: &mut Context<'_>, provider: &str, link: &Element) -> Resu
 /// password is revoked too.
 pub(crate) async fn disable(context: &mut Context<'_>, provider: &str) -> Result<Result<(), Refusal>, AccountError> {
     let access = context.reload_access().await?.ok_or(AccountError::NotFound)?;
-    let link = match claim(context, access, provider).await? {
-        Ok(access) => stored(&access, provider)?,
+    let link = match claim_account(context, access, provider).await? {
+        Ok(access) => stored_link(&access, provider)?,
         Err(refusal) => return Ok(Err(refusal)),
     };
     let link = link.unwrap_or_else(|| Identity::new(provider, context.account.jid.clone()).record_element());
-    revocation::raise(context, Cause::Disabled, AccessChange::default()).await?;
-    save(context, provider, &link.with("disabled", "true")).await.map(Ok)
+    revocation::raise_generation(context, Cause::Disabled, AccessChange::default()).await?;
+    save_link(context, provider, &link.with("disabled", "true")).await.map(Ok)
 }
 
 /// Copies the provider's profile fields into the vCard, and keeps the other fields. An empty value removes its field.
 async fn fill_vcard(context: &mut Context<'_>, profile: &[(String, String)]) -> Result<(), AccountError> {
     let empty = Element::new(ns::VCARD, "vCard");
-    let mut card = match admin_requests::as_owner(context, false, &empty).await {
+    let mut card = match admin_requests::run_iq_as_owner(context, false, &empty).await {
         Err(error) if error.kind == vesta_xmpp::stanza_error::ErrorType::Wait => {
-            return Err(Undecided.into());
+            return Err(OutcomeUnknown.into());
         }
         card => card.ok().flatten().unwrap_or(empty),
     };
@@ -127,7 +127,7 @@ async fn fill_vcard(context: &mut Context<'_>, profile: &[(String, String)]) -> 
             card.push(field);
         }
     }
-    if let Err(error) = admin_requests::as_owner(context, true, &card).await {
+    if let Err(error) = admin_requests::run_iq_as_owner(context, true, &card).await {
         tracing::debug!(account = %context.account.jid, %error, "the provider's profile was not saved, because the vCard module is off or has refused it");
     }
     Ok(())

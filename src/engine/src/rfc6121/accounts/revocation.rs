@@ -7,7 +7,7 @@ use vesta_xmpp::stream_error::StreamCondition;
 
 use super::{devices, lifecycle};
 use crate::api::hooks::{AccessEnded, AccountError, Context, Flow};
-use crate::data::ports::Undecided;
+use crate::data::ports::OutcomeUnknown;
 use crate::data::store::AccessChange;
 
 /// Why an account's credential generation rises.
@@ -58,30 +58,30 @@ impl Cause {
 }
 
 /// Stores a change together with the next credential generation, then revokes the credentials of the earlier one.
-pub(crate) async fn raise(context: &mut Context<'_>, cause: Cause, change: AccessChange) -> Result<(), AccountError> {
+pub(crate) async fn raise_generation(context: &mut Context<'_>, cause: Cause, change: AccessChange) -> Result<(), AccountError> {
     let ports = context.ports;
-    context.account.note_keys(&change.values);
-    let raised = ports.heed(ports.store().raise_generation(ports.fence(), &context.account.jid, change).await);
+    context.account.record_keys(&change.values);
+    let raised = ports.yield_if_fenced(ports.store().raise_generation(ports.fence(), &context.account.jid, change).await);
     // Invalidate the cache even after an error, because the write may have committed.
-    context.forget_access();
+    context.invalidate_access();
     if !raised? {
         return Err(AccountError::NotFound);
     }
-    end_derived(context, cause).await
+    revoke_derived_credentials(context, cause).await
 }
 
 /// Revokes the sessions, tokens and module credentials of earlier generations. This event's own session stays open.
-pub(crate) async fn end_derived(context: &mut Context<'_>, cause: Cause) -> Result<(), AccountError> {
-    context.forget_access();
+pub(crate) async fn revoke_derived_credentials(context: &mut Context<'_>, cause: Cause) -> Result<(), AccountError> {
+    context.invalidate_access();
     lifecycle::end_other_sessions(context, || cause.stream_error()).await;
     devices::revoke_all(context).await?;
     Ok(notify_modules(context, None).await?)
 }
 
-pub(super) async fn notify_modules(context: &mut Context<'_>, device: Option<String>) -> Result<(), Undecided> {
+pub(super) async fn notify_modules(context: &mut Context<'_>, device: Option<String>) -> Result<(), OutcomeUnknown> {
     let hooks = context.hooks;
     match hooks.access_ended.run(context, &mut AccessEnded { device }).await {
-        Flow::Reject(_) => Err(Undecided),
+        Flow::Reject(_) => Err(OutcomeUnknown),
         Flow::Continue | Flow::Handled => Ok(()),
     }
 }

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use vesta_xmpp::{BareJid, Secret};
 
-use super::ownership::{Surroundings, claim};
+use super::ownership::{ClaimContext, decide_claim};
 use crate::data::access::Access;
 use crate::data::identity::identity_key;
 use crate::data::provider::{Authenticator, Outcome, Policy, Provider};
 
 #[derive(Debug)]
-struct Fixed(Outcome);
+struct FixedAuthenticator(Outcome);
 
 #[async_trait]
-impl Authenticator for Fixed {
+impl Authenticator for FixedAuthenticator {
     fn name(&self) -> &'static str {
         "fixed"
     }
@@ -24,13 +24,13 @@ impl Authenticator for Fixed {
     }
 }
 
-fn decide(external: Outcome, internal: Outcome, password: &str) -> String {
-    decide_for(None, external, internal, password)
+fn password_outcome(external: Outcome, internal: Outcome, password: &str) -> String {
+    password_outcome_for_owner(None, external, internal, password)
 }
 
-fn decide_for(owner: Option<&str>, external: Outcome, internal: Outcome, password: &str) -> String {
+fn password_outcome_for_owner(owner: Option<&str>, external: Outcome, internal: Outcome, password: &str) -> String {
     let policy = Policy {
-        providers: vec![Provider::External(Arc::new(Fixed(external))), Provider::Internal],
+        providers: vec![Provider::External(Arc::new(FixedAuthenticator(external))), Provider::Internal],
         ..Policy::default()
     };
     let (account, password) = (BareJid::parse("ann@example.com").expect("a JID"), Secret::from(password));
@@ -49,9 +49,9 @@ fn the_first_provider_that_knows_the_user_decides() {
         (Unavailable, Rejected, "Unavailable"),
         (Unavailable, Unknown, "Unavailable"),
     ] {
-        assert_eq!(decide(external, internal, "secret"), format!("Ready({expected})"));
+        assert_eq!(password_outcome(external, internal, "secret"), format!("Ready({expected})"));
     }
-    assert_eq!(decide(Accepted(None), Unknown, ""), "Ready(Rejected)");
+    assert_eq!(password_outcome(Accepted(None), Unknown, ""), "Ready(Rejected)");
 }
 
 #[test]
@@ -64,15 +64,15 @@ fn only_the_owners_password_counts() {
         ("internal", Rejected, Accepted(None), "Accepted(None)"),
         ("internal", Unavailable, Accepted(None), "Accepted(None)"),
     ] {
-        assert_eq!(decide_for(Some(owner), external, internal, "secret"), format!("Ready({expected})"));
+        assert_eq!(password_outcome_for_owner(Some(owner), external, internal, "secret"), format!("Ready({expected})"));
     }
 }
 
 #[derive(Debug)]
-struct Named(&'static str);
+struct NamedAuthenticator(&'static str);
 
 #[async_trait]
-impl Authenticator for Named {
+impl Authenticator for NamedAuthenticator {
     fn name(&self) -> &'static str {
         self.0
     }
@@ -84,7 +84,7 @@ impl Authenticator for Named {
 
 #[test]
 #[rustfmt::skip]
-fn a_login_gets_only_an_account_that_is_its_users() {
+fn provider_login_claims_only_the_users_own_account() {
     // `facts` lists the account's provider links, and the flags `password`, `role` and `registration`.
     for (providers, facts, provider, expected) in [
         ("ldap internal", "password",                 "ldap",        "TakeOver"),
@@ -110,13 +110,13 @@ fn a_login_gets_only_an_account_that_is_its_users() {
         ("internal oidc", "internal oidc role",       "oidc",        "Open"),
         ("internal",      "password role",            "certificate", "Open"),
     ] {
-        let entry = |name| if name == "internal" { Provider::Internal } else { Provider::External(Arc::new(Named(name))) };
+        let entry = |name| if name == "internal" { Provider::Internal } else { Provider::External(Arc::new(NamedAuthenticator(name))) };
         let (policy, facts) = (Policy { providers: providers.split(' ').map(entry).collect(), ..Policy::default() }, Vec::from_iter(facts.split_whitespace()));
         let links = facts.iter().filter(|fact| !["password", "role", "registration"].contains(fact));
         let links = links.map(|name| (identity_key(name), Default::default())).collect();
         let access = Access { has_password: facts.contains(&"password"), has_role: facts.contains(&"role"), links, ..Access::default() };
-        let around = Surroundings { policy: &policy, is_privileged: false, offers_registration: facts.contains(&"registration") };
-        let decided = format!("{:?}", claim(provider, &access, around));
+        let claim_context = ClaimContext { policy: &policy, is_privileged: false, offers_registration: facts.contains(&"registration") };
+        let decided = format!("{:?}", decide_claim(provider, &access, claim_context));
         assert!(decided.starts_with(expected), "{providers}, {facts:?}, {provider}: {decided}");
     }
 }

@@ -47,7 +47,7 @@ pub(crate) async fn verify(deployment: &Deployment, attempt: Attempt, ports: &dy
     let Some(policy) = deployment.login_policy(account.domain()) else { return denied(SaslCondition::NotAuthorized) };
     let (identity, signature, generation, lookup) = Default::default();
     let mut verified = Box::new(Verified { attempt, identity, signature, generation, lookup, is_internal: false });
-    let vouched = |provider| match policy.has(provider) {
+    let accept_if_enabled = |provider| match policy.has(provider) {
         true => Outcome::Accepted(Some(Identity::new(provider, account.clone()))),
         false => Outcome::Rejected,
     };
@@ -63,8 +63,8 @@ pub(crate) async fn verify(deployment: &Deployment, attempt: Attempt, ports: &dy
             (answer, _) => return Verification::Decided(Verdict::from_answer(account, answer)),
         },
         Credential::Bearer(token) => policy.check_token(&token).await,
-        Credential::Certificate => vouched(CERTIFICATE),
-        Credential::Anonymous => vouched(ANONYMOUS),
+        Credential::Certificate => accept_if_enabled(CERTIFICATE),
+        Credential::Anonymous => accept_if_enabled(ANONYMOUS),
         // The account's event checks these.
         Credential::Token(_) | Credential::Upgrade { .. } => return Verification::Pending(verified),
     };
@@ -92,17 +92,17 @@ async fn check_password(
     password: &Secret,
     ports: &dyn Ports,
 ) -> Outcome {
-    let (account, has_rivals) = (&verified.attempt.account, policy.password_providers().next().is_some());
+    let (account, has_other_providers) = (&verified.attempt.account, policy.password_providers().next().is_some());
     let (internal, generation) = match policy.has(INTERNAL) {
         true => internal::check_password(deployment, account, password, ports).await,
         false => (Outcome::Unknown, None),
     };
-    let access = if has_rivals { ports.store().access(account).await } else { Ok(None) };
-    let Ok(access) = access.inspect_err(internal::report) else { return Outcome::Unavailable };
+    let access = if has_other_providers { ports.store().access(account).await } else { Ok(None) };
+    let Ok(access) = access.inspect_err(internal::log_lookup_failure) else { return Outcome::Unavailable };
     let owner = access.as_ref().and_then(|access| policy.password_owner(access, deployment.is_privileged(account)));
     let (outcome, is_complete) = policy.check_owned_password(owner, account, password, internal).await;
     if matches!(outcome, Outcome::Accepted(None)) {
-        (verified.generation, verified.is_internal) = (generation, has_rivals && is_complete);
+        (verified.generation, verified.is_internal) = (generation, has_other_providers && is_complete);
     }
     outcome
 }

@@ -16,13 +16,13 @@ use crate::rfc6121::routing::{Destination, destination};
 const ADDRESS_BYTES_MAX: usize = 128 << 10;
 
 /// Sends available presence to one entity.
-pub(super) async fn available(
+pub(super) async fn send_available(
     context: &mut Context<'_>,
     session: &Arc<Session>,
     to: &Jid,
     stanza: &Arc<Envelope>,
 ) -> Result<(), StanzaError> {
-    if needs_remembering(context, session, to).await {
+    if needs_record(context, session, to).await {
         let bytes: usize = session.directed.iter().chain([to]).map(|it| it.as_str().len()).sum();
         if session.directed.len() >= DIRECTED_MAX || bytes > ADDRESS_BYTES_MAX {
             return Err(
@@ -38,35 +38,35 @@ pub(super) async fn available(
 }
 
 /// Sends unavailable presence to one entity.
-pub(super) async fn unavailable(
+pub(super) async fn send_unavailable(
     context: &mut Context<'_>,
     session: &Arc<Session>,
     to: &Jid,
     stanza: &Arc<Envelope>,
 ) -> Result<(), StanzaError> {
     forward(context, stanza.clone()).await;
-    forget(context, session, to).await
+    remove_recipient(context, session, to).await
 }
 
 /// Removes the record of an entity that answers directed presence with an error. It needs no unavailable presence later.
-pub(crate) async fn notice_error(context: &mut Context<'_>, stanza: &Envelope, targets: &Sessions) {
+pub(crate) async fn remove_recipient_on_error(context: &mut Context<'_>, stanza: &Envelope, targets: &Sessions) {
     if stanza.kind != StanzaType::Presence(PresenceType::Error) {
         return;
     }
     let ([session], Some(from)) = (targets.as_slice(), &stanza.from) else { return };
     // Keep the record after a temporary error: a room sends one to a user who may already be an occupant (§7.14).
-    let is_passing = |stanza: Element| {
+    let is_transient = |stanza: Element| {
         stanza.child(ns::CLIENT, "error").is_some_and(|error| error.attribute("type") == Some("wait"))
     };
-    if stanza.to_element().is_ok_and(is_passing) {
+    if stanza.to_element().is_ok_and(is_transient) {
         return;
     }
-    if let Err(error) = forget(context, session, from).await {
+    if let Err(error) = remove_recipient(context, session, from).await {
         tracing::debug!(%error, "cannot remove a directed presence record");
     }
 }
 
-async fn forget(context: &Context<'_>, session: &Session, entity: &Jid) -> Result<(), StanzaError> {
+async fn remove_recipient(context: &Context<'_>, session: &Session, entity: &Jid) -> Result<(), StanzaError> {
     if session.directed.contains(entity) {
         let change = SessionChange::RemoveDirected(entity.clone());
         context.ports.change(&context.account.jid, session.key, change).await?;
@@ -75,10 +75,10 @@ async fn forget(context: &Context<'_>, session: &Session, entity: &Jid) -> Resul
 }
 
 /// Whether to record `to` as a recipient. Entities that get the unavailable broadcast anyway, and unreachable ones, need no record.
-async fn needs_remembering(context: &mut Context<'_>, session: &Session, to: &Jid) -> bool {
+async fn needs_record(context: &mut Context<'_>, session: &Session, to: &Jid) -> bool {
     if session.directed.contains(to) || destination(context, Some(to)) != Destination::Elsewhere {
         return false;
     }
-    let subscribed = context.account.roster(context.ports).await.is_ok_and(|roster| roster.sees_us(to));
+    let subscribed = context.account.roster(context.ports).await.is_ok_and(|roster| roster.is_subscriber(to));
     !(session.available.is_some() && subscribed)
 }

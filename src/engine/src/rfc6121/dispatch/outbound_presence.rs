@@ -18,10 +18,10 @@ const BYTES_MAX: usize = 16 * 1024;
 /// Handles a presence stanza from a session's client.
 pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, mut stanza: Arc<Envelope>) {
     let StanzaType::Presence(kind) = stanza.kind else { return };
-    let point = &context.hooks.outbound_presence;
-    if kind == PresenceType::Available && !point.is_empty() {
+    let hook_point = &context.hooks.outbound_presence;
+    if kind == PresenceType::Available && !hook_point.is_empty() {
         let mut event = OutboundPresence { stanza };
-        match point.run(context, &mut event).await {
+        match hook_point.run(context, &mut event).await {
             Flow::Continue => stanza = event.stanza,
             Flow::Handled => return,
             Flow::Reject(error) => return bounce(context, &event.stanza, &error),
@@ -31,10 +31,10 @@ pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, mu
         (PresenceType::Available | PresenceType::Unavailable, _) if stanza.size() > BYTES_MAX => {
             Err(StanzaError::new(Condition::PolicyViolation).with_text("A presence may have 16 KiB."))
         }
-        (PresenceType::Available, None) => broadcast::available(context, session, stanza.clone()).await,
-        (PresenceType::Unavailable, None) => broadcast::unavailable(context, session, stanza.clone()).await,
-        (PresenceType::Available, Some(to)) => directed::available(context, session, to, &stanza).await,
-        (PresenceType::Unavailable, Some(to)) => directed::unavailable(context, session, to, &stanza).await,
+        (PresenceType::Available, None) => broadcast::handle_available(context, session, stanza.clone()).await,
+        (PresenceType::Unavailable, None) => broadcast::handle_unavailable(context, session, stanza.clone()).await,
+        (PresenceType::Available, Some(to)) => directed::send_available(context, session, to, &stanza).await,
+        (PresenceType::Unavailable, Some(to)) => directed::send_unavailable(context, session, to, &stanza).await,
         (PresenceType::Probe | PresenceType::Error, Some(_)) => {
             forward(context, stanza).await;
             return;

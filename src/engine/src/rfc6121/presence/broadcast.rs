@@ -16,43 +16,43 @@ use crate::data::store::StoreError;
 use crate::rfc6121::routing::{deliver, offline};
 
 /// Handles initial presence (§4.2), or a presence update of an available resource (§4.4).
-pub(crate) async fn available(
+pub(crate) async fn handle_available(
     context: &mut Context<'_>,
     session: &Arc<Session>,
     stanza: Arc<Envelope>,
 ) -> Result<(), StanzaError> {
     let ports = context.ports;
-    let priority = priority::of(&stanza)?;
+    let priority = priority::parse(&stanza)?;
     // Load the contacts first, so that a failure has no side effects.
     load_contacts(context).await?;
     let presence = Available { priority, stanza: stanza.clone(), since: ports.now() };
     let change = SessionChange::Presence(Some(presence));
-    let Some(session_now) = ports.change(&context.account.jid, session.key, change).await? else { return Ok(()) };
-    tell_contacts(context, &stanza);
+    let Some(updated_session) = ports.change(&context.account.jid, session.key, change).await? else { return Ok(()) };
+    notify_contacts(context, &stanza);
     // An earlier leader may have marked the session available and then failed before the remaining steps.
     let may_be_initial = session.available.is_none() || stanza.flags.has(Flags::MAYBE_APPLIED);
     deliver(context, &available_sessions(context), stanza);
     if may_be_initial {
-        introduce(context, &session_now).await?;
+        send_initial_state(context, &updated_session).await?;
     }
     let hooks = context.hooks;
-    let mut event = SessionAvailable { session: session_now, previous_priority: session.priority() };
+    let mut event = SessionAvailable { session: updated_session, previous_priority: session.priority() };
     if !hooks.session_available.is_empty() {
         hooks.session_available.run(context, &mut event).await;
     }
-    if event.begins_to_take_messages() {
-        offline::begin(context, &event.session).await;
+    if event.starts_accepting_messages() {
+        offline::start_flush(context, &event.session).await;
     }
     Ok(())
 }
 
 /// Sends a newly available resource the presence of the account's other resources and of its contacts, and the pending subscription
 /// requests (§4.2.2, §3.1.3).
-async fn introduce(context: &mut Context<'_>, session: &Arc<Session>) -> Result<(), StanzaError> {
-    tell_presence(context, session).await?;
+async fn send_initial_state(context: &mut Context<'_>, session: &Arc<Session>) -> Result<(), StanzaError> {
+    sync_presence(context, session).await?;
     let roster = context.account.roster(context.ports).await?;
     let requests = pending::requests(roster);
-    for request in requests.into_iter().filter(|request| context.account.passes(Direction::Inbound, request)) {
+    for request in requests.into_iter().filter(|request| context.account.rules_allow(Direction::Inbound, request)) {
         deliver(context, std::slice::from_ref(session), Arc::new(request));
     }
     Ok(())
@@ -61,13 +61,13 @@ async fn introduce(context: &mut Context<'_>, session: &Arc<Session>) -> Result<
 /// Resends presence to an available resource that may have missed some.
 pub(crate) async fn refresh(context: &mut Context<'_>, session: &Arc<Session>) {
     if session.available.is_some()
-        && let Err(error) = tell_presence(context, session).await
+        && let Err(error) = sync_presence(context, session).await
     {
         tracing::warn!(session = %session.jid, ?error, "cannot resend missed presence; the client may show outdated presence. Check the database");
     }
 }
 
-async fn tell_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Result<(), StanzaError> {
+async fn sync_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Result<(), StanzaError> {
     for other in available_sessions(context).iter().filter(|other| other.key != session.key) {
         if let Some(available) = &other.available {
             deliver(context, std::slice::from_ref(session), available.stanza.clone());
@@ -82,12 +82,12 @@ async fn tell_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
     // `REPEATED`: a member who has just left the group must not answer with a denial.
     let probe =
         Envelope { flags: Flags::BULK | Flags::MAYBE_APPLIED, ..Envelope::new(StanzaType::Presence(PresenceType::Probe)) };
-    context.fan_out(probe.with_from(session.jid.clone()), &mates_beside(context, Roster::we_see));
+    context.fan_out(probe.with_from(session.jid.clone()), &group_members_outside_roster(context, Roster::is_subscribed_to));
     Ok(())
 }
 
 /// Handles unavailable presence from a resource (§4.5.2), which also ends its directed presence.
-pub(crate) async fn unavailable(
+pub(crate) async fn handle_unavailable(
     context: &mut Context<'_>,
     session: &Arc<Session>,
     stanza: Arc<Envelope>,
@@ -95,16 +95,16 @@ pub(crate) async fn unavailable(
     let ports = context.ports;
     load_contacts(context).await?;
     // Notify the directed presence recipients first. Once the change is committed, a new leader would not know them.
-    tell_directed(context, session, &stanza);
+    notify_directed_recipients(context, session, &stanza);
     ports.change(&context.account.jid, session.key, SessionChange::Presence(None)).await?;
     if session.available.is_some() || stanza.flags.has(Flags::MAYBE_APPLIED) {
-        farewell(context, session, stanza).await;
+        broadcast_unavailable(context, session, stanza).await;
     }
     Ok(())
 }
 
 /// Sends unavailable presence on behalf of a session that has ended for any reason (§4.5.2).
-pub(crate) async fn ended(context: &mut Context<'_>, session: &Arc<Session>) {
+pub(crate) async fn session_ended(context: &mut Context<'_>, session: &Arc<Session>) {
     if session.available.is_none() && session.directed.is_empty() {
         return;
     }
@@ -112,25 +112,25 @@ pub(crate) async fn ended(context: &mut Context<'_>, session: &Arc<Session>) {
         tracing::warn!(session = %session.jid, %error, "cannot load the roster; sending unavailable presence to the cached contacts");
     }
     let stanza = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
-    tell_directed(context, session, &stanza);
+    notify_directed_recipients(context, session, &stanza);
     if session.available.is_some() {
-        farewell(context, session, Arc::new(stanza)).await;
+        broadcast_unavailable(context, session, Arc::new(stanza)).await;
     }
 }
 
 /// Sends `stanza` to the session's directed presence recipients, except those that get it as subscribers.
-fn tell_directed(context: &Context<'_>, session: &Session, stanza: &Envelope) {
+fn notify_directed_recipients(context: &Context<'_>, session: &Session, stanza: &Envelope) {
     let roster = context.account.last_known_roster().filter(|_| session.available.is_some());
-    for entity in session.directed.iter().filter(|entity| !roster.is_some_and(|roster| roster.sees_us(entity))) {
+    for entity in session.directed.iter().filter(|entity| !roster.is_some_and(|roster| roster.is_subscriber(entity))) {
         send(context, stanza.clone().with_to(entity.clone()));
     }
 }
 
 /// Notifies the contacts, the account's resources and the modules that a resource has become unavailable.
-async fn farewell(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
-    tell_contacts(context, &stanza);
-    let heard = context.sessions().into_iter().filter(|it| it.available.is_some() || it.key == session.key);
-    deliver(context, &heard.collect::<Sessions>(), stanza.clone());
+async fn broadcast_unavailable(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
+    notify_contacts(context, &stanza);
+    let recipients = context.sessions().into_iter().filter(|it| it.available.is_some() || it.key == session.key);
+    deliver(context, &recipients.collect::<Sessions>(), stanza.clone());
     let hooks = context.hooks;
     if !hooks.session_unavailable.is_empty() {
         let mut event = SessionUnavailable { session: session.clone(), stanza };
@@ -140,7 +140,7 @@ async fn farewell(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc
 
 /// Sends the presence of every available resource to a new subscriber (§3.1.5) or to the sender of a probe (§4.3.2). Returns whether any
 /// resource was available.
-pub(crate) fn show_to(context: &Context<'_>, entity: &Jid) -> bool {
+pub(crate) fn send_presence_to(context: &Context<'_>, entity: &Jid) -> bool {
     let sessions = available_sessions(context);
     for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
         send(context, (*available.stanza).clone().with_to(entity.clone()));
@@ -149,42 +149,42 @@ pub(crate) fn show_to(context: &Context<'_>, entity: &Jid) -> bool {
 }
 
 /// Sends unavailable presence from every available resource to an entity whose subscription has ended (§3.2.2, §3.3.3).
-pub(crate) fn withdraw_from(context: &Context<'_>, entity: &Jid) {
+pub(crate) fn send_unavailable_to(context: &Context<'_>, entity: &Jid) {
     for session in available_sessions(context) {
         let stanza = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
         send(context, stanza.with_to(entity.clone()));
     }
 }
 
-fn tell_contacts(context: &Context<'_>, stanza: &Envelope) {
+fn notify_contacts(context: &Context<'_>, stanza: &Envelope) {
     for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscribers) {
         send(context, stanza.clone().with_to(contact.clone()));
     }
-    let mates = mates_beside(context, Roster::sees_us);
-    if !mates.is_empty() {
-        context.fan_out(Envelope { flags: stanza.flags | Flags::BULK, ..stanza.clone() }, &mates);
+    let members = group_members_outside_roster(context, Roster::is_subscriber);
+    if !members.is_empty() {
+        context.fan_out(Envelope { flags: stanza.flags | Flags::BULK, ..stanza.clone() }, &members);
     }
 }
 
 /// The members of the account's shared groups, except those for whom `covers` is true in its roster.
-pub(crate) fn mates_beside(context: &Context<'_>, covers: fn(&Roster, &Jid) -> bool) -> Vec<Jid> {
-    let mut mates = groups::cached(context).mates(&context.account.jid);
-    mates.retain(|mate| !context.account.last_known_roster().is_some_and(|roster| covers(roster, mate)));
-    mates
+pub(crate) fn group_members_outside_roster(context: &Context<'_>, covers: fn(&Roster, &Jid) -> bool) -> Vec<Jid> {
+    let mut members = groups::cached(context).other_members(&context.account.jid);
+    members.retain(|member| !context.account.last_known_roster().is_some_and(|roster| covers(roster, member)));
+    members
 }
 
 /// Loads the roster and the groups. When the last session has ended, the engine drops the groups again after the event.
 async fn load_contacts(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.account.roster(context.ports).await?;
     if context.account.groups.is_none() {
-        context.account.groups = Some(groups::of(context, &context.account.jid).await?);
+        context.account.groups = Some(groups::load_for_account(context, &context.account.jid).await?);
     }
     Ok(())
 }
 
 /// Sends presence that the server generates, unless the account's filters stop it. Without a route it is dropped silently.
 pub(crate) fn send(context: &Context<'_>, stanza: Envelope) {
-    if context.account.passes(Direction::Outbound, &stanza) {
+    if context.account.rules_allow(Direction::Outbound, &stanza) {
         send_unfiltered(context, stanza);
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vesta_xmpp::{Envelope, PresenceType, StanzaType};
 
-use super::broadcast::{available_sessions, mates_beside, send, send_unfiltered};
+use super::broadcast::{available_sessions, group_members_outside_roster, send, send_unfiltered};
 use crate::api::groups;
 use crate::api::hooks::{Context, Direction, RuleSet};
 use crate::data::roster::Roster;
@@ -17,14 +17,14 @@ use crate::rfc6121::routing::deliver;
 fn reconcile(context: &Context<'_>, before: &RuleSet) {
     let (account, sessions) = (&*context.account, available_sessions(context));
     let change = |direction, stanza: &Envelope| {
-        (before.passes(&account.jid, direction, stanza), account.passes(direction, stanza))
+        (before.allows(&account.jid, direction, stanza), account.rules_allow(direction, stanza))
     };
     let presence = |kind| Envelope::new(StanzaType::Presence(kind));
     let roster = account.last_known_roster();
-    let (seeing, seen) = (mates_beside(context, Roster::sees_us), mates_beside(context, Roster::we_see));
+    let (group_subscribers, group_subscriptions) = (group_members_outside_roster(context, Roster::is_subscriber), group_members_outside_roster(context, Roster::is_subscribed_to));
     for session in context.sessions() {
         let subscribers =
-            roster.into_iter().flat_map(Roster::subscribers).chain(&seeing).filter(|_| session.available.is_some());
+            roster.into_iter().flat_map(Roster::subscribers).chain(&group_subscribers).filter(|_| session.available.is_some());
         let unavailable = presence(PresenceType::Unavailable).with_from(session.jid.clone());
         for (peer, is_subscriber) in
             subscribers.map(|it| (it, true)).chain(session.directed.iter().map(|it| (it, false)))
@@ -39,7 +39,7 @@ fn reconcile(context: &Context<'_>, before: &RuleSet) {
             }
         }
     }
-    for contact in roster.into_iter().flat_map(Roster::subscriptions).chain(&seen) {
+    for contact in roster.into_iter().flat_map(Roster::subscriptions).chain(&group_subscriptions) {
         let unavailable = presence(PresenceType::Unavailable).with_from(contact.clone());
         match change(Direction::Inbound, &unavailable) {
             (true, false) => deliver(context, &sessions, Arc::new(unavailable)),

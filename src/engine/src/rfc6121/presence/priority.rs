@@ -7,7 +7,7 @@ use vesta_xmpp::{Envelope, StanzaError, ns};
 ///
 /// # Errors
 /// `bad-request` if there is more than one priority, or if it is not an integer from −128 to 127.
-pub(super) fn of(presence: &Envelope) -> Result<i8, StanzaError> {
+pub(super) fn parse(presence: &Envelope) -> Result<i8, StanzaError> {
     // Most presence has no priority and need not be parsed.
     if !presence.content.windows(b"priority".len()).any(|bytes| bytes == b"priority") {
         return Ok(0);
@@ -47,7 +47,7 @@ mod tests {
         for (content, expected) in cases {
             let mut presence = Envelope::new(StanzaType::Presence(PresenceType::Available));
             presence.content = content.as_bytes().into();
-            assert_eq!(of(&presence).ok(), expected, "{content}");
+            assert_eq!(parse(&presence).ok(), expected, "{content}");
         }
     }
 }

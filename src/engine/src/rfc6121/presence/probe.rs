@@ -2,7 +2,7 @@
 
 use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaType};
 
-use super::broadcast::{send, show_to};
+use super::broadcast::{send, send_presence_to};
 use crate::api::hooks::Context;
 use crate::data::ports::Sessions;
 
@@ -33,17 +33,17 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
         }
         return;
     }
-    let shown = match probe.to.as_ref().and_then(Jid::resource) {
-        None => show_to(context, from),
+    let was_sent = match probe.to.as_ref().and_then(Jid::resource) {
+        None => send_presence_to(context, from),
         Some(resource) => {
-            let asked = sessions.iter().find(|session| session.jid.resource() == resource);
-            let available = asked.and_then(|session| session.available.as_ref());
+            let probed = sessions.iter().find(|session| session.jid.resource() == resource);
+            let available = probed.and_then(|session| session.available.as_ref());
             available.map(|available| send(context, (*available.stanza).clone().with_to(from.clone()))).is_some()
         }
     };
-    if !shown {
-        let absent = Envelope::new(StanzaType::Presence(PresenceType::Unavailable));
-        let whose = probe.to.clone().unwrap_or_else(|| account.into());
-        send(context, absent.with_from(whose).with_to(from.clone()));
+    if !was_sent {
+        let unavailable = Envelope::new(StanzaType::Presence(PresenceType::Unavailable));
+        let sender = probe.to.clone().unwrap_or_else(|| account.into());
+        send(context, unavailable.with_from(sender).with_to(from.clone()));
     }
 }

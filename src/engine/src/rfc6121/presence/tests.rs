@@ -7,7 +7,7 @@ use vesta_xmpp::BareJid;
 const ROMEO: &str = "romeo@example.net";
 const JULIET: &str = "juliet@example.com";
 
-fn friends() -> World {
+fn world_with_mutual_subscription() -> World {
     let world = World::new(Vec::new());
     world.befriend(ROMEO, JULIET);
     world
@@ -16,7 +16,7 @@ fn friends() -> World {
 /// §4.2.2, §4.3.2
 #[test]
 fn initial_presence_is_broadcast_and_contacts_presence_is_received() {
-    let world = friends();
+    let world = world_with_mutual_subscription();
     let balcony = world.online("juliet@example.com/balcony");
     balcony.sends("<presence><show>away</show></presence>");
     let chamber = world.online("juliet@example.com/chamber");
@@ -59,7 +59,7 @@ fn resources_of_one_account_see_each_other() {
 #[test]
 fn unavailable_presence_is_broadcast_when_explicit_or_on_connection_loss() {
     for lost in [false, true] {
-        let world = friends();
+        let world = world_with_mutual_subscription();
         let juliet = world.online("juliet@example.com/balcony");
         let field = world.online("romeo@example.net/field");
         let orchard = world.online("romeo@example.net/orchard");
@@ -82,7 +82,7 @@ fn unavailable_presence_is_broadcast_when_explicit_or_on_connection_loss() {
 
 #[test]
 fn the_status_of_an_unavailable_presence_reaches_the_contacts() {
-    let world = friends();
+    let world = world_with_mutual_subscription();
     let juliet = world.online("juliet@example.com/balcony");
     let romeo = world.online("romeo@example.net/orchard");
     world.forget_received();
@@ -119,7 +119,7 @@ fn directed_presence_recipient_later_gets_unavailable_presence() {
 /// §4.6: a contact that got both directed and broadcast presence gets only one unavailable presence.
 #[test]
 fn contact_with_directed_presence_gets_unavailable_only_once() {
-    let world = friends();
+    let world = world_with_mutual_subscription();
     let juliet = world.online("juliet@example.com/balcony");
     let romeo = world.connect("romeo@example.net/orchard");
     romeo.sends("<presence to='juliet@example.com'><status>first to you</status></presence>");
@@ -152,8 +152,8 @@ fn probes_are_answered_for_subscribers_only() {
         world.put_roster_item(JULIET, RosterItem { subscription, listed: true, ..RosterItem::new(contact) });
         let romeo = world.connect("romeo@example.net/orchard");
         let allowed = matches!(subscription, Subscription::From | Subscription::Both);
-        let ask = |to: &str| romeo.sends(&format!("<presence type='probe' to='{to}'/>"));
-        ask(JULIET);
+        let probe = |to: &str| romeo.sends(&format!("<presence type='probe' to='{to}'/>"));
+        probe(JULIET);
         if allowed {
             romeo.receives("<presence type='unavailable' from='juliet@example.com' to='romeo@example.net/orchard'/>");
         }
@@ -163,9 +163,9 @@ fn probes_are_answered_for_subscribers_only() {
         let juliet = world.online("juliet@example.com/balcony");
         juliet.sends("<presence><show>chat</show></presence>");
         world.forget_received();
-        ask(JULIET);
-        ask("juliet@example.com/balcony");
-        ask("juliet@example.com/chamber");
+        probe(JULIET);
+        probe("juliet@example.com/balcony");
+        probe("juliet@example.com/chamber");
         if allowed {
             for _ in 0..2 {
                 romeo.receives("<presence from='juliet@example.com/balcony'><show>chat</show></presence>");
@@ -191,7 +191,7 @@ fn unauthorized_remote_probe_is_answered_with_unsubscribed() {
 /// §4.7.2.3
 #[test]
 fn invalid_priority_gets_bad_request_and_changes_nothing() {
-    let world = friends();
+    let world = world_with_mutual_subscription();
     let juliet = world.online("juliet@example.com/balcony");
     let romeo = world.connect("romeo@example.net/orchard");
     romeo.sends("<presence id='p'><priority>128</priority></presence>");
@@ -207,7 +207,7 @@ fn invalid_priority_gets_bad_request_and_changes_nothing() {
 fn presence_that_cannot_be_replicated_is_refused_and_not_broadcast() {
     let busy = "<presence type='error' id='p'><error type='wait'>\
                 <resource-constraint xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></presence>";
-    let world = friends();
+    let world = world_with_mutual_subscription();
     let romeo = world.connect("romeo@example.net/orchard");
     world.online("juliet@example.com/balcony");
     world.set_undecided(true);
@@ -218,11 +218,11 @@ fn presence_that_cannot_be_replicated_is_refused_and_not_broadcast() {
     world.set_undecided(false);
 
     world.forget_caches();
-    world.store().set_away(true);
+    world.store().set_unavailable(true);
     romeo.sends("<presence id='p'/>");
     romeo.receives(busy);
     world.nobody_receives_anything();
-    world.store().set_away(false);
+    world.store().set_unavailable(false);
     romeo.sends("<presence id='p'/>");
     romeo.receives("<presence from='romeo@example.net/orchard' id='p'/>");
 }
@@ -246,11 +246,11 @@ fn presence_to_the_bare_jid_reaches_every_available_resource() {
 /// Unavailable presence is broadcast even while the store is unavailable and the cached roster needs reloading.
 #[test]
 fn unavailable_presence_is_broadcast_during_a_store_outage() {
-    let world = friends();
+    let world = world_with_mutual_subscription();
     let juliet = world.online("juliet@example.com/balcony");
     let romeo = world.online("romeo@example.net/orchard");
     world.forget_received();
-    world.store().set_away(true);
+    world.store().set_unavailable(true);
     romeo.sends("<presence type='unsubscribe' to='juliet@example.com'/>");
     romeo.disconnects();
     juliet.receives("<presence type='unavailable' from='romeo@example.net/orchard'/>");
@@ -260,7 +260,7 @@ fn unavailable_presence_is_broadcast_during_a_store_outage() {
 /// P7: presence size is limited, because every router of the shard and every room keeps a copy.
 #[test]
 fn a_presence_that_is_too_large_is_refused() {
-    let world = friends();
+    let world = world_with_mutual_subscription();
     let romeo = world.online("romeo@example.net/orchard");
     let juliet = world.online("juliet@example.com/balcony");
     world.forget_received();

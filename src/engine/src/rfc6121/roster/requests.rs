@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::saving::{Push, check_room, save};
+use super::saving::{Push, check_roster_capacity, save};
 use super::subscribing;
 use crate::api::groups;
 use crate::api::hooks::{Context, Forbidden, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
@@ -23,18 +23,18 @@ const ITEM_BYTES: usize = 512;
 
 /// Registers the roster's handlers, and the stream features of versioning (§2.6.1) and pre-approval (§3.4.1).
 pub(crate) fn register(hooks: &mut Hooks) {
-    hooks.iq_get(ns::ROSTER, "query", Scope::OwnAccount, Arc::new(RosterRequests));
-    hooks.iq_set(ns::ROSTER, "query", Scope::OwnAccount, Arc::new(RosterRequests));
+    hooks.iq_get(ns::ROSTER, "query", Scope::OwnAccount, Arc::new(RosterHandler));
+    hooks.iq_set(ns::ROSTER, "query", Scope::OwnAccount, Arc::new(RosterHandler));
     // A roster set for another account is forbidden (§2.1.5).
     hooks.iq_set(ns::ROSTER, "query", Scope::OtherAccount, Arc::new(Forbidden));
     hooks.stream_feature(Element::new(ns::ROSTER_VERSIONING, "ver"));
     hooks.stream_feature(Element::new(ns::PRE_APPROVAL, "sub"));
 }
 
-struct RosterRequests;
+struct RosterHandler;
 
 #[async_trait]
-impl IqHandler for RosterRequests {
+impl IqHandler for RosterHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let query = Query::parse(&request.payload()?)?;
         if !request.is_set() {
@@ -62,28 +62,28 @@ async fn get(context: &mut Context<'_>, query: Query) -> IqAnswer {
     if query.version.as_ref() == Some(&version) {
         return Ok(None);
     }
-    let mates = groups.mates(&context.account.jid);
+    let group_members = groups.other_members(&context.account.jid);
     let roster = context.account.roster(ports).await?;
-    let personal = roster.items().filter_map(|item| groups.merge(&item.contact, item.shown()));
-    let shared = mates.iter().filter(|mate| roster.get(mate).is_none()).filter_map(|mate| groups.merge(mate, None));
+    let personal = roster.items().filter_map(|item| groups.merge(&item.contact, item.to_client_item()));
+    let shared = group_members.iter().filter(|member| roster.get(member).is_none()).filter_map(|member| groups.merge(member, None));
     let items = personal.chain(shared).collect();
     let result = Query { version: query.version.map(|_| version), items };
     Ok(Some(result.to_element()))
 }
 
 /// Adds an item, or updates its name and groups (§2.3, §2.4).
-async fn set(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> IqAnswer {
-    check(context, &wanted)?;
-    let mut item = context.account.roster(context.ports).await?.item(&wanted.jid);
-    check_room(context, &item).await?;
-    item.name = wanted.name;
+async fn set(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> IqAnswer {
+    validate_item(context, &requested)?;
+    let mut item = context.account.roster(context.ports).await?.item(&requested.jid);
+    check_roster_capacity(context, &item).await?;
+    item.name = requested.name;
     // Clients send the shared groups back with every change.
     let shared = groups::current(context).await?;
-    let is_own = |name: &String| item.groups.contains(name) || !shared.names_of(&wanted.jid).any(|it| it == name);
-    item.groups = wanted.groups.into_iter().filter(is_own).collect();
+    let is_own = |name: &String| item.groups.contains(name) || !shared.names_of(&requested.jid).any(|it| it == name);
+    item.groups = requested.groups.into_iter().filter(is_own).collect();
     item.listed = true;
     check_size(context, &item).await?;
-    save(context, item).await?.or_again(context, &wanted.jid, stanza).send(context);
+    save(context, item).await?.or_repeat_if_retransmitted(context, &requested.jid, stanza).send(context);
     Ok(None)
 }
 
@@ -105,28 +105,28 @@ async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), 
 }
 
 /// Validates a roster set (§2.3.3).
-fn check(context: &Context<'_>, wanted: &Item) -> Result<(), StanzaError> {
+fn validate_item(context: &Context<'_>, requested: &Item) -> Result<(), StanzaError> {
     let refused = |text: &str| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
-    if wanted.jid.bare_str() == context.account.jid.as_str() {
+    if requested.jid.bare_str() == context.account.jid.as_str() {
         return Err(StanzaError::new(Condition::NotAllowed).with_text("An account cannot be its own contact."));
     }
-    if wanted.name.as_ref().is_some_and(|name| name.len() > NAME_BYTES_MAX) {
+    if requested.name.as_ref().is_some_and(|name| name.len() > NAME_BYTES_MAX) {
         return refused("the name is too long");
     }
-    if wanted.groups.len() > GROUPS_MAX {
+    if requested.groups.len() > GROUPS_MAX {
         return refused("too many groups");
     }
-    if wanted.groups.iter().any(|group| group.is_empty() || group.len() > NAME_BYTES_MAX) {
+    if requested.groups.iter().any(|group| group.is_empty() || group.len() > NAME_BYTES_MAX) {
         return refused("a group's name is empty or too long");
     }
     Ok(())
 }
 
 /// Removes an item and cancels its subscriptions (§2.5).
-async fn remove(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> IqAnswer {
-    let is_shared = groups::current(context).await?.contains(&wanted.jid);
+async fn remove(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> IqAnswer {
+    let is_shared = groups::current(context).await?.contains(&requested.jid);
     let roster = context.account.roster(context.ports).await?;
-    let Some(item) = roster.get(&wanted.jid).filter(|item| item.listed).cloned() else {
+    let Some(item) = roster.get(&requested.jid).filter(|item| item.listed).cloned() else {
         if is_shared {
             return Err(StanzaError::new(Condition::NotAllowed)
                 .with_text("This contact is in a group that an administrator manages."));
@@ -134,11 +134,11 @@ async fn remove(context: &mut Context<'_>, wanted: Item, stanza: &Envelope) -> I
         if !stanza.flags.has(Flags::MAYBE_APPLIED) {
             return Err(Condition::ItemNotFound.into());
         }
-        subscribing::cancel_again(context, &wanted.jid);
-        Push::NONE.or_again(context, &wanted.jid, stanza).send(context);
+        subscribing::cancel_retransmitted(context, &requested.jid);
+        Push::NONE.or_repeat_if_retransmitted(context, &requested.jid, stanza).send(context);
         return Ok(None);
     };
-    let push = save(context, RosterItem::new(wanted.jid)).await?;
+    let push = save(context, RosterItem::new(requested.jid)).await?;
     subscribing::cancel(context, &item);
     push.send(context);
     Ok(None)

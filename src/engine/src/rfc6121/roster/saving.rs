@@ -29,15 +29,15 @@ pub(crate) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<
     if unchanged {
         return Ok(Push::NONE);
     }
-    let visible = before.and_then(RosterItem::shown) != item.shown();
+    let visible = before.and_then(RosterItem::to_client_item) != item.to_client_item();
     let version = roster.version + u64::from(visible);
     let change = if item.is_blank() {
         Change::RosterRemove { version, contact: item.contact.clone() }
     } else {
         Change::RosterPut { version, item: item.clone() }
     };
-    if let Err(error) = ports.heed(ports.store().write(ports.fence(), &account, vec![change]).await) {
-        context.account.doubt_roster();
+    if let Err(error) = ports.yield_if_fenced(ports.store().write(ports.fence(), &account, vec![change]).await) {
+        context.account.invalidate_roster();
         return Err(error);
     }
     roster.version = version;
@@ -56,15 +56,15 @@ impl Push {
 
     /// Falls back to pushing the contact's current item if nothing changed and `cause` is [repeated](Flags::REPEATED), because its first
     /// copy may have changed the item.
-    pub(crate) fn or_again(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
-        let again = || {
+    pub(crate) fn or_repeat_if_retransmitted(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
+        let repeat = || {
             let roster = context.account.last_known_roster().filter(|_| cause.flags.has(Flags::MAYBE_APPLIED))?;
-            let shown = roster.get(contact).and_then(RosterItem::shown);
+            let shown = roster.get(contact).and_then(RosterItem::to_client_item);
             // A subscription stanza never removes an item.
             let is_request = matches!(cause.kind, StanzaType::Iq(_));
             (shown.is_some() || is_request).then(|| contact.clone())
         };
-        Self(self.0.or_else(again))
+        Self(self.0.or_else(repeat))
     }
 
     /// Sends the push to the account's interested resources.
@@ -80,7 +80,7 @@ pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) 
     let groups = groups::cached(context);
     let version = groups.version(roster.version);
     for (number, contact) in contacts.iter().enumerate() {
-        let item = groups.merge(contact, roster.get(contact).and_then(RosterItem::shown));
+        let item = groups.merge(contact, roster.get(contact).and_then(RosterItem::to_client_item));
         let item = item.unwrap_or_else(|| Item { subscription: Subscription::Remove, ..Item::new(contact.clone()) });
         // A client that misses the later pushes must not hold the current version.
         let version = if number + 1 < contacts.len() { format!("{version}-part{number}") } else { version.clone() };
@@ -95,7 +95,7 @@ pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) 
 }
 
 /// Rejects adding an item to a full roster (T33).
-pub(crate) async fn check_room(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
+pub(crate) async fn check_roster_capacity(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
     let limit = context.settings.roster_items_max;
     if !item.listed && context.account.roster(context.ports).await?.count(true) >= limit {
         return Err(

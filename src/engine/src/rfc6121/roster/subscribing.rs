@@ -9,15 +9,15 @@
 
 use std::sync::Arc;
 
-use super::saving::{Push, check_room, save};
+use super::saving::{Push, check_roster_capacity, save};
 use crate::api::groups;
 use crate::api::hooks::{Context, Flow, InboundSubscription};
 use crate::data::ports::Sessions;
-use crate::data::roster::{RosterItem, sees_contact};
+use crate::data::roster::{RosterItem, is_subscribed_to_contact};
 use crate::data::store::StoreError;
-use crate::data::subscription_state::{Pass, Request, State};
+use crate::data::subscription_state::{Forward, Request, State};
 use crate::rfc6121::presence::pending::without_content;
-use crate::rfc6121::presence::{show_to, withdraw_from};
+use crate::rfc6121::presence::{send_presence_to, send_unavailable_to};
 use crate::rfc6121::routing::{Destination, bounce, deliver, destination};
 use bytes::Bytes;
 use vesta_xmpp::stanza_error::Condition;
@@ -56,23 +56,23 @@ pub(crate) async fn outbound(context: &mut Context<'_>, to: &Jid, stanza: &Envel
     let contact = to.to_bare();
     match destination(context, Some(&contact)) {
         Destination::Elsewhere => {}
-        Destination::Nowhere => return Err(Condition::RemoteServerNotFound.into()),
+        Destination::Unroutable => return Err(Condition::RemoteServerNotFound.into()),
         Destination::OwnAccount | Destination::Server => return Ok(()),
     }
     let before = context.account.roster(context.ports).await?.item(&contact);
-    let (pass, next) = State::of(&before).outbound(request);
-    let after = decided(&before, request, pass, next);
+    let (forward, next) = State::of(&before).outbound(request);
+    let after = item_after_outbound(&before, request, forward, next);
     if after.listed {
-        check_room(context, &before).await?;
+        check_roster_capacity(context, &before).await?;
     }
-    let push = save(context, after).await?.or_again(context, &contact, stanza);
-    let may_have_passed = is_repeated(stanza) && (request != Request::Subscribed || next.contact_sees_us());
-    if pass == Pass::Yes || may_have_passed {
-        context.ports.relay(Arc::new(between(stanza, context.account.jid.clone(), contact.clone())));
+    let push = save(context, after).await?.or_repeat_if_retransmitted(context, &contact, stanza);
+    let may_have_forwarded = is_repeated(stanza) && (request != Request::Subscribed || next.is_contact_subscribed());
+    if forward == Forward::Yes || may_have_forwarded {
+        context.ports.relay(Arc::new(with_bare_addresses(stanza, context.account.jid.clone(), contact.clone())));
     }
     push.send(context);
     update_visibility(context, &contact, State::of(&before), next);
-    if pass == Pass::No && may_have_passed {
+    if forward == Forward::No && may_have_forwarded {
         repeat_visibility(context, &contact, next);
     }
     Ok(())
@@ -83,17 +83,17 @@ fn is_repeated(stanza: &Envelope) -> bool {
 }
 
 /// The item after the user's stanza, following appendix A and pre-approval (§3.4).
-fn decided(before: &RosterItem, request: Request, pass: Pass, next: State) -> RosterItem {
+fn item_after_outbound(before: &RosterItem, request: Request, forward: Forward, next: State) -> RosterItem {
     let mut item = before.clone();
-    item.enter(next, Bytes::new);
-    match (request, pass) {
-        (Request::Subscribe, _) | (Request::Subscribed, Pass::Yes) => item.listed = true,
-        (Request::Subscribed, Pass::No) if !next.contact_sees_us() => {
+    item.set_state(next, Bytes::new);
+    match (request, forward) {
+        (Request::Subscribe, _) | (Request::Subscribed, Forward::Yes) => item.listed = true,
+        (Request::Subscribed, Forward::No) if !next.is_contact_subscribed() => {
             item.approved = true;
             item.listed = true;
         }
         (Request::Unsubscribed, _) => item.approved = false,
-        (Request::Subscribed, Pass::No) | (Request::Unsubscribe, _) => {}
+        (Request::Subscribed, Forward::No) | (Request::Unsubscribe, _) => {}
     }
     item
 }
@@ -104,15 +104,15 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     if contact == context.account.jid {
         return;
     }
-    let point = &context.hooks.inbound_subscription;
-    match point.run(context, &mut InboundSubscription { stanza: stanza.clone() }).await {
+    let hook_point = &context.hooks.inbound_subscription;
+    match hook_point.run(context, &mut InboundSubscription { stanza: stanza.clone() }).await {
         Flow::Continue => {}
         Flow::Handled => return,
         Flow::Reject(error) => return bounce(context, stanza, &error),
     }
     let outcome = match request {
-        Request::Subscribe => asked(context, contact, stanza).await,
-        _ => informed(context, contact, request, stanza).await,
+        Request::Subscribe => handle_subscribe(context, contact, stanza).await,
+        _ => handle_state_change(context, contact, request, stanza).await,
     };
     if let Err(error) = outcome {
         bounce(context, stanza, &error.into());
@@ -120,7 +120,7 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
 }
 
 /// Handles a contact's subscription request (§3.1.3). A missing account sends no reply, just like a user who has not answered.
-async fn asked(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -> Result<(), StoreError> {
+async fn handle_subscribe(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -> Result<(), StoreError> {
     let (limit, is_foreign) = (context.settings.roster_items_max, contact.domain() != context.account.jid.domain());
     let roster = context.account.roster(context.ports).await?;
     // A remote domain can invent any number of senders, so it gets only a quarter of the limit on pending requests.
@@ -128,35 +128,35 @@ async fn asked(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -
     let full = roster.count(false) >= limit || (is_foreign && of_its_domain().count() >= limit.div_ceil(4).max(100));
     let mut item = roster.item(&contact);
     let before = State::of(&item);
-    let (pass, pending) = before.inbound(Request::Subscribe);
-    if before.contact_sees_us() && is_repeated(stanza) {
-        answer_again(context, Request::Subscribed, &contact);
-        Push::NONE.or_again(context, &contact, stanza).send(context);
+    let (forward, pending) = before.inbound(Request::Subscribe);
+    if before.is_contact_subscribed() && is_repeated(stanza) {
+        resend_reply(context, Request::Subscribed, &contact);
+        Push::NONE.or_repeat_if_retransmitted(context, &contact, stanza).send(context);
         repeat_visibility(context, &contact, before);
         return Ok(());
     }
-    if before.contact_sees_us() {
-        answer(context, Request::Subscribed, &contact);
+    if before.is_contact_subscribed() {
+        send_reply(context, Request::Subscribed, &contact);
         return Ok(());
     }
     if item.approved {
         let (_, next) = pending.outbound(Request::Subscribed);
-        item.enter(next, Bytes::new);
+        item.set_state(next, Bytes::new);
         let push = save(context, item).await?;
-        answer(context, Request::Subscribed, &contact);
+        send_reply(context, Request::Subscribed, &contact);
         push.send(context);
         update_visibility(context, &contact, before, next);
         return Ok(());
     }
-    if (pass == Pass::No && !is_repeated(stanza)) || !context.account.exists(context.ports).await? {
+    if (forward == Forward::No && !is_repeated(stanza)) || !context.account.exists(context.ports).await? {
         return Ok(());
     }
     if !item.listed && full {
         tracing::info!(account = %context.account.jid, "dropped a subscription request: the account has too many pending requests");
         return Ok(());
     }
-    let stanza = between(stanza, contact, context.account.jid.clone());
-    item.enter(pending, || to_bytes(&stanza));
+    let stanza = with_bare_addresses(stanza, contact, context.account.jid.clone());
+    item.set_state(pending, || to_bytes(&stanza));
     save(context, item).await?.send(context);
     let available = context.sessions().into_iter().filter(|session| session.available.is_some());
     deliver(context, &available.collect::<Sessions>(), Arc::new(stanza));
@@ -164,7 +164,7 @@ async fn asked(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -
 }
 
 /// Handles a contact's `subscribed`, `unsubscribed` or `unsubscribe`.
-async fn informed(
+async fn handle_state_change(
     context: &mut Context<'_>,
     contact: BareJid,
     request: Request,
@@ -172,19 +172,19 @@ async fn informed(
 ) -> Result<(), StoreError> {
     let mut item = context.account.roster(context.ports).await?.item(&contact);
     let before = State::of(&item);
-    let (pass, next) = before.inbound(request);
-    let may_have_passed = is_repeated(stanza) && item.listed && (request != Request::Subscribed || sees_contact(&item));
-    if pass == Pass::No && !may_have_passed {
+    let (forward, next) = before.inbound(request);
+    let may_have_forwarded = is_repeated(stanza) && item.listed && (request != Request::Subscribed || is_subscribed_to_contact(&item));
+    if forward == Forward::No && !may_have_forwarded {
         return Ok(());
     }
-    item.enter(next, Bytes::new);
-    let push = save(context, item).await?.or_again(context, &contact, stanza);
+    item.set_state(next, Bytes::new);
+    let push = save(context, item).await?.or_repeat_if_retransmitted(context, &contact, stanza);
     let interested = context.sessions().into_iter().filter(|session| session.interested);
-    let stanza = between(stanza, contact.clone(), context.account.jid.clone());
+    let stanza = with_bare_addresses(stanza, contact.clone(), context.account.jid.clone());
     deliver(context, &interested.collect::<Sessions>(), Arc::new(stanza));
     push.send(context);
     update_visibility(context, &contact, before, next);
-    if pass == Pass::No && request == Request::Unsubscribe {
+    if forward == Forward::No && request == Request::Unsubscribe {
         repeat_visibility(context, &contact, next);
     }
     Ok(())
@@ -194,30 +194,30 @@ async fn informed(
 pub(crate) fn cancel(context: &Context<'_>, item: &RosterItem) {
     let state = State::of(item);
     let Some(contact) = item.contact.as_bare() else { return };
-    if sees_contact(item) || state.pending_out() {
-        answer(context, Request::Unsubscribe, &contact);
+    if is_subscribed_to_contact(item) || state.pending_out() {
+        send_reply(context, Request::Unsubscribe, &contact);
     }
-    if state.contact_sees_us() || state.pending_in() {
-        answer(context, Request::Unsubscribed, &contact);
+    if state.is_contact_subscribed() || state.pending_in() {
+        send_reply(context, Request::Unsubscribed, &contact);
     }
     update_visibility(context, &contact, state, State::None);
 }
 
 /// Like `cancel`, for when an earlier leader may have removed the contact and the previous state is unknown.
-pub(super) fn cancel_again(context: &Context<'_>, contact: &Jid) {
+pub(super) fn cancel_retransmitted(context: &Context<'_>, contact: &Jid) {
     let Some(contact) = contact.as_bare() else { return };
-    answer_again(context, Request::Unsubscribe, &contact);
-    answer_again(context, Request::Unsubscribed, &contact);
+    resend_reply(context, Request::Unsubscribe, &contact);
+    resend_reply(context, Request::Unsubscribed, &contact);
     repeat_visibility(context, &contact, State::None);
 }
 
 /// Sends the current presence to a new subscriber (§3.1.5), and unavailable presence to a former one (§3.2.2).
 fn update_visibility(context: &Context<'_>, contact: &BareJid, before: State, now: State) {
-    match (before.contact_sees_us(), now.contact_sees_us()) {
+    match (before.is_contact_subscribed(), now.is_contact_subscribed()) {
         (false, true) => {
-            show_to(context, contact);
+            send_presence_to(context, contact);
         }
-        (true, false) if !groups::cached(context).contains(contact) => withdraw_from(context, contact),
+        (true, false) if !groups::cached(context).contains(contact) => send_unavailable_to(context, contact),
         _ => {}
     }
 }
@@ -225,31 +225,31 @@ fn update_visibility(context: &Context<'_>, contact: &BareJid, before: State, no
 /// Like `update_visibility`, for when the previous state is unknown. The contact may never have been subscribed, so it must not learn of
 /// the user's resources (T31).
 fn repeat_visibility(context: &Context<'_>, contact: &BareJid, now: State) {
-    if now.contact_sees_us() || groups::cached(context).contains(contact) {
-        show_to(context, contact);
+    if now.is_contact_subscribed() || groups::cached(context).contains(contact) {
+        send_presence_to(context, contact);
     } else {
-        on_behalf(context, Envelope::new(StanzaType::Presence(PresenceType::Unavailable)), contact);
+        send_on_behalf(context, Envelope::new(StanzaType::Presence(PresenceType::Unavailable)), contact);
     }
 }
 
 /// Sends a subscription stanza on the user's behalf.
-fn answer(context: &Context<'_>, request: Request, contact: &BareJid) {
-    on_behalf(context, Envelope::new(request.kind()), contact);
+fn send_reply(context: &Context<'_>, request: Request, contact: &BareJid) {
+    send_on_behalf(context, Envelope::new(request.kind()), contact);
 }
 
 /// Like `send_reply`, for a stanza that an earlier leader may already have sent.
-fn answer_again(context: &Context<'_>, request: Request, contact: &BareJid) {
-    on_behalf(context, Envelope { flags: Flags::MAYBE_APPLIED, ..Envelope::new(request.kind()) }, contact);
+fn resend_reply(context: &Context<'_>, request: Request, contact: &BareJid) {
+    send_on_behalf(context, Envelope { flags: Flags::MAYBE_APPLIED, ..Envelope::new(request.kind()) }, contact);
 }
 
-fn on_behalf(context: &Context<'_>, stanza: Envelope, contact: &BareJid) {
+fn send_on_behalf(context: &Context<'_>, stanza: Envelope, contact: &BareJid) {
     if context.ports.domain_kind(contact.domain()).is_some() {
         context.ports.relay(Arc::new(stanza.with_from(context.account.jid.clone()).with_to(contact.clone())));
     }
 }
 
 /// Subscription stanzas go from bare JID to bare JID (§3.1.2).
-fn between(stanza: &Envelope, from: BareJid, to: BareJid) -> Envelope {
+fn with_bare_addresses(stanza: &Envelope, from: BareJid, to: BareJid) -> Envelope {
     stanza.clone().with_from(from).with_to(to)
 }
 

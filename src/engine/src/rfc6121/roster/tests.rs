@@ -34,14 +34,14 @@ fn refusal(item: &str, kind: &str, condition: &str) -> String {
 }
 
 /// Romeo and Juliet, online and without subscriptions.
-fn strangers(world: &World) -> (Actor<'_>, Actor<'_>) {
+fn connect_romeo_and_juliet(world: &World) -> (Actor<'_>, Actor<'_>) {
     let romeo = world.online("romeo@example.net/orchard");
     let juliet = world.online("juliet@example.com/balcony");
     world.forget_received();
     (romeo, juliet)
 }
 
-fn stored(world: &World, account: &str) -> Vec<RosterItem> {
+fn stored_roster(world: &World, account: &str) -> Vec<RosterItem> {
     world.store().roster_items(&BareJid::parse(account).expect("a JID"))
 }
 
@@ -90,7 +90,7 @@ fn a_client_can_not_set_subscription_ask_or_approved() {
 
 /// §2.3.3
 #[test]
-fn a_roster_set_that_is_wrong_is_refused() {
+fn invalid_roster_set_is_refused() {
     let long = "x".repeat(1024);
     let cases = [
         ("".to_owned(), "modify", "bad-request"),
@@ -110,7 +110,7 @@ fn a_roster_set_that_is_wrong_is_refused() {
         romeo.sends(&set(&item));
         romeo.receives(&refusal(&item, kind, condition));
     }
-    assert_eq!(stored(&world, ROMEO), []);
+    assert_eq!(stored_roster(&world, ROMEO), []);
     world.nobody_receives_anything();
 }
 
@@ -145,7 +145,7 @@ fn a_roster_has_a_version_that_grows_with_each_visible_change() {
 #[test]
 fn subscription_is_requested_and_approved() {
     let world = World::new(Vec::new());
-    let (romeo, juliet) = strangers(&world);
+    let (romeo, juliet) = connect_romeo_and_juliet(&world);
 
     romeo.sends("<presence type='subscribe' to='juliet@example.com/balcony' id='s'><status>O</status></presence>");
     romeo.receives(&push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
@@ -197,7 +197,7 @@ fn pending_subscription_request_is_redelivered_at_each_login_until_denied() {
     juliet.sends("<presence type='unsubscribed' to='romeo@example.net'/>");
     romeo.receives("<presence type='unsubscribed' from='juliet@example.com'/>");
     romeo.receives(&push("<item jid='juliet@example.com' subscription='none'/>"));
-    assert_eq!(stored(&world, JULIET), []);
+    assert_eq!(stored_roster(&world, JULIET), []);
     world.nobody_receives_anything();
 }
 
@@ -206,7 +206,7 @@ fn pending_subscription_request_is_redelivered_at_each_login_until_denied() {
 fn subscription_ends_by_unsubscribed_or_unsubscribe() {
     let world = World::new(Vec::new());
     world.befriend(ROMEO, JULIET);
-    let (romeo, juliet) = strangers(&world);
+    let (romeo, juliet) = connect_romeo_and_juliet(&world);
 
     juliet.sends("<presence type='unsubscribed' to='romeo@example.net'/>");
     juliet.receives(&push("<item jid='romeo@example.net' subscription='to'/>"));
@@ -228,7 +228,7 @@ fn subscription_ends_by_unsubscribed_or_unsubscribe() {
 fn removing_an_item_ends_both_subscriptions() {
     let world = World::new(Vec::new());
     world.befriend(ROMEO, JULIET);
-    let (romeo, juliet) = strangers(&world);
+    let (romeo, juliet) = connect_romeo_and_juliet(&world);
     romeo.sends(&set("<item jid='juliet@example.com' subscription='remove'/>"));
     romeo.receives(&push("<item jid='juliet@example.com' subscription='remove'/>"));
     romeo.receives(&result("set"));
@@ -238,7 +238,7 @@ fn removing_an_item_ends_both_subscriptions() {
     juliet.receives(&push("<item jid='romeo@example.net' subscription='none'/>"));
     juliet.receives("<presence type='unavailable' from='romeo@example.net/orchard'/>");
     romeo.receives("<presence type='unavailable' from='juliet@example.com/balcony'/>");
-    assert_eq!(stored(&world, ROMEO), []);
+    assert_eq!(stored_roster(&world, ROMEO), []);
     world.nobody_receives_anything();
 }
 
@@ -249,7 +249,7 @@ fn request_from_existing_subscriber_is_approved_automatically() {
     let contact = BareJid::parse(ROMEO).expect("a JID");
     let item = RosterItem { subscription: Subscription::From, listed: true, ..RosterItem::new(contact) };
     world.put_roster_item(JULIET, item);
-    let (romeo, _) = strangers(&world);
+    let (romeo, _) = connect_romeo_and_juliet(&world);
     romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
     romeo.receives(&push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
     romeo.receives("<presence type='subscribed' from='juliet@example.com'/>");
@@ -261,7 +261,7 @@ fn request_from_existing_subscriber_is_approved_automatically() {
 #[test]
 fn subscription_can_be_pre_approved_and_revoked() {
     let world = World::new(Vec::new());
-    let (romeo, juliet) = strangers(&world);
+    let (romeo, juliet) = connect_romeo_and_juliet(&world);
     juliet.sends("<presence type='subscribed' to='romeo@example.net'/>");
     juliet.receives(&push("<item jid='romeo@example.net' subscription='none' approved='true'/>"));
     world.nobody_receives_anything();
@@ -289,7 +289,7 @@ fn an_approval_that_was_not_asked_for_is_ignored() {
     for kind in ["subscribed", "unsubscribed", "unsubscribe"] {
         world.remote_sends(&format!("<presence type='{kind}' from='paris@capulet.example' to='romeo@example.net'/>"));
     }
-    assert_eq!(stored(&world, ROMEO), []);
+    assert_eq!(stored_roster(&world, ROMEO), []);
     romeo.receives_nothing();
     world.nobody_receives_anything();
 }
@@ -298,7 +298,7 @@ fn an_approval_that_was_not_asked_for_is_ignored() {
 #[test]
 fn user_cannot_modify_another_users_roster() {
     let world = World::new(Vec::new());
-    let (romeo, juliet) = strangers(&world);
+    let (romeo, juliet) = connect_romeo_and_juliet(&world);
     let query = "<query xmlns='jabber:iq:roster'><item jid='paris@example.com' subscription='both'/></query>";
     for to in ["juliet@example.com", "nobody@example.com"] {
         romeo.sends(&format!("<iq type='set' to='{to}' id='set'>{query}</iq>"));
@@ -309,7 +309,7 @@ fn user_cannot_modify_another_users_roster() {
     }
     romeo.sends(&format!("<iq type='set' to='juliet@example.com/balcony' id='set'>{query}</iq>"));
     juliet.receives(&format!("<iq type='set' from='romeo@example.net/orchard' id='set'>{query}</iq>"));
-    assert_eq!(stored(&world, JULIET), []);
+    assert_eq!(stored_roster(&world, JULIET), []);
     world.nobody_receives_anything();
 }
 
@@ -318,9 +318,9 @@ fn user_cannot_modify_another_users_roster() {
 fn roster_is_unchanged_while_store_is_unavailable() {
     let world = World::new(Vec::new());
     world.befriend(ROMEO, JULIET);
-    let (romeo, juliet) = strangers(&world);
-    let before = stored(&world, ROMEO);
-    world.store().set_away(true);
+    let (romeo, juliet) = connect_romeo_and_juliet(&world);
+    let before = stored_roster(&world, ROMEO);
+    world.store().set_unavailable(true);
     romeo.sends(&set("<item jid='juliet@example.com' subscription='remove'/>"));
     romeo.receives(&refusal("<item jid='juliet@example.com' subscription='remove'/>", "wait", "resource-constraint"));
     romeo.sends("<presence type='unsubscribe' to='juliet@example.com' id='p'/>");
@@ -329,8 +329,8 @@ fn roster_is_unchanged_while_store_is_unavailable() {
          <resource-constraint xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></presence>",
     );
     juliet.receives_nothing();
-    world.store().set_away(false);
-    assert_eq!(stored(&world, ROMEO), before);
+    world.store().set_unavailable(false);
+    assert_eq!(stored_roster(&world, ROMEO), before);
     romeo.sends("<presence/>");
     juliet.receives("<presence from='romeo@example.net/orchard'/>");
 }
@@ -360,12 +360,12 @@ fn roster_items_and_pending_requests_are_limited() {
     romeo.receives("<presence type='subscribe' from='stranger0@capulet.example'/>");
     romeo.receives("<presence type='subscribe' from='stranger1@capulet.example'/>");
     world.nobody_receives_anything();
-    assert_eq!(stored(&world, ROMEO).len(), 4);
+    assert_eq!(stored_roster(&world, ROMEO).len(), 4);
 }
 
 /// Simulates losing the leader after it stored a stanza's changes but before it notified anyone. The stanza is retransmitted to the next
 /// leader.
-fn is_interrupted(world: &World, actor: &Actor<'_>, xml: &str) {
+fn send_across_leader_failure(world: &World, actor: &Actor<'_>, xml: &str) {
     actor.sends(xml);
     world.forget_received();
     world.forget_caches();
@@ -375,19 +375,19 @@ fn is_interrupted(world: &World, actor: &Actor<'_>, xml: &str) {
 #[test]
 fn new_leader_announces_subscription_change_stored_by_failed_leader() {
     let world = World::new(Vec::new());
-    let (romeo, juliet) = strangers(&world);
-    is_interrupted(&world, &romeo, "<presence type='subscribe' to='juliet@example.com'/>");
+    let (romeo, juliet) = connect_romeo_and_juliet(&world);
+    send_across_leader_failure(&world, &romeo, "<presence type='subscribe' to='juliet@example.com'/>");
     romeo.receives(&push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
     juliet.receives("<presence type='subscribe' from='romeo@example.net'/>");
 
-    is_interrupted(&world, &juliet, "<presence type='subscribed' to='romeo@example.net'/>");
+    send_across_leader_failure(&world, &juliet, "<presence type='subscribed' to='romeo@example.net'/>");
     juliet.receives(&push("<item jid='romeo@example.net' subscription='from'/>"));
     romeo.receives("<presence type='subscribed' from='juliet@example.com'/>");
     romeo.receives(&push("<item jid='juliet@example.com' subscription='to'/>"));
     romeo.receives("<presence from='juliet@example.com/balcony'/>");
 
     let removed = "<item jid='romeo@example.net' subscription='remove'/>";
-    is_interrupted(&world, &juliet, &set(removed));
+    send_across_leader_failure(&world, &juliet, &set(removed));
     juliet.receives(&push(removed));
     juliet.receives(&result("set"));
 }
@@ -396,9 +396,9 @@ fn new_leader_announces_subscription_change_stored_by_failed_leader() {
 #[test]
 fn retransmitted_subscription_denial_reveals_no_resource() {
     let world = World::new(Vec::new());
-    let (romeo, juliet) = strangers(&world);
+    let (romeo, juliet) = connect_romeo_and_juliet(&world);
     romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
-    is_interrupted(&world, &juliet, "<presence type='unsubscribed' to='romeo@example.net'/>");
+    send_across_leader_failure(&world, &juliet, "<presence type='unsubscribed' to='romeo@example.net'/>");
     romeo.receives("<presence type='unsubscribed' from='juliet@example.com'/>");
     romeo.receives(&push("<item jid='juliet@example.com' subscription='none'/>"));
     romeo.receives("<presence type='unavailable' from='juliet@example.com'/>");

@@ -10,44 +10,44 @@ use crate::data::ports::Sessions;
 use crate::data::session::Session;
 
 /// Notifies the modules that a message from the account has been routed, and stored if that was required.
-pub(crate) async fn sent(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    let point = &context.hooks.message_sent;
-    if !point.is_empty() {
-        point.run(context, &mut MessageSent { stanza }).await;
+pub(crate) async fn notify_sent(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    let hook_point = &context.hooks.message_sent;
+    if !hook_point.is_empty() {
+        hook_point.run(context, &mut MessageSent { stanza }).await;
     }
 }
 
 /// Whether the account has sessions other than the stanza's sender.
-pub(crate) fn has_others(context: &Context<'_>, stanza: &Envelope) -> bool {
+pub(crate) fn has_other_sessions(context: &Context<'_>, stanza: &Envelope) -> bool {
     let is_other = |session: &Session| stanza.from.as_ref().is_none_or(|from| from.as_str() != session.jid.as_str());
     context.sessions().iter().any(|session| is_other(session))
 }
 
 /// Notifies the modules that a message was delivered to `targets`, or that they will get it from offline storage.
-pub(super) async fn delivered(context: &mut Context<'_>, stanza: Arc<Envelope>, targets: Sessions) {
-    let point = &context.hooks.message_delivered;
-    if !point.is_empty() {
-        point.run(context, &mut MessageDelivered { stanza, targets }).await;
+pub(super) async fn notify_delivered(context: &mut Context<'_>, stanza: Arc<Envelope>, targets: Sessions) {
+    let hook_point = &context.hooks.message_delivered;
+    if !hook_point.is_empty() {
+        hook_point.run(context, &mut MessageDelivered { stanza, targets }).await;
     }
 }
 
 /// Notifies the modules that a message was stored offline. Sessions with a negative priority will not get it, but may want a copy (XEP-0280
 /// §7).
-pub(super) async fn stored_offline(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+pub(super) async fn notify_stored_offline(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     context.emit(EventKind::OfflineMessage, || {
         let body = body_of(&stanza).unwrap_or_default();
         vec![("account", context.account.jid.to_string()), ("sender", address(&stanza.from)), ("body", body)]
     });
-    watch(context, &stanza).await;
+    notify_watchers(context, &stanza).await;
     let (declining, targets): (Sessions, Sessions) =
         context.sessions().into_iter().partition(|session| session.declines_messages());
     if !declining.is_empty() {
-        delivered(context, stanza, targets).await;
+        notify_delivered(context, stanza, targets).await;
     }
 }
 
 /// Passes a message that was delivered or stored offline to the modules that watch the account.
-pub(crate) async fn watch(context: &mut Context<'_>, stanza: &Envelope) {
+pub(crate) async fn notify_watchers(context: &mut Context<'_>, stanza: &Envelope) {
     if context.account.is_watched {
         for watcher in &context.hooks.watchers {
             watcher.message(context, stanza).await;

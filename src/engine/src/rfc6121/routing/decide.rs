@@ -6,9 +6,9 @@ use vesta_xmpp::payload::stanza_id::StanzaId;
 use vesta_xmpp::{Envelope, Jid, MessageType, StanzaError, StanzaType};
 
 use super::rules;
-use super::rules::{Situation, Verdict};
+use super::rules::{AddressMatch, Verdict};
 use crate::api::hooks::{Context, Flow, UndeliverableMessage};
-use crate::data::log::LogId;
+use crate::data::message_store::StoredId;
 use crate::data::ports::Sessions;
 use crate::data::session::Session;
 
@@ -22,7 +22,7 @@ pub(crate) enum Destination {
     /// Any other address that has a route.
     Elsewhere,
     /// A domain without a route.
-    Nowhere,
+    Unroutable,
 }
 
 pub(crate) fn destination(context: &Context<'_>, to: Option<&Jid>) -> Destination {
@@ -34,85 +34,85 @@ pub(crate) fn destination(context: &Context<'_>, to: Option<&Jid>) -> Destinatio
     } else if context.ports.domain_kind(to.domain()).is_some() {
         Destination::Elsewhere
     } else {
-        Destination::Nowhere
+        Destination::Unroutable
     }
 }
 
 /// Matches a stanza's address against the account's sessions. Returns the key for the rule table, and the selected sessions.
-pub(crate) fn situation(stanza: &Envelope, sessions: &Sessions) -> (Situation, Sessions) {
+pub(crate) fn match_address(stanza: &Envelope, sessions: &Sessions) -> (AddressMatch, Sessions) {
     if let Some(resource) = stanza.to.as_ref().and_then(Jid::resource) {
         let found = sessions.iter().find(|session| session.jid.resource() == resource);
         let targets: Sessions = found.cloned().into_iter().collect();
-        return (if targets.is_empty() { Situation::NoMatch } else { Situation::Match }, targets);
+        return (if targets.is_empty() { AddressMatch::NoMatch } else { AddressMatch::Match }, targets);
     }
-    let takes: fn(&Session) -> bool = match stanza.kind {
-        StanzaType::Message(_) => Session::takes_messages,
+    let accepts: fn(&Session) -> bool = match stanza.kind {
+        StanzaType::Message(_) => Session::accepts_messages,
         StanzaType::Presence(_) | StanzaType::Iq(_) => |session| session.available.is_some(),
     };
-    let targets: Sessions = sessions.iter().filter(|session| takes(session)).cloned().collect();
-    (if targets.is_empty() { Situation::NoTakers } else { Situation::Takers }, targets)
+    let targets: Sessions = sessions.iter().filter(|session| accepts(session)).cloned().collect();
+    (if targets.is_empty() { AddressMatch::BareNotAccepted } else { AddressMatch::BareAccepted }, targets)
 }
 
 /// The presence state of the sessions that a message is addressed to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reach {
-    Nobody,
+pub(super) enum RecipientState {
+    NoSession,
     /// A session that has sent no presence yet. It may still get the offline messages.
     Connected,
     /// A session with a negative priority, which gets no offline messages.
-    Aside,
+    NegativePriority,
     /// Sessions that accept messages to the bare JID. They have been sent the offline messages.
-    Takers,
+    Accepting,
 }
 
-impl Reach {
+impl RecipientState {
     pub(super) fn of(targets: &Sessions) -> Self {
-        let all = |is_so: fn(&Session) -> bool| targets.iter().all(|session| is_so(session));
+        let all = |predicate: fn(&Session) -> bool| targets.iter().all(|session| predicate(session));
         match targets.is_empty() {
-            true => Reach::Nobody,
-            _ if all(Session::takes_messages) => Reach::Takers,
-            _ if all(|session| session.available.is_some()) => Reach::Aside,
-            _ => Reach::Connected,
+            true => RecipientState::NoSession,
+            _ if all(Session::accepts_messages) => RecipientState::Accepting,
+            _ if all(|session| session.available.is_some()) => RecipientState::NegativePriority,
+            _ => RecipientState::Connected,
         }
     }
 }
 
-pub(super) fn reach(context: &Context<'_>, stanza: &Envelope) -> Reach {
-    Reach::of(&takers(context, stanza).1)
+pub(super) fn recipient_state(context: &Context<'_>, stanza: &Envelope) -> RecipientState {
+    RecipientState::of(&select_recipients(context, stanza).1)
 }
 
 /// Selects the sessions that get an already accepted message. The message is not bounced if its resource has disconnected since. Sessions
 /// that have read it from the archive are left out.
-pub(super) fn takers(context: &Context<'_>, stanza: &Envelope) -> (Verdict, Sessions) {
-    let (situation, targets) = situation(stanza, &context.sessions());
-    let accepted = stanza.kind == StanzaType::Message(MessageType::Normal) && situation == Situation::NoMatch;
+pub(super) fn select_recipients(context: &Context<'_>, stanza: &Envelope) -> (Verdict, Sessions) {
+    let (situation, targets) = match_address(stanza, &context.sessions());
+    let accepted = stanza.kind == StanzaType::Message(MessageType::Normal) && situation == AddressMatch::NoMatch;
     let verdict = if accepted { Verdict::AsBare } else { rules::verdict(stanza.kind, situation) };
-    let (verdict, mut targets) = resolve(context, stanza, verdict, targets);
-    if targets.iter().any(|session| has_read(session, stanza)) && is_archived(context, stanza) {
-        targets.retain(|session| !has_read(session, stanza));
+    let (verdict, mut targets) = resolve_as_bare(context, stanza, verdict, targets);
+    if targets.iter().any(|session| has_read_from_archive(session, stanza)) && is_archived(context, stanza) {
+        targets.retain(|session| !has_read_from_archive(session, stanza));
     }
     (verdict, targets)
 }
 
 /// Whether the session's client has read past the message in the archive. Delivering it now would be out of order (P3).
-fn has_read(session: &Session, stanza: &Envelope) -> bool {
-    let was_there = |newest| LogId(stanza.logged) <= newest;
-    stanza.logged > 0 && session.reads_archive.is_some_and(was_there)
+fn has_read_from_archive(session: &Session, stanza: &Envelope) -> bool {
+    let was_archived = |newest| StoredId(stanza.logged) <= newest;
+    stanza.logged > 0 && session.reads_archive.is_some_and(was_archived)
 }
 
 /// Resolves [`Verdict::AsBare`] to the verdict and the sessions for the bare JID.
-pub(super) fn resolve(
+pub(super) fn resolve_as_bare(
     context: &Context<'_>,
     stanza: &Envelope,
     verdict: Verdict,
     targets: Sessions,
 ) -> (Verdict, Sessions) {
     match verdict {
-        Verdict::ToResource | Verdict::ToTakers => (verdict, targets),
+        Verdict::ToResource | Verdict::ToAllAccepting => (verdict, targets),
         Verdict::AsBare => {
-            let takers: Sessions = context.sessions().into_iter().filter(|session| session.takes_messages()).collect();
-            let situation = if takers.is_empty() { Situation::NoTakers } else { Situation::Takers };
-            (rules::verdict(stanza.kind, situation), takers)
+            let recipients: Sessions = context.sessions().into_iter().filter(|session| session.accepts_messages()).collect();
+            let situation = if recipients.is_empty() { AddressMatch::BareNotAccepted } else { AddressMatch::BareAccepted };
+            (rules::verdict(stanza.kind, situation), recipients)
         }
         _ => (verdict, Sessions::new()),
     }
@@ -120,28 +120,28 @@ pub(super) fn resolve(
 
 /// The modules' decision about a message that no session accepts (RFC 6121 §8.5.2.2.1).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum OfflineDecision {
     /// The message is stored offline.
-    Waits,
+    StoreOffline,
     /// A module has handled the message.
     Dropped,
     /// No module stores or handles the message.
-    Unwanted,
+    Unhandled,
     /// The message is refused, and must not be stored.
     Refused(StanzaError),
 }
 
 /// Runs the `undeliverable_message` hook for a message that no session accepts.
-pub(super) async fn fate(context: &mut Context<'_>, stanza: &Arc<Envelope>, account_exists: bool) -> Fate {
+pub(super) async fn decide_offline(context: &mut Context<'_>, stanza: &Arc<Envelope>, account_exists: bool) -> OfflineDecision {
     // The unacked messages of a removed account's sessions come here too.
     let account_exists = account_exists && !context.account.is_known_missing();
     let mut event = UndeliverableMessage { stanza: stanza.clone(), account_exists, waits: false };
-    let point = &context.hooks.undeliverable_message;
-    match point.run(context, &mut event).await {
-        Flow::Continue if event.waits => Fate::Waits,
-        Flow::Continue => Fate::Unwanted,
-        Flow::Handled => Fate::Dropped,
-        Flow::Reject(error) => Fate::Refused(error),
+    let hook_point = &context.hooks.undeliverable_message;
+    match hook_point.run(context, &mut event).await {
+        Flow::Continue if event.waits => OfflineDecision::StoreOffline,
+        Flow::Continue => OfflineDecision::Unhandled,
+        Flow::Handled => OfflineDecision::Dropped,
+        Flow::Reject(error) => OfflineDecision::Refused(error),
     }
 }
 

@@ -6,10 +6,10 @@ use smallvec::SmallVec;
 use vesta_xmpp::{Envelope, Flags, StanzaError};
 
 use super::copy;
-use super::decide::takers;
+use super::decide::select_recipients;
 use super::rules::Verdict;
 use crate::api::hooks::Context;
-use crate::data::log::{LogId, bear_id};
+use crate::data::message_store::{StoredId, attach_id};
 use crate::data::session::{Session, SessionKey};
 use crate::data::writes::Entry;
 
@@ -31,7 +31,7 @@ pub(crate) fn bounce(context: &Context<'_>, stanza: &Envelope, error: &StanzaErr
 pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
     match (context.session, &answer.to) {
         // A session that ends with this event cannot wait for a deferred answer.
-        (Some(session), Some(to)) if *to == *session.jid && context.parting.is_some() => {
+        (Some(session), Some(to)) if *to == *session.jid && context.close_error.is_some() => {
             context.ports.deliver(&context.account.jid, &[session.key], Arc::new(answer));
         }
         (Some(session), Some(to)) if *to == *session.jid => {
@@ -43,28 +43,28 @@ pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
 }
 
 /// Adds a delay stamp to a stored message that is delivered late (XEP-0198 §4).
-pub(super) fn with_its_time(context: &Context<'_>, mut stanza: Arc<Envelope>) -> Arc<Envelope> {
+pub(super) fn with_delay_stamp(context: &Context<'_>, mut stanza: Arc<Envelope>) -> Arc<Envelope> {
     if stanza.logged > 0 && !stanza.flags.has(Flags::COPY) {
-        let came = LogId(stanza.logged);
-        came.stamp(Arc::make_mut(&mut stanza), &context.account.jid, None);
+        let stored_id = StoredId(stanza.logged);
+        stored_id.add_delay_stamp(Arc::make_mut(&mut stanza), &context.account.jid, None);
     }
     stanza
 }
 
 /// Adds the stored id to the owner's copy of a message, and a `<stanza-id/>` if the message is archived.
 pub(crate) fn with_stanza_id(context: &Context<'_>, mut stanza: Arc<Envelope>, entry: Entry) -> Arc<Envelope> {
-    bear_id(Arc::make_mut(&mut stanza), &context.account.jid, context.ports.archive_ids(), entry.id, entry.archived);
+    attach_id(Arc::make_mut(&mut stanza), &context.account.jid, context.ports.archive_ids(), entry.id, entry.archived);
     stanza
 }
 
 /// Delivers a message to the sessions that accept it now, and notifies the modules. If no session accepts it, the caller must act on the
 /// returned verdict.
-pub(super) async fn to_takers(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Verdict {
-    let (verdict, targets) = takers(context, stanza);
+pub(super) async fn deliver_to_recipients(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Verdict {
+    let (verdict, targets) = select_recipients(context, stanza);
     if !targets.is_empty() {
         deliver(context, &targets, stanza.clone());
-        copy::delivered(context, stanza.clone(), targets).await;
-        copy::watch(context, stanza).await;
+        copy::notify_delivered(context, stanza.clone(), targets).await;
+        copy::notify_watchers(context, stanza).await;
     }
     verdict
 }

@@ -3,20 +3,20 @@
 use vesta_xmpp::{Envelope, MessageType, PresenceType, StanzaType};
 
 use super::deliver::{bounce, reply};
-use crate::api::hooks::{Context, Direction, RuleSet, Ruling};
+use crate::api::hooks::{Context, Direction, RuleSet, FilterDecision};
 use crate::data::store::StoreError;
 
 /// Whether the filters allow a stanza. A blocked stanza is dropped or bounced here, as the matching rule specifies.
 pub(crate) async fn passes(context: &mut Context<'_>, direction: Direction, stanza: &Envelope) -> bool {
     // Boxed, because loading is rare and would otherwise enlarge the future of every event.
-    if context.account.rules.is_none() && !Box::pin(load_for(context, stanza)).await {
+    if context.account.rules.is_none() && !Box::pin(load_if_needed(context, stanza)).await {
         return false;
     }
     let Some(rules) = &context.account.rules else { return true };
     match rules.check(&context.account.jid, direction, stanza) {
-        Ruling::Pass => return true,
-        Ruling::Drop => {}
-        Ruling::Refuse(error) => reply(context, *error),
+        FilterDecision::Pass => return true,
+        FilterDecision::Drop => {}
+        FilterDecision::Refuse(error) => reply(context, *error),
     }
     false
 }
@@ -25,7 +25,7 @@ pub(crate) async fn passes(context: &mut Context<'_>, direction: Direction, stan
 ///
 /// A connected account loads its rules with its first stanza. If the shard's leader changes during a database outage, its stanzas
 /// pass unfiltered until the database is back, so that the outage does not stop its live traffic.
-async fn load_for(context: &mut Context<'_>, stanza: &Envelope) -> bool {
+async fn load_if_needed(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     if context.ports.session_count(&context.account.jid) > 0 {
         try_load(context).await;
         return true;

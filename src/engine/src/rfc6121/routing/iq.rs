@@ -19,7 +19,7 @@ pub(crate) fn register(hooks: &mut Hooks) {
 /// Answers a `get` or `set` request with its handler's response, or with `service-unavailable` if it has no handler.
 pub(crate) async fn answer(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) {
     let responder =
-        context.hooks.responders.iter().find(|(namespace, _)| scope != Scope::Server && is_in(stanza, namespace));
+        context.hooks.responders.iter().find(|(namespace, _)| scope != Scope::Server && has_payload_namespace(stanza, namespace));
     if let (Some((_, responder)), Some(from)) = (responder, &stanza.from) {
         return responder.respond(context, &IqRequest { stanza, from, scope }).await;
     }
@@ -28,7 +28,7 @@ pub(crate) async fn answer(context: &mut Context<'_>, stanza: &Envelope, scope: 
     {
         return;
     }
-    match ask(context, stanza, scope).await {
+    match call_handler(context, stanza, scope).await {
         Ok(payload) => reply(context, stanza.result(payload.as_ref())),
         Err(error) => bounce(context, stanza, &error),
     }
@@ -38,17 +38,17 @@ pub(crate) async fn answer(context: &mut Context<'_>, stanza: &Envelope, scope: 
 pub(crate) async fn answer_for_service(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     let mut extensions = context.hooks.service_extensions.iter();
     let extension =
-        extensions.find(|(domain, namespace, _)| domain == context.account.jid.as_str() && is_in(stanza, namespace));
+        extensions.find(|(domain, namespace, _)| domain == context.account.jid.as_str() && has_payload_namespace(stanza, namespace));
     let (Some((.., handler)), Some(from)) = (extension, &stanza.from) else { return false };
     handler.respond(context, &IqRequest { stanza, from, scope: Scope::Server }).await;
     true
 }
 
-fn is_in(stanza: &Envelope, namespace: &str) -> bool {
+fn has_payload_namespace(stanza: &Envelope, namespace: &str) -> bool {
     stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == namespace)
 }
 
-pub(crate) async fn ask(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) -> IqAnswer {
+pub(crate) async fn call_handler(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) -> IqAnswer {
     let (StanzaType::Iq(kind), Some(from)) = (stanza.kind, &stanza.from) else {
         return Err(Condition::BadRequest.into());
     };

@@ -4,35 +4,35 @@ use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaType};
 
 use crate::api::hooks::Context;
 use crate::data::host::DomainKind;
-use crate::data::log::Mark;
-use crate::data::recent::Marks;
+use crate::data::message_store::DedupHash;
+use crate::data::dedup::DedupHashes;
 
-pub(super) fn marks(context: &Context<'_>, stanza: &Envelope) -> Marks {
-    Marks { ingress: context.ports.ingress(), origin: origin(context, stanza) }
+pub(super) fn dedup_keys(context: &Context<'_>, stanza: &Envelope) -> DedupHashes {
+    DedupHashes { ingress: context.ports.ingress(), origin: direct_message_key(context, stanza) }
 }
 
 /// The deduplication keys of an entity's message. They are the keys of the stanza that caused it, whatever that stanza's type.
-pub(super) fn marks_of_asked(context: &Context<'_>, asked: &Envelope) -> Marks {
-    Marks { ingress: context.ports.ingress(), origin: origin_key(context, asked, Jid::as_str) }
+pub(super) fn dedup_keys_of_cause(context: &Context<'_>, cause: &Envelope) -> DedupHashes {
+    DedupHashes { ingress: context.ports.ingress(), origin: origin_key(context, cause, Jid::as_str) }
 }
 
 /// The key by which a client's retransmission of a `chat` or `normal` message is recognised, also from a new session.
-pub(super) fn origin(context: &Context<'_>, stanza: &Envelope) -> Option<Mark> {
+pub(super) fn direct_message_key(context: &Context<'_>, stanza: &Envelope) -> Option<DedupHash> {
     let is_direct = matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal));
     is_direct.then(|| origin_key(context, stanza, Jid::as_str))?
 }
 
 /// The key that all copies of a room's private message share. A room sends one copy to each device behind a nickname.
-pub(super) fn shared_key(context: &Context<'_>, stanza: &Envelope) -> Option<Mark> {
+pub(super) fn private_message_key(context: &Context<'_>, stanza: &Envelope) -> Option<DedupHash> {
     let is_copy = is_from_occupant(context, stanza) && stanza.to.as_ref().is_some_and(Jid::is_full);
     is_copy.then(|| origin_key(context, stanza, Jid::bare_str))?
 }
 
-fn origin_key(context: &Context<'_>, stanza: &Envelope, recipient: fn(&Jid) -> &str) -> Option<Mark> {
+fn origin_key(context: &Context<'_>, stanza: &Envelope, recipient: fn(&Jid) -> &str) -> Option<DedupHash> {
     let (from, to) = (stanza.from.as_ref()?, stanza.to.as_ref()?);
     // A client's resource may change between two transmissions. An occupant's resource is its identity.
     let sender = if is_from_occupant(context, stanza) { from.as_str() } else { from.bare_str() };
-    Mark::origin(sender, recipient(to), stanza)
+    DedupHash::origin(sender, recipient(to), stanza)
 }
 
 fn is_from_occupant(context: &Context<'_>, stanza: &Envelope) -> bool {

@@ -15,19 +15,19 @@ use std::sync::Arc;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 
-use super::decide::{Fate, Reach, fate, is_archived, reach, takers};
-use super::deliver::{bounce, deliver, to_takers, with_its_time};
-use super::keys::{marks, origin};
+use super::decide::{OfflineDecision, RecipientState, decide_offline, is_archived, recipient_state, select_recipients};
+use super::deliver::{bounce, deliver, deliver_to_recipients, with_delay_stamp};
+use super::keys::{dedup_keys, direct_message_key};
 use super::rules::Verdict;
-use super::store::{New, append, count_offline, serialize, submit};
+use super::store::{NewEntry, append, count_offline, serialize, submit};
 use crate::api::hooks::{Context, Direction};
-use crate::data::log::{LogEntry, LogId, LogQuery, LoggedMessage, Mark, View};
+use crate::data::message_store::{MessageEntry, StoredId, StoredQuery, StoredMessage, DedupHash, View};
 use crate::data::session::{Session, SessionKey};
 use crate::data::store::{Change, StoreError};
-use crate::data::writes::{FLUSH_PAGE_MAX, Step, Wait, Way};
+use crate::data::writes::{FLUSH_PAGE_MAX, Step, OfflineState, MessageDirection};
 
 /// How many messages are read and sent at a time.
-const PAGE: u32 = FLUSH_PAGE_MAX;
+const PAGE_SIZE: u32 = FLUSH_PAGE_MAX;
 /// The size in bytes at which a page is truncated.
 const PAGE_BYTES: usize = 512 * 1024;
 
@@ -36,65 +36,65 @@ const PAGE_BYTES: usize = 512 * 1024;
 pub(super) async fn would_overtake(
     context: &mut Context<'_>,
     stanza: &Envelope,
-    reach: Reach,
+    recipient_state: RecipientState,
 ) -> Result<bool, StoreError> {
     // Other types are never stored offline (RFC 6121 §8.5.2.2.1).
-    let may_wait = matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal));
-    if reach == Reach::Takers && has_waited(context).await? {
+    let may_be_stored_offline = matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal));
+    if recipient_state == RecipientState::Accepting && has_had_offline(context).await? {
         schedule_flush(context);
     }
-    let is_flushing = context.account.log.is_known() && context.account.log.is_flushing();
-    let may_overtake = reach == Reach::Connected || (reach == Reach::Takers && is_flushing);
-    let Some(from) = stanza.from.as_ref().filter(|_| may_wait && may_overtake) else { return Ok(false) };
-    if context.account.waiting_messages(context.ports).await? == 0 {
+    let is_flushing = context.account.message_store.is_loaded() && context.account.message_store.is_flushing();
+    let may_overtake = recipient_state == RecipientState::Connected || (recipient_state == RecipientState::Accepting && is_flushing);
+    let Some(from) = stanza.from.as_ref().filter(|_| may_be_stored_offline && may_overtake) else { return Ok(false) };
+    if context.account.offline_messages(context.ports).await? == 0 {
         return Ok(false);
     }
-    if reach == Reach::Connected {
+    if recipient_state == RecipientState::Connected {
         return flush_for_resource(context, from, stanza).await.map(|is_complete| !is_complete);
     }
-    if context.account.log.is_waiting_under_way(from) {
+    if context.account.message_store.has_pending_offline_from(from) {
         return Ok(true);
     }
     // Live delivery does not wait for an unavailable database.
     if context.ports.store().is_away() {
         return Ok(false);
     }
-    let waiting = context.ports.store().log_page(&context.account.jid, &offline_from(from, 1)).await;
-    Ok(waiting.is_ok_and(|waiting| !waiting.is_empty()))
+    let offline = context.ports.store().log_page(&context.account.jid, &offline_query(from, 1)).await;
+    Ok(offline.is_ok_and(|offline| !offline.is_empty()))
 }
 
-fn offline_from(sender: &Jid, limit: u32) -> LogQuery {
+fn offline_query(sender: &Jid, limit: u32) -> StoredQuery {
     let peer = Some(sender.clone());
-    LogQuery { view: View::Waiting, peer, after: None, before: None, ids: None, limit, backwards: false }
+    StoredQuery { view: View::Waiting, peer, after: None, before: None, ids: None, limit, backwards: false }
 }
 
 /// Sends a resource without presence the offline messages that must precede `stanza`: the older ones from the same sender to the same full
 /// JID. The others stay stored, and do not delay `stanza` (RFC 6121 §8.5.3.1). Returns `false` if the session's outbox is full.
 async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Envelope) -> Result<bool, StoreError> {
-    let pair = context.ports.recent().name((from, &stanza.to));
-    if context.account.log.is_flushed(pair) {
+    let pair = context.ports.recent().hash_key((from, &stanza.to));
+    if context.account.message_store.is_flushed(pair) {
         return Ok(true);
     }
-    if context.account.log.is_waiting_under_way(from) {
+    if context.account.message_store.has_pending_offline_from(from) {
         context.write(Vec::new()).await?;
     }
-    let targets: Vec<_> = takers(context, stanza).1.iter().map(|session| session.key).collect();
+    let targets: Vec<_> = select_recipients(context, stanza).1.iter().map(|session| session.key).collect();
     let is_for_resource =
-        |message: &LoggedMessage| Envelope::read_standalone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
+        |message: &StoredMessage| Envelope::read_standalone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
     // An unstored message has no id to compare, so the sender's first pending message is the bound. No newer offline message may precede
     // that one.
     let before =
-        Some(LogId(stanza.logged)).filter(|id| *id > LogId(0)).or(context.account.log.first_on_its_way_in(from));
-    let (mut query, mut none_remains) = (offline_from(from, PAGE), true);
+        Some(StoredId(stanza.logged)).filter(|id| *id > StoredId(0)).or(context.account.message_store.first_live_inbound_id(from));
+    let (mut query, mut none_remains) = (offline_query(from, PAGE_SIZE), true);
     loop {
         let page = context.ports.store().log_page(&context.account.jid, &query).await?;
-        let is_last = page.len() < PAGE as usize;
+        let is_last = page.len() < PAGE_SIZE as usize;
         query.after = page.last().map(|message| message.id);
-        let is_older = |message: &LoggedMessage| before.is_none_or(|before| message.id < before);
+        let is_older = |message: &StoredMessage| before.is_none_or(|before| message.id < before);
         let (mut older, newer): (Vec<_>, Vec<_>) = page.into_iter().filter(is_for_resource).partition(is_older);
         none_remains &= newer.is_empty();
-        let is_shortened = shorten(&mut older);
-        if is_shortened {
+        let is_truncated = truncate_page(&mut older);
+        if is_truncated {
             query.after = older.last().map(|message| message.id);
         }
         if !older.is_empty() {
@@ -103,8 +103,8 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
             }
             none_remains &= flush_page(context, &targets, &older).await?;
         }
-        if is_last && !is_shortened {
-            context.account.log.set_flushed(none_remains.then_some(pair));
+        if is_last && !is_truncated {
+            context.account.message_store.set_flushed(none_remains.then_some(pair));
             return Ok(true);
         }
     }
@@ -115,42 +115,42 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
 async fn flush_page(
     context: &mut Context<'_>,
     targets: &[SessionKey],
-    page: &[LoggedMessage],
+    page: &[StoredMessage],
 ) -> Result<bool, StoreError> {
-    let handed: Vec<_> = page.iter().map(|message| deliver_stored(context, message, None)).collect();
-    if !context.ports.have_taken(targets, &handed).await {
+    let recipients_by_message: Vec<_> = page.iter().map(|message| deliver_stored(context, message, None)).collect();
+    if !context.ports.have_taken(targets, &recipients_by_message).await {
         return Ok(false);
     }
     let ids: Vec<_> = page.iter().map(|message| message.id).collect();
     context.write(ids.iter().map(|id| Change::LogSettle { from: *id, up_to: *id }).collect()).await?;
-    context.account.log.settle(&ids);
+    context.account.message_store.mark_flushed(&ids);
     Ok(true)
 }
 
 /// Whether the account has had offline messages recently. If so, a new message may be a duplicate of one, or may have to follow one.
-pub(super) async fn has_waited(context: &mut Context<'_>) -> Result<bool, StoreError> {
+pub(super) async fn has_had_offline(context: &mut Context<'_>) -> Result<bool, StoreError> {
     // No module stores messages offline.
     if context.hooks.undeliverable_message.is_empty() {
         return Ok(false);
     }
-    match load_if_there(context).await {
+    match load_if_available(context).await {
         Err(StoreError::Fenced) => Err(StoreError::Fenced),
         // Live delivery does not depend on the database.
         Err(_) => Ok(false),
-        Ok(()) => Ok(context.account.log.has_waited()),
+        Ok(()) => Ok(context.account.message_store.has_had_offline()),
     }
 }
 
 /// Loads the message store's state, unless the database is unavailable.
-async fn load_if_there(context: &mut Context<'_>) -> Result<(), StoreError> {
-    if !context.account.log.is_known() {
-        check_store(context)?;
+async fn load_if_available(context: &mut Context<'_>) -> Result<(), StoreError> {
+    if !context.account.message_store.is_loaded() {
+        ensure_store_available(context)?;
     }
-    context.account.load_log(context.ports).await
+    context.account.load_message_store(context.ports).await
 }
 
 /// Fails at once during a database outage, because a query would block the account's queue.
-fn check_store(context: &Context<'_>) -> Result<(), StoreError> {
+fn ensure_store_available(context: &Context<'_>) -> Result<(), StoreError> {
     match context.ports.store().is_away() {
         true => Err(StoreError::Unavailable("it was away when it was last asked".into())),
         false => Ok(()),
@@ -160,62 +160,62 @@ fn check_store(context: &Context<'_>) -> Result<(), StoreError> {
 /// Schedules a flush if offline messages may remain although a session is available, after a leader change or a
 /// database outage.
 fn schedule_flush(context: &mut Context<'_>) {
-    if context.account.log.waiting() > 0 || !context.account.log.is_known() {
+    if context.account.message_store.offline_count() > 0 || !context.account.message_store.is_loaded() {
         flush_later(context, Vec::new());
     }
 }
 
 /// Continues the flush once the sessions have capacity and have received the messages in `recipients_by_message`.
-fn flush_later(context: &mut Context<'_>, handed: Vec<Vec<SessionKey>>) {
-    if context.account.log.begin_flush() {
-        context.ports.flush_offline_later(&context.account.jid, handed);
+fn flush_later(context: &mut Context<'_>, recipients_by_message: Vec<Vec<SessionKey>>) {
+    if context.account.message_store.begin_flush() {
+        context.ports.flush_offline_later(&context.account.jid, recipients_by_message);
     }
 }
 
 /// Runs [`would_overtake`] for a message that is about to be delivered. Returns `true` if the store query fails.
 pub(super) async fn is_overtaking(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     // The usual case. The count is loaded, because the message had to wait for a write.
-    if context.account.log.waiting() == 0 {
+    if context.account.message_store.offline_count() == 0 {
         return false;
     }
-    let reach = reach(context, stanza);
-    would_overtake(context, stanza, reach).await.unwrap_or(true)
+    let recipient_state = recipient_state(context, stanza);
+    would_overtake(context, stanza, recipient_state).await.unwrap_or(true)
 }
 
 /// Stores an accepted, unarchived message offline if that is allowed. `is_returned`: its session ended without
 /// receiving it.
 pub(super) async fn store_unarchived(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bool) {
-    let outcome = match fate(context, stanza, true).await {
-        Fate::Waits => wait(context, stanza, is_returned).await,
+    let outcome = match decide_offline(context, stanza, true).await {
+        OfflineDecision::StoreOffline => append_offline(context, stanza, is_returned).await,
         // The message cannot be stored offline, so it is delivered out of order.
-        _ if reach(context, stanza) == Reach::Takers => {
-            to_takers(context, stanza).await;
+        _ if recipient_state(context, stanza) == RecipientState::Accepting => {
+            deliver_to_recipients(context, stanza).await;
             Ok(())
         }
-        Fate::Dropped => Ok(()),
-        Fate::Unwanted => Err(Condition::ServiceUnavailable.into()),
-        Fate::Refused(error) => Err(error),
+        OfflineDecision::Dropped => Ok(()),
+        OfflineDecision::Unhandled => Err(Condition::ServiceUnavailable.into()),
+        OfflineDecision::Refused(error) => Err(error),
     };
     if let Err(error) = outcome {
         bounce(context, stanza, &error);
     }
 }
 
-async fn wait(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bool) -> Result<(), StanzaError> {
-    context.account.load_log(context.ports).await?;
-    let marks = marks(context, stanza);
-    let new = New { way: Way::In, marks, archived: false, waits: true };
+async fn append_offline(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bool) -> Result<(), StanzaError> {
+    context.account.load_message_store(context.ports).await?;
+    let keys = dedup_keys(context, stanza);
+    let new = NewEntry { direction: MessageDirection::In, keys, archived: false, is_offline: true };
     append(context, stanza, new, |entry| Step::Received { stanza: stanza.clone(), entry, is_returned })
 }
 
 /// Marks a stored message as offline again, under its old id. Returns `false` if it cannot be stored offline. A refused message is then
 /// bounced, unless it is archived.
-pub(super) async fn store_again(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> bool {
+pub(super) async fn restore_offline(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> bool {
     let Some(from) = stanza.from.clone() else { return false };
-    let refused = match fate(context, stanza, true).await {
-        Fate::Waits => context.account.load_log(context.ports).await.err().map(StanzaError::from),
-        Fate::Refused(error) => Some(error),
-        Fate::Dropped | Fate::Unwanted => return false,
+    let refused = match decide_offline(context, stanza, true).await {
+        OfflineDecision::StoreOffline => context.account.load_message_store(context.ports).await.err().map(StanzaError::from),
+        OfflineDecision::Refused(error) => Some(error),
+        OfflineDecision::Dropped | OfflineDecision::Unhandled => return false,
     };
     if let Some(error) = refused {
         if !is_archived(context, stanza) {
@@ -223,9 +223,9 @@ pub(super) async fn store_again(context: &mut Context<'_>, stanza: &Arc<Envelope
         }
         return false;
     }
-    let id = LogId(stanza.logged);
+    let id = StoredId(stanza.logged);
     // An unarchived entry was deleted on delivery and is restored. An existing entry stays unchanged.
-    let forgotten = LogEntry {
+    let restored = MessageEntry {
         id,
         peer: from.clone(),
         ingress: None,
@@ -235,43 +235,43 @@ pub(super) async fn store_again(context: &mut Context<'_>, stanza: &Arc<Envelope
         stanza: serialize(stanza),
     };
     count_offline(context, stanza);
-    let changes = vec![Change::Log(forgotten), Change::LogWait(id)];
-    submit(context, changes, Some((from, Way::In)), id, Wait::Yes, Step::Waits { stanza: stanza.clone() });
+    let changes = vec![Change::Log(restored), Change::LogWait(id)];
+    submit(context, changes, Some((from, MessageDirection::In)), id, OfflineState::Offline, Step::MarkedOffline { stanza: stanza.clone() });
     true
 }
 
 /// Starts the flush for a session that begins to accept messages. The session gets the messages that only detached sessions hold, then the
 /// offline messages (XEP-0160 §3).
-pub(crate) async fn begin(context: &mut Context<'_>, session: &Arc<Session>) {
+pub(crate) async fn start_flush(context: &mut Context<'_>, session: &Arc<Session>) {
     // No module stores messages offline.
     if context.hooks.undeliverable_message.is_empty() {
         return;
     }
     // This step comes first, because it works without the database.
-    share_detached(context, session).await;
-    let begun = async {
-        load_if_there(context).await?;
-        if context.account.log.waiting() > 0 {
-            check_store(context)?;
-            gather(context, session.key).await?;
+    share_detached_messages(context, session).await;
+    let flush = async {
+        load_if_available(context).await?;
+        if context.account.message_store.offline_count() > 0 {
+            ensure_store_available(context)?;
+            finish_pending_writes(context, session.key).await?;
             flush_offline(context).await?;
         }
         Ok(())
     };
-    log_failure(begun.await, context);
+    log_failure(flush.await, context);
     // The database may have failed during the flush.
     schedule_flush(context);
 }
 
 /// Continues a flush, unless no session accepts messages any more.
 pub(crate) async fn resume_flush(context: &mut Context<'_>) -> Result<(), StoreError> {
-    context.account.log.end_flush();
-    if !context.sessions().iter().any(|session| session.takes_messages()) {
+    context.account.message_store.end_flush();
+    if !context.sessions().iter().any(|session| session.accepts_messages()) {
         return Ok(());
     }
-    check_store(context)?;
+    ensure_store_available(context)?;
     // Loads the deduplication keys before the entries are deleted: their senders may still retransmit them.
-    context.account.load_log(context.ports).await?;
+    context.account.load_message_store(context.ports).await?;
     // Waits for pending writes, so that the flush reads them.
     context.write(Vec::new()).await?;
     flush_offline(context).await
@@ -284,22 +284,22 @@ fn log_failure(outcome: Result<(), StoreError>, context: &Context<'_>) {
 }
 
 /// Gives a session the messages that only detached sessions hold, because those may never be resumed (XEP-0198).
-async fn share_detached(context: &mut Context<'_>, session: &Session) {
+async fn share_detached_messages(context: &mut Context<'_>, session: &Session) {
     let stanzas = context.ports.share(&context.account.jid);
-    for stanzas in stanzas.chunks(PAGE as usize) {
-        let ids = stanzas.iter().map(|stanza| LogId(stanza.logged)).filter(|id| *id > LogId(0)).collect();
+    for stanzas in stanzas.chunks(PAGE_SIZE as usize) {
+        let ids = stanzas.iter().map(|stanza| StoredId(stanza.logged)).filter(|id| *id > StoredId(0)).collect();
         // If the store cannot be read, the copies in memory are sent.
-        let logged = match context.ports.store().is_away() {
+        let stored = match context.ports.store().is_away() {
             true => Vec::new(),
-            false => entries_of(context, ids).await.unwrap_or_default(),
+            false => load_archived(context, ids).await.unwrap_or_default(),
         };
         for stanza in stanzas {
-            match logged.iter().find(|message| message.id == LogId(stanza.logged)) {
+            match stored.iter().find(|message| message.id == StoredId(stanza.logged)) {
                 Some(message) => {
                     deliver_stored(context, message, Some(session));
                 }
                 None => {
-                    let stanza = mark_if_seen(context, stanza.clone(), session);
+                    let stanza = flag_possible_duplicate(context, stanza.clone(), session);
                     context.ports.deliver(&context.account.jid, &[session.key], stanza);
                 }
             }
@@ -309,10 +309,10 @@ async fn share_detached(context: &mut Context<'_>, session: &Session) {
 
 /// Marks an archived message as a possible duplicate if the session was bound when it arrived. Unarchived messages are
 /// deduplicated by their own keys.
-fn mark_if_seen(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Session) -> Arc<Envelope> {
-    let was_there = LogId(stanza.logged) >= LogId::first_of(session.bound_at);
+fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Session) -> Arc<Envelope> {
+    let was_bound = StoredId(stanza.logged) >= StoredId::first_of(session.bound_at);
     let mut flags = stanza.flags.without(Flags::MAYBE_DELIVERED);
-    if stanza.logged > 0 && was_there && is_archived(context, &stanza) {
+    if stanza.logged > 0 && was_bound && is_archived(context, &stanza) {
         flags.set(Flags::MAYBE_DELIVERED);
     }
     // Copied only if it changes: sessions recognise a shared message by its address in memory.
@@ -323,46 +323,46 @@ fn mark_if_seen(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Sess
 }
 
 /// Delivers an offline message to its recipients, or to `only_session` if that is set. Returns the sessions that get it.
-fn deliver_stored(context: &Context<'_>, message: &LoggedMessage, alone: Option<&Session>) -> Vec<SessionKey> {
-    let Some(mut stanza) = message.read_within(&context.account.jid, context.ports.archive_ids(), context.limits())
+fn deliver_stored(context: &Context<'_>, message: &StoredMessage, only_session: Option<&Session>) -> Vec<SessionKey> {
+    let Some(mut stanza) = message.read_size_limited(&context.account.jid, context.ports.archive_ids(), context.limits())
     else {
         tracing::error!(account = %context.account.jid, id = %message.id, "skipping a corrupt offline message; check the database");
         return Vec::new();
     };
-    if !context.account.passes(Direction::Inbound, &stanza) {
+    if !context.account.rules_allow(Direction::Inbound, &stanza) {
         return Vec::new();
     }
     // The entry is about to be deleted, so the sessions must recognise a retransmission.
     if !message.archived
-        && let Some(Mark(origin)) = origin(context, &stanza)
+        && let Some(DedupHash(origin)) = direct_message_key(context, &stanza)
     {
         stanza.postmark.origin = origin as u64;
     }
-    message.id.stamp(&mut stanza, &context.account.jid, Some("Offline Storage"));
-    let mut takers = takers(context, &stanza).1;
+    message.id.add_delay_stamp(&mut stanza, &context.account.jid, Some("Offline Storage"));
+    let mut recipients = select_recipients(context, &stanza).1;
     let mut stanza = Arc::new(stanza);
-    if let Some(session) = alone {
-        stanza = mark_if_seen(context, stanza, session);
-        takers.retain(|taker| taker.key == session.key);
+    if let Some(session) = only_session {
+        stanza = flag_possible_duplicate(context, stanza, session);
+        recipients.retain(|recipient| recipient.key == session.key);
     }
-    deliver(context, &takers, stanza);
-    takers.iter().map(|taker| taker.key).collect()
+    deliver(context, &recipients, stanza);
+    recipients.iter().map(|recipient| recipient.key).collect()
 }
 
 /// The archived entries among `ids`.
-async fn entries_of(context: &Context<'_>, ids: Vec<LogId>) -> Result<Vec<LoggedMessage>, StoreError> {
+async fn load_archived(context: &Context<'_>, ids: Vec<StoredId>) -> Result<Vec<StoredMessage>, StoreError> {
     if ids.is_empty() {
         return Ok(Vec::new());
     }
     // Callers may not have loaded the message store's state, which includes the key for archive ids.
     context.ports.load_archive_ids().await?;
-    let query = LogQuery {
+    let query = StoredQuery {
         view: View::Archived,
         peer: None,
         after: None,
         before: None,
         ids: Some(ids),
-        limit: PAGE,
+        limit: PAGE_SIZE,
         backwards: false,
     };
     context.ports.store().log_page(&context.account.jid, &query).await
@@ -373,13 +373,13 @@ async fn entries_of(context: &Context<'_>, ids: Vec<LogId>) -> Result<Vec<Logged
 pub(crate) async fn send_again(
     context: &mut Context<'_>,
     session: SessionKey,
-    entries: &[LogId],
+    entries: &[StoredId],
 ) -> Result<(), StoreError> {
     let owner = context.account.jid.clone();
-    for ids in entries.chunks(PAGE as usize) {
-        let page = entries_of(context, ids.to_vec()).await?;
+    for ids in entries.chunks(PAGE_SIZE as usize) {
+        let page = load_archived(context, ids.to_vec()).await?;
         for mut stanza in
-            page.iter().filter_map(|message| message.read_within(&owner, context.ports.archive_ids(), context.limits()))
+            page.iter().filter_map(|message| message.read_size_limited(&owner, context.ports.archive_ids(), context.limits()))
         {
             stanza.flags.set(Flags::MAYBE_DELIVERED);
             context.deliver(session, stanza);
@@ -392,45 +392,45 @@ pub(crate) async fn send_again(
 /// have it; if the leader is lost before that, the next leader reads it again. A slow session delays only the messages that are addressed
 /// to it alone.
 async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
-    let mut query = LogQuery {
+    let mut query = StoredQuery {
         view: View::Waiting,
         peer: None,
         after: None,
         before: None,
         ids: None,
-        limit: PAGE,
+        limit: PAGE_SIZE,
         backwards: false,
     };
     loop {
-        let takers = context.sessions().into_iter().filter(|session| session.takes_messages());
-        let takers: Vec<_> = takers.map(|session| session.key).collect();
-        if !context.ports.has_capacity(&takers) {
+        let recipients = context.sessions().into_iter().filter(|session| session.accepts_messages());
+        let recipients: Vec<_> = recipients.map(|session| session.key).collect();
+        if !context.ports.has_capacity(&recipients) {
             flush_later(context, Vec::new());
             return Ok(());
         }
         let mut page = context.ports.store().log_page(&context.account.jid, &query).await?;
-        let is_last = page.len() < PAGE as usize;
-        let is_shortened = shorten(&mut page);
-        let handed: Vec<_> = page.iter().map(|message| deliver_stored(context, message, None)).collect();
+        let is_last = page.len() < PAGE_SIZE as usize;
+        let is_truncated = truncate_page(&mut page);
+        let recipients_by_message: Vec<_> = page.iter().map(|message| deliver_stored(context, message, None)).collect();
         let ids: Vec<_> = page.iter().map(|message| message.id).collect();
         let (Some(from), Some(up_to)) = (ids.first().copied(), ids.last().copied()) else { break };
-        if !context.ports.have_taken(&takers, &handed).await {
-            flush_later(context, handed);
+        if !context.ports.have_taken(&recipients, &recipients_by_message).await {
+            flush_later(context, recipients_by_message);
             return Ok(());
         }
         context.write(vec![Change::LogSettle { from, up_to }]).await?;
-        context.account.log.settle(&ids);
-        if is_last && !is_shortened {
+        context.account.message_store.mark_flushed(&ids);
+        if is_last && !is_truncated {
             break;
         }
         query.after = Some(up_to);
     }
-    context.account.log.none_waits();
+    context.account.message_store.reset_offline_count();
     Ok(())
 }
 
 /// Truncates a page to about [`PAGE_BYTES`]. Returns whether any message was removed.
-fn shorten(page: &mut Vec<LoggedMessage>) -> bool {
+fn truncate_page(page: &mut Vec<StoredMessage>) -> bool {
     let (all, mut bytes) = (page.len(), 0);
     let fitting = page.iter().take_while(|message| {
         let has_capacity = bytes < PAGE_BYTES;
@@ -443,41 +443,41 @@ fn shorten(page: &mut Vec<LoggedMessage>) -> bool {
 
 /// Completes pending writes, so that the flush reads everything in order (P3). Messages for sessions that have ended
 /// are stored offline too, or they would arrive after newer ones.
-async fn gather(context: &mut Context<'_>, session: SessionKey) -> Result<(), StoreError> {
-    if !context.account.log.is_busy() {
+async fn finish_pending_writes(context: &mut Context<'_>, session: SessionKey) -> Result<(), StoreError> {
+    if !context.account.message_store.has_pending_writes() {
         return Ok(());
     }
-    let is_alone = !context.sessions().iter().any(|other| other.key != session && other.takes_messages());
-    let on_their_way = if is_alone { context.account.log.on_their_way_in() } else { Vec::new() };
-    context.write(on_their_way.iter().copied().map(Change::LogWait).collect()).await?;
-    context.account.log.let_wait(&on_their_way);
+    let is_alone = !context.sessions().iter().any(|other| other.key != session && other.accepts_messages());
+    let live_inbound = if is_alone { context.account.message_store.live_inbound_ids() } else { Vec::new() };
+    context.write(live_inbound.iter().copied().map(Change::LogWait).collect()).await?;
+    context.account.message_store.mark_offline(&live_inbound);
     Ok(())
 }
 
 /// Reroutes a message that no session received, or stores it offline. The inbound hooks do not run again.
-pub(super) async fn return_to_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    let (verdict, targets) = takers(context, &stanza);
+pub(super) async fn reroute_undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    let (verdict, targets) = select_recipients(context, &stanza);
     if stanza.flags.has(Flags::COPY) && verdict != Verdict::ToResource {
         return; // The copy was meant for a session that has ended.
     }
-    let reach = Reach::of(&targets);
-    let must_wait = would_overtake(context, &stanza, reach).await.unwrap_or(true);
+    let recipient_state = RecipientState::of(&targets);
+    let must_wait = would_overtake(context, &stanza, recipient_state).await.unwrap_or(true);
     match verdict {
-        Verdict::ToResource | Verdict::ToTakers if !must_wait => {
-            deliver(context, &targets, with_its_time(context, stanza));
+        Verdict::ToResource | Verdict::ToAllAccepting if !must_wait => {
+            deliver(context, &targets, with_delay_stamp(context, stanza));
         }
         _ if stanza.flags.has(Flags::COPY) => {}
-        Verdict::ToResource | Verdict::ToTakers | Verdict::Keep if stanza.logged > 0 => {
-            store_again(context, &stanza).await;
+        Verdict::ToResource | Verdict::ToAllAccepting | Verdict::StoreOffline if stanza.logged > 0 => {
+            restore_offline(context, &stanza).await;
         }
-        Verdict::ToResource | Verdict::ToTakers | Verdict::Keep => store_unarchived(context, &stanza, true).await,
+        Verdict::ToResource | Verdict::ToAllAccepting | Verdict::StoreOffline => store_unarchived(context, &stanza, true).await,
         Verdict::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         _ => {}
     }
 }
 
 /// Handles a failure to put an undelivered message back into offline storage: bounces it unless it is archived.
-pub(crate) fn return_failed(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
+pub(crate) fn handle_restore_failure(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
     tracing::warn!(account = %context.account.jid, %error, "cannot store an undelivered message for offline delivery; check the database");
     if error != StoreError::Fenced && !is_archived(context, stanza) {
         bounce(context, stanza, &error.into());

@@ -11,18 +11,18 @@ use vesta_xmpp::{IqType, MessageType, PresenceType};
 
 /// How the stanza's address relates to the account's current resources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Situation {
+pub(crate) enum AddressMatch {
     /// A full JID, and that resource is connected.
     Match,
     /// A full JID, and no such resource is connected.
     NoMatch,
     /// The bare JID, and some resources accept the stanza: available ones for presence, and available ones with non-negative priority for
     /// messages.
-    Takers,
+    BareAccepted,
     /// The bare JID, and no resource accepts the stanza.
-    NoTakers,
+    BareNotAccepted,
 }
-use Situation::{Match, NoMatch, NoTakers, Takers};
+use AddressMatch::{Match, NoMatch, BareNotAccepted, BareAccepted};
 
 /// How the stanza is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,11 +30,11 @@ pub(crate) enum Verdict {
     /// Delivered to the addressed resource.
     ToResource,
     /// Delivered to every resource that accepts it.
-    ToTakers,
+    ToAllAccepting,
     /// Handled as if it were addressed to the bare JID.
     AsBare,
     /// Stored offline by the hook `undeliverable_message`, or else answered with `service-unavailable`.
-    Keep,
+    StoreOffline,
     /// Answered with `service-unavailable`.
     Bounce,
     /// Dropped silently.
@@ -46,10 +46,10 @@ pub(crate) enum Verdict {
     /// The rules of §4.3: probes.
     Probe,
 }
-use Verdict::{Answer, AsBare, Bounce, Ignore, Keep, Subscription, ToResource, ToTakers};
+use Verdict::{Answer, AsBare, Bounce, Ignore, StoreOffline, Subscription, ToResource, ToAllAccepting};
 
 /// A table row: the stanza types, the address matches, the verdict, and the RFC section that requires it.
-pub(crate) type Rule = (&'static [StanzaType], &'static [Situation], Verdict, &'static str);
+pub(crate) type Rule = (&'static [StanzaType], &'static [AddressMatch], Verdict, &'static str);
 
 const MESSAGE_ERROR: StanzaType = Message(MessageType::Error);
 const PRESENCE_ERROR: StanzaType = Presence(PresenceType::Error);
@@ -63,8 +63,8 @@ const IQ_RESPONSE: &[StanzaType] = &[Iq(Result), IQ_ERROR];
 const NOTIFICATION: &[StanzaType] = &[Presence(Available), Presence(Unavailable)];
 const SUBSCRIPTION: &[StanzaType] =
     &[Presence(Subscribe), Presence(Subscribed), Presence(Unsubscribe), Presence(Unsubscribed)];
-const BARE: &[Situation] = &[Takers, NoTakers];
-const ANY: &[Situation] = &[Match, NoMatch, Takers, NoTakers];
+const BARE: &[AddressMatch] = &[BareAccepted, BareNotAccepted];
+const ANY: &[AddressMatch] = &[Match, NoMatch, BareAccepted, BareNotAccepted];
 
 #[rustfmt::skip]
 pub(crate) const RULES: &[Rule] = &[
@@ -75,10 +75,10 @@ pub(crate) const RULES: &[Rule] = &[
     (&[Message(Groupchat)],              &[NoMatch],   Bounce,       "8.5.3.2.1"),
     (&[Message(Headline)],               &[NoMatch],   Ignore,       "8.5.3.2.1"),
     (&[MESSAGE_ERROR],                   &[NoMatch],   Ignore,       "8.5.3.2.1"),
-    (&[Message(Normal), Message(Chat)],  &[Takers],    ToTakers,     "8.5.2.1.1"),
-    (&[Message(Headline)],               &[Takers],    ToTakers,     "8.5.2.1.1"),
-    (&[Message(Normal), Message(Chat)],  &[NoTakers],  Keep,         "8.5.2.2.1"),
-    (&[Message(Headline)],               &[NoTakers],  Ignore,       "8.5.2.2.1"),
+    (&[Message(Normal), Message(Chat)],  &[BareAccepted],    ToAllAccepting,     "8.5.2.1.1"),
+    (&[Message(Headline)],               &[BareAccepted],    ToAllAccepting,     "8.5.2.1.1"),
+    (&[Message(Normal), Message(Chat)],  &[BareNotAccepted],  StoreOffline,         "8.5.2.2.1"),
+    (&[Message(Headline)],               &[BareNotAccepted],  Ignore,       "8.5.2.2.1"),
     (&[Message(Groupchat)],              BARE,         Bounce,       "8.5.2.1.1, 8.5.2.2.1"),
     (&[MESSAGE_ERROR],                   BARE,         Ignore,       "8.5.2.1.1, 8.5.2.2.1"),
 
@@ -86,11 +86,11 @@ pub(crate) const RULES: &[Rule] = &[
     (&[Presence(Probe)],                 ANY,          Verdict::Probe, "4.3, 8.5.2.1.2, 8.5.2.2.2"),
     (NOTIFICATION,                       &[Match],     ToResource,   "8.5.3.1"),
     (NOTIFICATION,                       &[NoMatch],   Ignore,       "8.5.3.2.2"),
-    (NOTIFICATION,                       &[Takers],    ToTakers,     "8.5.2.1.2"),
-    (NOTIFICATION,                       &[NoTakers],  Ignore,       "8.5.2.2.2"),
+    (NOTIFICATION,                       &[BareAccepted],    ToAllAccepting,     "8.5.2.1.2"),
+    (NOTIFICATION,                       &[BareNotAccepted],  Ignore,       "8.5.2.2.2"),
     (&[PRESENCE_ERROR],                  &[Match],     ToResource,   "8.5.3.1"),
-    (&[PRESENCE_ERROR],                  &[Takers],    ToTakers,     "RFC 6120 8.3.1"),
-    (&[PRESENCE_ERROR],                  &[NoMatch, NoTakers], Ignore, "8.5.3.2.2, 8.5.2.2.2"),
+    (&[PRESENCE_ERROR],                  &[BareAccepted],    ToAllAccepting,     "RFC 6120 8.3.1"),
+    (&[PRESENCE_ERROR],                  &[NoMatch, BareNotAccepted], Ignore, "8.5.3.2.2, 8.5.2.2.2"),
 
     (ANY_IQ,                             &[Match],     ToResource,   "8.5.3.1"),
     (IQ_REQUEST,                         &[NoMatch],   Bounce,       "8.5.3.2.3"),
@@ -100,7 +100,7 @@ pub(crate) const RULES: &[Rule] = &[
 ];
 
 /// Looks up the verdict in `RULES`.
-pub(crate) fn verdict(kind: StanzaType, situation: Situation) -> Verdict {
+pub(crate) fn verdict(kind: StanzaType, situation: AddressMatch) -> Verdict {
     RULES
         .iter()
         .find(|(kinds, situations, ..)| situations.contains(&situation) && kinds.contains(&kind))
@@ -126,7 +126,7 @@ mod tests {
     #[test]
     fn no_rule_replies_to_a_stanza_type_that_forbids_replies() {
         for (kinds, _, verdict, section) in RULES {
-            if matches!(verdict, Bounce | Answer | Keep) {
+            if matches!(verdict, Bounce | Answer | StoreOffline) {
                 assert!(kinds.iter().all(|kind| kind.may_be_answered()), "§{section}");
             }
         }

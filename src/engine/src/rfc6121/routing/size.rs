@@ -12,7 +12,7 @@ use crate::api::hooks::Context;
 const RESPONSE_BYTES_MAX: usize = 3 << 20;
 
 /// Returns the stanza if it fits, or an error stanza in place of an oversized IQ result. Returns `None` if the stanza is refused.
-pub(crate) fn checked(context: &mut Context<'_>, stanza: Arc<Envelope>) -> Option<Arc<Envelope>> {
+pub(crate) fn enforce_limit(context: &mut Context<'_>, stanza: Arc<Envelope>) -> Option<Arc<Envelope>> {
     let limits = context.limits();
     let Err(error) = limits.check_message(&stanza) else { return Some(stanza) };
     // No request can have had an id this long, so no client awaits such a response.

@@ -15,20 +15,20 @@ use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns}
 
 use super::copy;
 use super::deliver::bounce;
-use super::keys::{marks, shared_key};
+use super::keys::{dedup_keys, private_message_key};
 use crate::api::hooks::Context;
-use crate::data::log::{LogEntry, LogId, Mark};
-use crate::data::recent::{Marks, Messages};
+use crate::data::message_store::{MessageEntry, StoredId, DedupHash};
+use crate::data::dedup::{DedupHashes, AccountDedup};
 use crate::data::store::{Change, StoreError};
-use crate::data::writes::{Entry, Logged, Step, Wait, Way};
+use crate::data::writes::{Entry, WriteContinuation, Step, OfflineState, MessageDirection};
 
 /// Stores a client's message before it is routed. Returns `false` if it was refused and bounced.
-pub(super) async fn sent(context: &mut Context<'_>, stanza: &Arc<Envelope>, archived: bool) -> bool {
+pub(super) async fn store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>, archived: bool) -> bool {
     if !archived {
-        sent_without_entry(context, stanza).await;
+        copy_unarchived_in_order(context, stanza).await;
         return true;
     }
-    match try_sent(context, stanza).await {
+    match try_store_outbound(context, stanza).await {
         Ok(()) => true,
         Err(error) => {
             bounce(context, stanza, &error);
@@ -37,87 +37,87 @@ pub(super) async fn sent(context: &mut Context<'_>, stanza: &Arc<Envelope>, arch
     }
 }
 
-async fn try_sent(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Result<(), StanzaError> {
-    context.account.load_log(context.ports).await?;
-    let marks = marks(context, stanza);
-    if let Some(first) = messages(context).find(marks) {
-        if context.account.log.is_entry_under_way(first) {
-            enqueue(context, None, Step::Again { stanza: stanza.clone(), marks });
-        } else if messages(context).claim(marks) {
+async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Result<(), StanzaError> {
+    context.account.load_message_store(context.ports).await?;
+    let keys = dedup_keys(context, stanza);
+    if let Some(first) = recent_messages(context).find(keys) {
+        if context.account.message_store.is_entry_pending(first) {
+            enqueue(context, None, Step::Duplicate { stanza: stanza.clone(), keys });
+        } else if recent_messages(context).claim(keys) {
             let step = |stanza, entry| Step::Sent { stanza, entry };
-            redeliver(context, stanza, Way::Out, first, step);
+            redeliver(context, stanza, MessageDirection::Out, first, step);
         }
         return Ok(());
     }
-    let new = New { way: Way::Out, marks, archived: true, waits: false };
+    let new = NewEntry { direction: MessageDirection::Out, keys, archived: true, is_offline: false };
     append(context, stanza, new, |entry| Step::Sent { stanza: stanza.clone(), entry })
 }
 
 /// Has an unarchived message copied to the account's other sessions, after the copies of its sender's earlier messages.
-async fn sent_without_entry(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
+async fn copy_unarchived_in_order(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     match &stanza.from {
-        Some(from) if context.account.log.is_under_way(from, Way::Out) && context.sessions().len() > 1 => {
-            let from = Some((from.clone(), Way::Out));
-            enqueue(context, from, Step::SentBehind { stanza: stanza.clone() });
+        Some(from) if context.account.message_store.has_pending_from(from, MessageDirection::Out) && context.sessions().len() > 1 => {
+            let from = Some((from.clone(), MessageDirection::Out));
+            enqueue(context, from, Step::SentQueued { stanza: stanza.clone() });
         }
-        _ => copy::sent(context, stanza.clone()).await,
+        _ => copy::notify_sent(context, stanza.clone()).await,
     }
 }
 
 /// Adds the origin key to an unstored message's deduplication key, where the next leader can find it.
-pub(super) fn with_origin(mut stanza: Arc<Envelope>, marks: Marks) -> Arc<Envelope> {
-    if let Some(Mark(origin)) = marks.origin.filter(|_| stanza.unstored_dedup_key().is_some()) {
+pub(super) fn with_origin_key(mut stanza: Arc<Envelope>, keys: DedupHashes) -> Arc<Envelope> {
+    if let Some(DedupHash(origin)) = keys.origin.filter(|_| stanza.unstored_dedup_key().is_some()) {
         Arc::make_mut(&mut stanza).postmark.origin = origin as u64;
     }
     stanza
 }
 
 /// Whether a stanza must wait for its sender's earlier messages to be stored. An archive query must see them.
-pub(crate) fn must_wait(context: &Context<'_>, stanza: &Envelope) -> bool {
-    let log = &context.account.log;
+pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
+    let log = &context.account.message_store;
     let asks_for_archive = || stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == ns::ARCHIVE);
     let is_behind =
-        |from: &Jid| log.is_under_way(from, Way::In) || (asks_for_archive() && log.is_under_way(from, Way::Out));
+        |from: &Jid| log.has_pending_from(from, MessageDirection::In) || (asks_for_archive() && log.has_pending_from(from, MessageDirection::Out));
     // The account's other sessions get a copy of a sent message when it is durable. The copy of its error must follow that.
-    let answers_unstored = || {
+    let answers_pending_message = || {
         stanza.kind == StanzaType::Message(MessageType::Error)
-            && stanza.to.as_ref().is_some_and(|to| log.is_under_way(to, Way::Out))
+            && stanza.to.as_ref().is_some_and(|to| log.has_pending_from(to, MessageDirection::Out))
             && context.ports.session_count(&context.account.jid) > 1
     };
-    log.is_busy() && (stanza.from.as_ref().is_some_and(|from| from.is_full() && is_behind(from)) || answers_unstored())
+    log.has_pending_writes() && (stanza.from.as_ref().is_some_and(|from| from.is_full() && is_behind(from)) || answers_pending_message())
 }
 
 /// Whether an earlier message of the same sender has no id yet, and may still get one.
-pub(super) fn is_behind_unplaced(context: &Context<'_>, stanza: &Envelope) -> bool {
-    stanza.from.as_ref().is_some_and(|from| context.account.log.is_unplaced_under_way(from))
+pub(super) fn is_behind_message_without_id(context: &Context<'_>, stanza: &Envelope) -> bool {
+    stanza.from.as_ref().is_some_and(|from| context.account.message_store.has_queued_without_id(from))
 }
 
 /// Queues a stanza that needs no entry behind the pending writes.
-pub(crate) fn queue_behind(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    let marks = marks(context, &stanza);
-    if is_duplicate(context, &stanza, marks, false) {
+pub(crate) fn queue_behind_writes(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    let keys = dedup_keys(context, &stanza);
+    if is_duplicate(context, &stanza, keys, false) {
         return;
     }
-    if stanza.kind.may_be_answered() && !context.account.log.has_capacity_behind(|| party(context, &stanza)) {
+    if stanza.kind.may_be_answered() && !context.account.message_store.has_queue_capacity(|| sender_party(context, &stanza)) {
         tracing::debug!(account = %context.account.jid, "refused a stanza: too many are waiting for the account's message store");
-        return bounce(context, &stanza, &overloaded());
+        return bounce(context, &stanza, &overloaded_error());
     }
-    messages(context).insert(LogId(0), marks);
-    let from = stanza.from.clone().map(|from| (from, Way::In));
-    enqueue(context, from, Step::Behind { stanza: with_origin(stanza, marks) });
+    recent_messages(context).insert(StoredId(0), keys);
+    let from = stanza.from.clone().map(|from| (from, MessageDirection::In));
+    enqueue(context, from, Step::Queued { stanza: with_origin_key(stanza, keys) });
 }
 
 /// Whether a stanza is a duplicate. A duplicate is handled here. `archived` says whether its entry is in the archive.
-pub(super) fn is_duplicate(context: &mut Context<'_>, stanza: &Arc<Envelope>, marks: Marks, archived: bool) -> bool {
-    let Some(first) = messages(context).find(marks) else { return false };
+pub(super) fn is_duplicate(context: &mut Context<'_>, stanza: &Arc<Envelope>, keys: DedupHashes, archived: bool) -> bool {
+    let Some(first) = recent_messages(context).find(keys) else { return false };
     tracing::debug!(account = %context.account.jid, "dropped a duplicate stanza");
-    if context.account.log.is_entry_under_way(first) {
-        enqueue(context, None, Step::Again { stanza: stanza.clone(), marks });
-    } else if archived && messages(context).claim(marks) {
+    if context.account.message_store.is_entry_pending(first) {
+        enqueue(context, None, Step::Duplicate { stanza: stanza.clone(), keys });
+    } else if archived && recent_messages(context).claim(keys) {
         let step = |stanza, entry| Step::Received { stanza, entry, is_returned: false };
-        redeliver(context, stanza, Way::In, first, step);
-    } else if let (LogId(0), Some(postmark)) = (first, with_origin(stanza.clone(), marks).unstored_dedup_key()) {
-        context.ports.await_unlogged(&context.account.jid, postmark);
+        redeliver(context, stanza, MessageDirection::In, first, step);
+    } else if let (StoredId(0), Some(dedup_key)) = (first, with_origin_key(stanza.clone(), keys).unstored_dedup_key()) {
+        context.ports.await_unlogged(&context.account.jid, dedup_key);
     } else {
         context.ports.await_entry(&context.account.jid, first);
     }
@@ -127,83 +127,83 @@ pub(super) fn is_duplicate(context: &mut Context<'_>, stanza: &Arc<Envelope>, ma
 /// Whether this leader has already handled a stored message. If not, it counts as handled from now on.
 pub(super) async fn is_handled(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     // If the store cannot be read, the sessions deduplicate it.
-    let is_known = context.account.load_log(context.ports).await.is_ok();
-    let (marks, messages) = (marks(context, stanza), messages(context));
-    is_known && messages.find(marks) == Some(LogId(stanza.logged)) && !messages.claim(marks)
+    let is_loaded = context.account.load_message_store(context.ports).await.is_ok();
+    let (keys, messages) = (dedup_keys(context, stanza), recent_messages(context));
+    is_loaded && messages.find(keys) == Some(StoredId(stanza.logged)) && !messages.claim(keys)
 }
 
 /// Delivers an archived message that an earlier leader stored to the sessions that lack it.
 pub(super) fn redeliver(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,
-    way: Way,
-    id: LogId,
+    direction: MessageDirection,
+    id: StoredId,
     step: impl FnOnce(Arc<Envelope>, Entry) -> Step,
 ) {
     let mut duplicate = Envelope::clone(stanza);
     duplicate.flags.set(Flags::MAYBE_DELIVERED);
-    let from = stanza.from.clone().map(|from| (from, way));
+    let from = stanza.from.clone().map(|from| (from, direction));
     let step = step(Arc::new(duplicate), Entry { id, archived: true });
-    submit(context, Vec::new(), from, id, Wait::No, step);
+    submit(context, Vec::new(), from, id, OfflineState::NotOffline, step);
 }
 
 /// Queues a step behind the pending writes.
-pub(crate) fn enqueue(context: &mut Context<'_>, from: Option<(Jid, Way)>, step: Step) {
-    submit(context, Vec::new(), from, LogId(0), Wait::No, step);
+pub(crate) fn enqueue(context: &mut Context<'_>, from: Option<(Jid, MessageDirection)>, step: Step) {
+    submit(context, Vec::new(), from, StoredId(0), OfflineState::NotOffline, step);
 }
 
 pub(super) fn submit(
     context: &mut Context<'_>,
     changes: Vec<Change>,
-    from: Option<(Jid, Way)>,
-    id: LogId,
-    wait: Wait,
+    from: Option<(Jid, MessageDirection)>,
+    id: StoredId,
+    offline_state: OfflineState,
     step: Step,
 ) {
-    let number = context.account.log.begin(from, id, wait);
-    context.ports.log(&context.account.jid, changes, Logged { number, step });
+    let number = context.account.message_store.begin_write(from, id, offline_state);
+    context.ports.log(&context.account.jid, changes, WriteContinuation { number, step });
 }
 
 /// The properties of a new entry in the message store.
-pub(super) struct New {
-    pub(super) way: Way,
-    pub(super) marks: Marks,
+pub(super) struct NewEntry {
+    pub(super) direction: MessageDirection,
+    pub(super) keys: DedupHashes,
     pub(super) archived: bool,
-    pub(super) waits: bool,
+    pub(super) is_offline: bool,
 }
 
 /// Gives a message its id and submits the entry. The store's state must be loaded.
 pub(super) fn append(
     context: &mut Context<'_>,
     stanza: &Envelope,
-    New { way, marks, archived, waits }: New,
+    NewEntry { direction, keys, archived, is_offline }: NewEntry,
     step: impl FnOnce(Entry) -> Step,
 ) -> Result<(), StanzaError> {
-    let peer = match way {
-        Way::In => &stanza.from,
-        Way::Out => &stanza.to,
+    let peer = match direction {
+        MessageDirection::In => &stanza.from,
+        MessageDirection::Out => &stanza.to,
     };
     let Some(peer) = peer.clone() else { return Err(Condition::BadRequest.into()) };
-    if !context.account.log.has_capacity(|| party(context, stanza)) {
-        return Err(overloaded());
+    if !context.account.message_store.has_capacity(|| sender_party(context, stanza)) {
+        return Err(overloaded_error());
     }
-    let id = context.account.log.next_id(context.ports.now(), context.ports.issues_opaque_ids());
-    if waits {
+    let id = context.account.message_store.next_id(context.ports.now(), context.ports.issues_opaque_ids());
+    if is_offline {
         count_offline(context, stanza);
     }
-    messages(context).insert(id, marks);
-    let Marks { ingress, origin } = marks;
-    let entry = LogEntry { id, peer, ingress, origin, archived, waiting: waits, stanza: serialize(stanza) };
-    let from = stanza.from.clone().map(|from| (from, way));
-    let wait = if waits { Wait::Yes } else { Wait::No };
-    submit(context, vec![Change::Log(entry)], from, id, wait, step(Entry { id, archived }));
+    recent_messages(context).insert(id, keys);
+    let DedupHashes { ingress, origin } = keys;
+    let entry = MessageEntry { id, peer, ingress, origin, archived, waiting: is_offline, stanza: serialize(stanza) };
+    let from = stanza.from.clone().map(|from| (from, direction));
+    let offline_state = if is_offline { OfflineState::Offline } else { OfflineState::NotOffline };
+    submit(context, vec![Change::Log(entry)], from, id, offline_state, step(Entry { id, archived }));
     Ok(())
 }
 
 /// Handles a failed write: bounces the message, unless a newer leader will get it again.
-pub(crate) fn refused(context: &mut Context<'_>, stanza: &Envelope, entry: Entry, error: StoreError) {
-    messages(context).forget(entry.id, marks(context, stanza));
-    messages(context).forget(entry.id, Marks { ingress: shared_key(context, stanza), origin: None });
+pub(crate) fn handle_write_failure(context: &mut Context<'_>, stanza: &Envelope, entry: Entry, error: StoreError) {
+    recent_messages(context).forget(entry.id, dedup_keys(context, stanza));
+    recent_messages(context).forget(entry.id, DedupHashes { ingress: private_message_key(context, stanza), origin: None });
     if error != StoreError::Fenced {
         bounce(context, stanza, &error.into());
     }
@@ -211,37 +211,37 @@ pub(crate) fn refused(context: &mut Context<'_>, stanza: &Envelope, entry: Entry
 
 /// The stored form of a stanza.
 pub(super) fn serialize(stanza: &Envelope) -> Bytes {
-    let mut alone = Vec::new();
-    stanza.write_standalone(&mut alone);
+    let mut bytes = Vec::new();
+    stanza.write_standalone(&mut bytes);
     // Drop the spare capacity, as `Envelope::append` does.
-    alone.into_boxed_slice().into()
+    bytes.into_boxed_slice().into()
 }
 
 /// The deduplication keys of the account's recent messages.
-pub(super) fn messages<'a>(context: &'a Context<'_>) -> Messages<'a> {
+pub(super) fn recent_messages<'a>(context: &'a Context<'_>) -> AccountDedup<'a> {
     context.ports.recent().messages(&context.account.jid)
 }
 
-fn party(context: &Context<'_>, stanza: &Envelope) -> Option<String> {
+fn sender_party(context: &Context<'_>, stanza: &Envelope) -> Option<String> {
     stanza.from.as_ref().map(|from| context.routes.party(from).to_owned())
 }
 
-pub(super) fn overloaded() -> StanzaError {
+pub(super) fn overloaded_error() -> StanzaError {
     StanzaError::new(Condition::ResourceConstraint).with_text("The database is overloaded. Try again later.")
 }
 
 /// Updates the cache for a message that has just become an offline message.
 pub(super) fn count_offline(context: &mut Context<'_>, stanza: &Envelope) {
-    context.account.log.count_waiting(true);
+    context.account.message_store.adjust_offline_count(true);
     if stanza.to.as_ref().is_some_and(Jid::is_full) {
-        context.account.log.set_flushed(None);
+        context.account.message_store.set_flushed(None);
     }
 }
 
 /// Completes a duplicate that was queued behind the write of its first copy, or bounces it if that write failed.
-pub(crate) fn duplicate_resolved(context: &mut Context<'_>, stanza: &Envelope, marks: Marks, has_waited: bool) {
-    let is_done = |first: &LogId| has_waited || !context.account.log.is_entry_under_way(*first);
-    match messages(context).find(marks).filter(is_done) {
+pub(crate) fn duplicate_resolved(context: &mut Context<'_>, stanza: &Envelope, keys: DedupHashes, was_queued: bool) {
+    let is_done = |first: &StoredId| was_queued || !context.account.message_store.is_entry_pending(*first);
+    match recent_messages(context).find(keys).filter(is_done) {
         Some(first) => context.ports.await_entry(&context.account.jid, first),
         // The first copy was refused, or the queue was too full to wait for it.
         None => bounce(context, stanza, &StanzaError::new(Condition::ResourceConstraint)),
@@ -250,7 +250,7 @@ pub(crate) fn duplicate_resolved(context: &mut Context<'_>, stanza: &Envelope, m
 
 /// Bounces a stanza that could not be queued behind its sender's earlier messages, which are still being stored.
 pub(crate) fn refuse_unqueued(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
-    let marks = marks(context, stanza);
-    messages(context).forget(LogId(0), marks);
+    let keys = dedup_keys(context, stanza);
+    recent_messages(context).forget(StoredId(0), keys);
     bounce(context, stanza, &error.into());
 }

@@ -7,14 +7,14 @@ use vesta_xmpp::{Envelope, Flags};
 
 use crate::api::hooks::{Context, Flow, Hook, Hooks, InboundMessage, Order, OutboundMessage, UndeliverableMessage};
 use crate::api::module::{Module, Spec};
-use crate::data::log::LogId;
+use crate::data::message_store::StoredId;
 use crate::data::writes::WRITES_MAX;
 use crate::testing::{Actor, World};
 
 /// Archives messages with a body unless they have the `no-permanent-store` hint. Allows offline storage unless they have `no-store`.
-struct Keeper;
+struct StorageModule;
 
-impl Module for Keeper {
+impl Module for StorageModule {
     fn name(&self) -> &'static str {
         "keeper"
     }
@@ -35,7 +35,7 @@ fn is_archived(stanza: &Envelope) -> bool {
 }
 
 #[async_trait]
-impl Hook<OutboundMessage> for Keeper {
+impl Hook<OutboundMessage> for StorageModule {
     async fn on(&self, _: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
         event.archived = is_archived(&event.stanza);
         Flow::Continue
@@ -43,7 +43,7 @@ impl Hook<OutboundMessage> for Keeper {
 }
 
 #[async_trait]
-impl Hook<InboundMessage> for Keeper {
+impl Hook<InboundMessage> for StorageModule {
     async fn on(&self, _: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
         event.archived = is_archived(&event.stanza);
         Flow::Continue
@@ -51,7 +51,7 @@ impl Hook<InboundMessage> for Keeper {
 }
 
 #[async_trait]
-impl Hook<UndeliverableMessage> for Keeper {
+impl Hook<UndeliverableMessage> for StorageModule {
     async fn on(&self, _: &mut Context<'_>, event: &mut UndeliverableMessage) -> Flow {
         event.waits = !event.stanza.flags.has(Flags::NO_STORE);
         Flow::Continue
@@ -65,33 +65,33 @@ const JULIET: &str = "juliet@example.com";
 const COMPOSING: &str = "<composing xmlns='http://jabber.org/protocol/chatstates'/>";
 
 fn world() -> World {
-    World::new(vec![Arc::new(Keeper)])
+    World::new(vec![Arc::new(StorageModule)])
 }
 
-fn says(actor: &Actor<'_>, to: &str, content: &str) {
+fn send_chat(actor: &Actor<'_>, to: &str, content: &str) {
     actor.sends(&format!("<message type='chat' to='{to}'>{content}</message>"));
 }
 
-fn hears(actor: &Actor<'_>, from: &str, content: &str) {
+fn expect_chat(actor: &Actor<'_>, from: &str, content: &str) {
     actor.receives(&format!("<message type='chat' from='{from}'>{content}</message>"));
 }
 
 /// Like [`expect_chat`], but also expects the archive id.
-fn hears_logged(actor: &Actor<'_>, from: &str, content: &str) {
+fn expect_archived_chat(actor: &Actor<'_>, from: &str, content: &str) {
     let owner = actor.session().expect("it is there").jid.to_bare();
-    hears(actor, from, &format!("{content}<stanza-id xmlns='urn:xmpp:sid:0' by='{owner}' id='*'/>"));
+    expect_chat(actor, from, &format!("{content}<stanza-id xmlns='urn:xmpp:sid:0' by='{owner}' id='*'/>"));
 }
 
-fn is_told(actor: &Actor<'_>, from: &str, content: &str, condition: &str) {
+fn expect_error(actor: &Actor<'_>, from: &str, content: &str, condition: &str) {
     actor.receives(&format!(
         "<message type='error' from='{from}'>{content}<error type='wait'>\
          <{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>"
     ));
 }
 
-fn entries(world: &World, account: &str) -> Vec<(bool, bool)> {
+fn entry_flags(world: &World, account: &str) -> Vec<(bool, bool)> {
     let account = world.account(account);
-    world.store().log(&account).iter().map(|entry| (entry.archived, entry.waiting)).collect()
+    world.store().stored_messages(&account).iter().map(|entry| (entry.archived, entry.waiting)).collect()
 }
 
 #[test]
@@ -102,11 +102,11 @@ fn message_waits_until_durable_without_blocking_unstored_stanzas() {
     let juliet = world.online(BALCONY);
     world.forget_received();
     world.hold_store();
-    says(&orchard, JULIET, "<body>Hi</body>");
+    send_chat(&orchard, JULIET, "<body>Hi</body>");
     juliet.receives_nothing();
 
-    says(&field, JULIET, COMPOSING);
-    hears(&juliet, FIELD, COMPOSING);
+    send_chat(&field, JULIET, COMPOSING);
+    expect_chat(&juliet, FIELD, COMPOSING);
     juliet.sends("<presence><show>away</show></presence>");
     for actor in [&juliet, &orchard, &field] {
         actor.receives(&format!("<presence from='{BALCONY}'><show>away</show></presence>"));
@@ -118,7 +118,7 @@ fn message_waits_until_durable_without_blocking_unstored_stanzas() {
     world.nobody_receives_anything();
 
     world.release_store();
-    hears_logged(&juliet, ORCHARD, "<body>Hi</body>");
+    expect_archived_chat(&juliet, ORCHARD, "<body>Hi</body>");
     world.nobody_receives_anything();
 }
 
@@ -131,25 +131,25 @@ fn stanzas_from_one_full_jid_are_not_reordered() {
     let juliet = world.online(BALCONY);
     world.forget_received();
     world.hold_store();
-    says(&romeo, JULIET, "<body>1</body>");
-    says(&romeo, BALCONY, COMPOSING);
+    send_chat(&romeo, JULIET, "<body>1</body>");
+    send_chat(&romeo, BALCONY, COMPOSING);
     romeo.sends(&format!("<iq type='get' id='v' to='{BALCONY}'><query xmlns='jabber:iq:version'/></iq>"));
     romeo.sends(&format!("<presence to='{BALCONY}'><show>dnd</show></presence>"));
-    says(&romeo, JULIET, "<body>2</body>");
-    says(&romeo, JULIET, COMPOSING);
+    send_chat(&romeo, JULIET, "<body>2</body>");
+    send_chat(&romeo, JULIET, COMPOSING);
     juliet.receives_nothing();
     world.release_store();
-    hears_logged(&juliet, ORCHARD, "<body>1</body>");
-    hears(&juliet, ORCHARD, COMPOSING);
+    expect_archived_chat(&juliet, ORCHARD, "<body>1</body>");
+    expect_chat(&juliet, ORCHARD, COMPOSING);
     juliet.receives(&format!("<iq type='get' id='v' from='{ORCHARD}'><query xmlns='jabber:iq:version'/></iq>"));
     juliet.receives(&format!("<presence from='{ORCHARD}'><show>dnd</show></presence>"));
-    hears_logged(&juliet, ORCHARD, "<body>2</body>");
-    hears(&juliet, ORCHARD, COMPOSING);
+    expect_archived_chat(&juliet, ORCHARD, "<body>2</body>");
+    expect_chat(&juliet, ORCHARD, COMPOSING);
     world.nobody_receives_anything();
     // The queue behind the pending writes is now empty.
     world.hold_store();
-    says(&romeo, JULIET, COMPOSING);
-    hears(&juliet, ORCHARD, COMPOSING);
+    send_chat(&romeo, JULIET, COMPOSING);
+    expect_chat(&juliet, ORCHARD, COMPOSING);
 }
 
 #[test]
@@ -158,20 +158,20 @@ fn recipient_resources_are_chosen_once_message_is_durable() {
     let romeo = world.online(ORCHARD);
     let balcony = world.online(BALCONY);
     world.hold_store();
-    says(&romeo, BALCONY, "<body>archived</body>");
-    says(&romeo, BALCONY, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
+    send_chat(&romeo, BALCONY, "<body>archived</body>");
+    send_chat(&romeo, BALCONY, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
     romeo.sends(&format!("<message to='{BALCONY}'><body>accepted</body></message>"));
     balcony.disconnects();
     let chamber = world.online("juliet@example.com/chamber");
     world.release_store();
-    hears_logged(&chamber, ORCHARD, "<body>archived</body>");
-    hears(&chamber, ORCHARD, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
+    expect_archived_chat(&chamber, ORCHARD, "<body>archived</body>");
+    expect_chat(&chamber, ORCHARD, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
     chamber.receives(&format!(
         "<message from='{ORCHARD}' to='{BALCONY}'><body>accepted</body>\
          <stanza-id xmlns='urn:xmpp:sid:0' by='juliet@example.com' id='*'/></message>"
     ));
     world.nobody_receives_anything();
-    assert_eq!(entries(&world, JULIET), [(true, false), (true, false)]);
+    assert_eq!(entry_flags(&world, JULIET), [(true, false), (true, false)]);
 }
 
 #[test]
@@ -180,12 +180,12 @@ fn message_is_stored_offline_if_recipient_leaves_during_write() {
     let romeo = world.online(ORCHARD);
     let juliet = world.online(BALCONY);
     world.hold_store();
-    says(&romeo, JULIET, "<body>archived</body>");
-    says(&romeo, JULIET, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
-    says(&romeo, JULIET, "<active xmlns='urn:x'/><no-store xmlns='urn:xmpp:hints'/>");
+    send_chat(&romeo, JULIET, "<body>archived</body>");
+    send_chat(&romeo, JULIET, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
+    send_chat(&romeo, JULIET, "<active xmlns='urn:x'/><no-store xmlns='urn:xmpp:hints'/>");
     juliet.disconnects();
     world.release_store();
-    assert_eq!(entries(&world, JULIET), [(true, true), (false, true)]);
+    assert_eq!(entry_flags(&world, JULIET), [(true, true), (false, true)]);
     romeo.receives(
         "<message type='error' from='juliet@example.com'><active xmlns='urn:x'/><no-store xmlns='urn:xmpp:hints'/>\
          <error type='cancel'><service-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>",
@@ -205,15 +205,15 @@ fn a_resource_without_presence_gets_messages_to_its_full_jid_once_and_in_order()
     let world = world();
     let romeo = world.online(ORCHARD);
     let lost = world.online(BALCONY);
-    says(&romeo, BALCONY, "<body>comes back</body>");
+    send_chat(&romeo, BALCONY, "<body>comes back</body>");
     world.hold_store();
-    says(&romeo, BALCONY, "<body>under way</body>");
-    lost.is_lost();
+    send_chat(&romeo, BALCONY, "<body>under way</body>");
+    lost.loses_connection();
     let connected = world.connect(BALCONY);
     world.release_store();
-    says(&romeo, BALCONY, "<body>is behind</body>");
+    send_chat(&romeo, BALCONY, "<body>is behind</body>");
     assert_eq!(bodies(&connected), ["comes back", "under way", "is behind"]);
-    assert_eq!(entries(&world, JULIET), [(true, false); 3]);
+    assert_eq!(entry_flags(&world, JULIET), [(true, false); 3]);
 }
 
 /// RFC 6121 §8.5.2.2.1: a headline is never stored offline, even if offline messages are pending.
@@ -222,7 +222,7 @@ fn headline_reaches_connected_resource_despite_pending_offline_messages() {
     let world = world();
     let romeo = world.online(ORCHARD);
     world.account(JULIET);
-    says(&romeo, BALCONY, "<body>waits</body>");
+    send_chat(&romeo, BALCONY, "<body>waits</body>");
     let juliet = world.connect(BALCONY);
     romeo.sends(&format!("<message type='headline' to='{BALCONY}'><subject>News</subject></message>"));
     juliet.receives(&format!("<message type='headline' from='{ORCHARD}'><subject>News</subject></message>"));
@@ -235,14 +235,14 @@ fn message_returning_to_offline_storage_stays_ahead_of_newer_ones() {
     let world = world();
     let romeo = world.online(ORCHARD);
     let lost = world.online(BALCONY);
-    says(&romeo, BALCONY, "<body>comes back</body>");
+    send_chat(&romeo, BALCONY, "<body>comes back</body>");
     world.hold_store();
-    lost.is_lost();
+    lost.loses_connection();
     let connected = world.connect(BALCONY);
-    says(&romeo, BALCONY, "<body>is behind</body>");
+    send_chat(&romeo, BALCONY, "<body>is behind</body>");
     world.release_store();
     assert_eq!(bodies(&connected), ["comes back", "is behind"]);
-    assert_eq!(entries(&world, JULIET), [(true, false); 2]);
+    assert_eq!(entry_flags(&world, JULIET), [(true, false); 2]);
 }
 
 #[test]
@@ -251,18 +251,18 @@ fn offline_flush_includes_messages_that_are_not_yet_durable() {
     let romeo = world.online(ORCHARD);
     world.account(JULIET);
     world.hold_store();
-    says(&romeo, JULIET, "<body>archived</body>");
-    says(&romeo, JULIET, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
+    send_chat(&romeo, JULIET, "<body>archived</body>");
+    send_chat(&romeo, JULIET, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
     let juliet = world.connect(BALCONY);
     juliet.sends("<presence/>");
     juliet.receives(&format!("<presence from='{BALCONY}'/>"));
-    let late = "<delay xmlns='urn:xmpp:delay' from='example.com' stamp='*'>Offline Storage</delay>";
+    let delay = "<delay xmlns='urn:xmpp:delay' from='example.com' stamp='*'>Offline Storage</delay>";
     let id = format!("<stanza-id xmlns='urn:xmpp:sid:0' by='{JULIET}' id='*'/>");
-    hears(&juliet, ORCHARD, &format!("<body>archived</body>{id}{late}"));
-    hears(&juliet, ORCHARD, &format!("<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>{late}"));
+    expect_chat(&juliet, ORCHARD, &format!("<body>archived</body>{id}{delay}"));
+    expect_chat(&juliet, ORCHARD, &format!("<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>{delay}"));
     world.release_store();
     world.nobody_receives_anything();
-    assert_eq!(entries(&world, JULIET), [(true, false)]);
+    assert_eq!(entry_flags(&world, JULIET), [(true, false)]);
 }
 
 /// A message that could not be stored is not delivered, and the client's retry is not treated as a duplicate.
@@ -271,22 +271,22 @@ fn failed_store_write_bounces_message_and_allows_retry() {
     let world = world();
     let romeo = world.online(ORCHARD);
     let juliet = world.online(BALCONY);
-    says(&romeo, JULIET, "<body>0</body>");
+    send_chat(&romeo, JULIET, "<body>0</body>");
     world.forget_received();
     let message = "<body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o'/>";
     world.hold_store();
-    says(&romeo, JULIET, message);
-    says(&romeo, JULIET, message);
-    world.store().set_away(true);
+    send_chat(&romeo, JULIET, message);
+    send_chat(&romeo, JULIET, message);
+    world.store().set_unavailable(true);
     world.release_store();
     // Two messages, each with a failed entry for the sender and one for the recipient.
     for _ in 0..4 {
-        is_told(&romeo, JULIET, message, "resource-constraint");
+        expect_error(&romeo, JULIET, message, "resource-constraint");
     }
     world.nobody_receives_anything();
-    world.store().set_away(false);
-    says(&romeo, JULIET, message);
-    hears_logged(&juliet, ORCHARD, message);
+    world.store().set_unavailable(false);
+    send_chat(&romeo, JULIET, message);
+    expect_archived_chat(&juliet, ORCHARD, message);
     world.nobody_receives_anything();
 }
 
@@ -295,10 +295,10 @@ fn failed_store_write_bounces_message_and_allows_retry() {
 fn store_is_queried_for_unacked_messages_even_while_unavailable() {
     let world = world();
     let juliet = world.online(BALCONY);
-    world.store().set_away(true);
-    world.store().take_asked();
-    assert!(juliet.is_repaid(&[LogId(7)]).is_err());
-    assert_eq!(world.store().take_asked(), ["log_page"]);
+    world.store().set_unavailable(true);
+    world.store().take_calls();
+    assert!(juliet.resend_stored(&[StoredId(7)]).is_err());
+    assert_eq!(world.store().take_calls(), ["log_page"]);
 }
 
 /// P1: the sender gets the error even while messages from the recipient are pending, although other stanzas from that address queue behind
@@ -312,9 +312,9 @@ fn send_error_is_not_queued_behind_pending_incoming_messages() {
     world.hold_store();
     world.remote_sends(&format!("<message type='chat' from='{TYBALT}' to='{ORCHARD}'><body>1</body></message>"));
     world.store().set_full(true);
-    says(&romeo, TYBALT, "<body>2</body>");
+    send_chat(&romeo, TYBALT, "<body>2</body>");
     world.remote_receives(&format!("<message type='chat' from='{ORCHARD}' to='{TYBALT}'><body>2</body></message>"));
-    is_told(&romeo, TYBALT, "<body>2</body>", "resource-constraint");
+    expect_error(&romeo, TYBALT, "<body>2</body>", "resource-constraint");
     world.nobody_receives_anything();
 }
 
@@ -325,13 +325,13 @@ fn message_is_routed_while_senders_copy_is_being_stored() {
     world.remote_domain("montague.example");
     let romeo = world.online(ORCHARD);
     world.hold_store();
-    says(&romeo, "tybalt@montague.example", "<body>Hi</body>");
+    send_chat(&romeo, "tybalt@montague.example", "<body>Hi</body>");
     world.remote_receives(&format!(
         "<message type='chat' from='{ORCHARD}' to='tybalt@montague.example'><body>Hi</body></message>"
     ));
-    world.store().set_away(true);
+    world.store().set_unavailable(true);
     world.release_store();
-    is_told(&romeo, "tybalt@montague.example", "<body>Hi</body>", "resource-constraint");
+    expect_error(&romeo, "tybalt@montague.example", "<body>Hi</body>", "resource-constraint");
     world.nobody_receives_anything();
 }
 
@@ -351,12 +351,12 @@ fn retransmission_of_in_flight_stanza_is_deduplicated() {
     romeo.sends(&iq);
     romeo.sends_again(&iq);
     world.release_store();
-    hears_logged(&juliet, ORCHARD, "<body>Hi</body>");
-    hears(&juliet, ORCHARD, COMPOSING);
+    expect_archived_chat(&juliet, ORCHARD, "<body>Hi</body>");
+    expect_chat(&juliet, ORCHARD, COMPOSING);
     juliet.receives(&format!("<iq type='get' id='v' from='{ORCHARD}'><query xmlns='jabber:iq:version'/></iq>"));
     world.nobody_receives_anything();
-    assert_eq!(entries(&world, JULIET).len(), 1);
-    assert_eq!(entries(&world, "romeo@example.net").len(), 1);
+    assert_eq!(entry_flags(&world, JULIET).len(), 1);
+    assert_eq!(entry_flags(&world, "romeo@example.net").len(), 1);
 }
 
 /// A message that is not stored is deduplicated in memory by its origin id.
@@ -366,10 +366,10 @@ fn unstored_message_is_deduplicated_by_origin_id() {
     let romeo = world.online(ORCHARD);
     let juliet = world.online(BALCONY);
     let message = format!("{COMPOSING}<origin-id xmlns='urn:xmpp:sid:0' id='o'/>");
-    says(&romeo, JULIET, &message);
-    hears(&juliet, ORCHARD, &message);
-    world.store().take_asked();
-    says(&world.online(FIELD), JULIET, &message);
+    send_chat(&romeo, JULIET, &message);
+    expect_chat(&juliet, ORCHARD, &message);
+    world.store().take_calls();
+    send_chat(&world.online(FIELD), JULIET, &message);
     juliet.receives_nothing();
 }
 
@@ -380,15 +380,15 @@ fn store_is_not_queried_again_after_offline_flush() {
     let world = world();
     let romeo = world.online(ORCHARD);
     world.account(JULIET);
-    says(&romeo, JULIET, "<body>Hi</body>");
+    send_chat(&romeo, JULIET, "<body>Hi</body>");
     world.forget_caches();
     romeo.sends_again(&format!("<message type='chat' to='{JULIET}'><body>Hi</body></message>"));
-    assert_eq!(entries(&world, JULIET), [(true, true)]);
+    assert_eq!(entry_flags(&world, JULIET), [(true, true)]);
     let juliet = world.online(BALCONY);
-    world.store().take_asked();
-    says(&romeo, JULIET, COMPOSING);
-    hears(&juliet, ORCHARD, COMPOSING);
-    assert!(!world.store().take_asked().contains(&"log_page"));
+    world.store().take_calls();
+    send_chat(&romeo, JULIET, COMPOSING);
+    expect_chat(&juliet, ORCHARD, COMPOSING);
+    assert!(!world.store().take_calls().contains(&"log_page"));
 }
 
 /// P7: an account's queue of pending writes is bounded.
@@ -399,19 +399,19 @@ fn in_flight_store_writes_are_limited() {
     world.hold_store();
     let senders: Vec<_> = (0..4).map(|number| world.online(&format!("sender@example.net/{number}"))).collect();
     for number in 0..WRITES_MAX {
-        says(&senders[number % senders.len()], JULIET, "<body>Hi</body>");
+        send_chat(&senders[number % senders.len()], JULIET, "<body>Hi</body>");
     }
-    says(&world.online(ORCHARD), JULIET, "<body>Another account has its own share</body>");
+    send_chat(&world.online(ORCHARD), JULIET, "<body>Another account has its own share</body>");
     world.nobody_receives_anything();
-    says(&senders[0], JULIET, "<body>one too many</body>");
-    is_told(&senders[0], JULIET, "<body>one too many</body>", "resource-constraint");
-    says(&senders[0], JULIET, COMPOSING);
+    send_chat(&senders[0], JULIET, "<body>one too many</body>");
+    expect_error(&senders[0], JULIET, "<body>one too many</body>", "resource-constraint");
+    send_chat(&senders[0], JULIET, COMPOSING);
     world.release_store();
     for number in 0..WRITES_MAX {
-        hears_logged(&juliet, &format!("sender@example.net/{}", number % senders.len()), "<body>Hi</body>");
+        expect_archived_chat(&juliet, &format!("sender@example.net/{}", number % senders.len()), "<body>Hi</body>");
     }
-    hears_logged(&juliet, ORCHARD, "<body>Another account has its own share</body>");
-    hears(&juliet, "sender@example.net/0", COMPOSING);
+    expect_archived_chat(&juliet, ORCHARD, "<body>Another account has its own share</body>");
+    expect_chat(&juliet, "sender@example.net/0", COMPOSING);
     world.nobody_receives_anything();
 }
 
@@ -423,10 +423,10 @@ fn message_ids_increase_across_leader_changes() {
     world.account(JULIET);
     world.advance(10_000);
     for number in 0..4 {
-        says(&romeo, JULIET, &format!("<body>{number}</body>"));
+        send_chat(&romeo, JULIET, &format!("<body>{number}</body>"));
         world.forget_caches();
     }
-    let log = world.store().log(&world.account(JULIET));
+    let log = world.store().stored_messages(&world.account(JULIET));
     assert_eq!(log.len(), 4);
     assert!(log.windows(2).all(|pair| pair[0].id < pair[1].id));
 }
@@ -439,7 +439,7 @@ fn a_reused_origin_id_drops_only_an_identical_message() {
         let world = world();
         let (romeo, juliet, nurse) =
             (world.online(ORCHARD), world.online(BALCONY), world.online("nurse@example.com/a"));
-        let send = |to: &str, content: &str| says(&romeo, to, &format!("{content}{hint}{id}"));
+        let send = |to: &str, content: &str| send_chat(&romeo, to, &format!("{content}{hint}{id}"));
         send(JULIET, "<body>one</body>");
         send(JULIET, "<body>two</body>");
         send(JULIET, "<body>two</body><thread>t</thread>");
@@ -452,7 +452,7 @@ fn a_reused_origin_id_drops_only_an_identical_message() {
         send(JULIET, "<body>two</body><delay xmlns='urn:xmpp:delay' stamp='2002-09-10T23:08:25Z'/>");
         world.nobody_receives_anything();
         if hint.is_empty() {
-            assert_eq!((entries(&world, JULIET).len(), entries(&world, "romeo@example.net").len()), (4, 5));
+            assert_eq!((entry_flags(&world, JULIET).len(), entry_flags(&world, "romeo@example.net").len()), (4, 5));
         }
     }
 }

@@ -4,7 +4,7 @@ use crate::testing::{Actor, World};
 
 /// The expected outcome in a row of §8.5.4.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Fate {
+enum Outcome {
     /// Delivered to the matching resource alone.
     Deliver,
     /// Delivered to all resources of non-negative priority.
@@ -14,18 +14,18 @@ enum Fate {
     /// No delivery and no error.
     Silence,
 }
-use Fate::{All, Deliver, Error, Silence};
+use Outcome::{All, Deliver, Error, Silence};
 
 /// The recipient's resources in a row of §8.5.4. In rows where the full JID matches, it addresses `balcony`.
 #[derive(Clone, Copy, Debug)]
-enum Juliet {
+enum RecipientSetup {
     DoesNotExist,
     HasNoResources,
-    HasNegative,
-    HasOne,
-    HasTwo,
+    HasNegativePriority,
+    HasOneResource,
+    HasTwoResources,
 }
-use Juliet::{DoesNotExist, HasNegative, HasNoResources, HasOne, HasTwo};
+use RecipientSetup::{DoesNotExist, HasNegativePriority, HasNoResources, HasOneResource, HasTwoResources};
 
 const BARE: &str = "juliet@example.com";
 const MATCH: &str = "juliet@example.com/balcony";
@@ -34,34 +34,34 @@ const NO_MATCH: &str = "juliet@example.com/chamber";
 /// §8.5.4, row by row. Without offline storage, "offline" means `service-unavailable`. Where the RFC leaves a choice, headlines are
 /// dropped silently, and the bare JID means all resources of non-negative priority.
 #[rustfmt::skip]
-const SUMMARY: &[(Juliet, &str, [Fate; 4])] = &[
+const DELIVERY_TABLE: &[(RecipientSetup, &str, [Outcome; 4])] = &[
     //                         normal   chat     groupchat  headline
     (DoesNotExist,   BARE,     [Error,   Error,   Error,     Silence]),
     (DoesNotExist,   NO_MATCH, [Error,   Error,   Error,     Silence]),
     (HasNoResources, BARE,     [Error,   Error,   Error,     Silence]),
     (HasNoResources, NO_MATCH, [Error,   Error,   Error,     Silence]),
-    (HasNegative,    BARE,     [Error,   Error,   Error,     Silence]),
-    (HasNegative,    MATCH,    [Deliver, Deliver, Deliver,   Deliver]),
-    (HasNegative,    NO_MATCH, [Error,   Error,   Error,     Silence]),
-    (HasOne,         BARE,     [All,     All,     Error,     All]),
-    (HasOne,         MATCH,    [Deliver, Deliver, Deliver,   Deliver]),
-    (HasOne,         NO_MATCH, [Error,   All,     Error,     Silence]),
-    (HasTwo,         BARE,     [All,     All,     Error,     All]),
-    (HasTwo,         MATCH,    [Deliver, Deliver, Deliver,   Deliver]),
-    (HasTwo,         NO_MATCH, [Error,   All,     Error,     Silence]),
+    (HasNegativePriority,    BARE,     [Error,   Error,   Error,     Silence]),
+    (HasNegativePriority,    MATCH,    [Deliver, Deliver, Deliver,   Deliver]),
+    (HasNegativePriority,    NO_MATCH, [Error,   Error,   Error,     Silence]),
+    (HasOneResource,         BARE,     [All,     All,     Error,     All]),
+    (HasOneResource,         MATCH,    [Deliver, Deliver, Deliver,   Deliver]),
+    (HasOneResource,         NO_MATCH, [Error,   All,     Error,     Silence]),
+    (HasTwoResources,         BARE,     [All,     All,     Error,     All]),
+    (HasTwoResources,         MATCH,    [Deliver, Deliver, Deliver,   Deliver]),
+    (HasTwoResources,         NO_MATCH, [Error,   All,     Error,     Silence]),
 ];
 
 #[test]
 fn message_delivery_matches_rfc6121_section_8_5_4_table() {
-    for (juliet, to, fates) in SUMMARY {
-        for (kind, fate) in ["normal", "chat", "groupchat", "headline"].into_iter().zip(fates) {
-            println!("{juliet:?}, {kind} to {to}: {fate:?}");
-            check(*juliet, to, kind, *fate);
+    for (juliet, to, outcomes) in DELIVERY_TABLE {
+        for (kind, outcome) in ["normal", "chat", "groupchat", "headline"].into_iter().zip(outcomes) {
+            println!("{juliet:?}, {kind} to {to}: {outcome:?}");
+            check_delivery(*juliet, to, kind, *outcome);
         }
     }
 }
 
-fn check(juliet: Juliet, to: &str, kind: &str, fate: Fate) {
+fn check_delivery(juliet: RecipientSetup, to: &str, kind: &str, outcome: Outcome) {
     let world = World::new(Vec::new());
     let (balcony, others) = connect(&world, juliet);
     let romeo = world.online("romeo@example.net/orchard");
@@ -72,7 +72,7 @@ fn check(juliet: Juliet, to: &str, kind: &str, fate: Fate) {
     romeo.sends(&format!("<message{kind} to='{to}' id='m'/>"));
 
     let delivered = format!("<message{kind} from='romeo@example.net/orchard' to='{to}' id='m'/>");
-    match fate {
+    match outcome {
         Deliver => balcony.expect("a row with a match").receives(&delivered),
         All => balcony.iter().chain(&others).for_each(|resource| resource.receives(&delivered)),
         Error => romeo.receives(&format!(
@@ -85,7 +85,7 @@ fn check(juliet: Juliet, to: &str, kind: &str, fate: Fate) {
     world.nobody_receives_anything();
 }
 
-fn connect(world: &World, juliet: Juliet) -> (Option<Actor<'_>>, Vec<Actor<'_>>) {
+fn connect(world: &World, juliet: RecipientSetup) -> (Option<Actor<'_>>, Vec<Actor<'_>>) {
     let available = |resource: &str, priority: i8| {
         let actor = world.connect(&format!("{BARE}/{resource}"));
         actor.sends(&format!("<presence><priority>{priority}</priority></presence>"));
@@ -97,14 +97,14 @@ fn connect(world: &World, juliet: Juliet) -> (Option<Actor<'_>>, Vec<Actor<'_>>)
             world.account(BARE);
             (None, Vec::new())
         }
-        HasNegative => (Some(available("balcony", -1)), Vec::new()),
-        HasOne => {
+        HasNegativePriority => (Some(available("balcony", -1)), Vec::new()),
+        HasOneResource => {
             // Stanzas for the bare JID reach neither a resource of negative priority nor one that is only connected.
             available("cellar", -5);
             world.connect("juliet@example.com/attic");
             (Some(available("balcony", 0)), Vec::new())
         }
-        HasTwo => (Some(available("balcony", 1)), vec![available("garden", 10)]),
+        HasTwoResources => (Some(available("balcony", 1)), vec![available("garden", 10)]),
     }
 }
 
@@ -113,12 +113,12 @@ fn message_between_online_users_does_not_query_store() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
     let juliet = world.online("juliet@example.com/balcony");
-    world.store().take_asked();
+    world.store().take_calls();
     romeo.sends("<message to='juliet@example.com' type='chat'><body>Call me but love</body></message>");
     juliet.receives("<message from='romeo@example.net/orchard' type='chat'><body>Call me but love</body></message>");
     romeo.sends("<message to='juliet@example.com/balcony' type='chat'/>");
     juliet.receives("<message from='romeo@example.net/orchard' type='chat'/>");
-    assert_eq!(world.store().take_asked(), Vec::<&str>::new());
+    assert_eq!(world.store().take_calls(), Vec::<&str>::new());
 }
 
 /// RFC 6120 §10.3.1
@@ -237,7 +237,7 @@ fn unacked_message_of_lost_session_is_rerouted_or_bounced() {
     world.forget_received();
     romeo.sends("<message to='juliet@example.com/balcony' type='chat' id='1'/>");
     romeo.sends("<message to='juliet@example.com/balcony' id='2'/>");
-    balcony.is_lost();
+    balcony.loses_connection();
     chamber.receives("<presence type='unavailable' from='juliet@example.com/balcony'/>");
     chamber.receives("<message from='romeo@example.net/orchard' to='juliet@example.com/balcony' type='chat' id='1'/>");
     chamber.receives("<message from='romeo@example.net/orchard' to='juliet@example.com/balcony' id='2'/>");
@@ -245,7 +245,7 @@ fn unacked_message_of_lost_session_is_rerouted_or_bounced() {
 
     romeo.sends("<message to='juliet@example.com' type='chat' id='3'/>");
     romeo.sends("<iq type='get' to='juliet@example.com/chamber' id='4'><query xmlns='jabber:iq:version'/></iq>");
-    chamber.is_lost();
+    chamber.loses_connection();
     romeo.receives(
         "<message type='error' from='juliet@example.com' id='3' to='romeo@example.net/orchard'><error type='cancel'>\
          <service-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>",
@@ -263,7 +263,7 @@ fn message_to_offline_resource_reaches_each_other_resource_once() {
     world.forget_received();
     romeo.sends(&format!("<message to='{NO_MATCH}' type='chat' id='1'/>"));
     garden.receives(&format!("<message from='romeo@example.net/orchard' to='{NO_MATCH}' type='chat' id='1'/>"));
-    balcony.is_lost();
+    balcony.loses_connection();
     garden.receives(&format!("<presence type='unavailable' from='{MATCH}'/>"));
     world.nobody_receives_anything();
 }
@@ -294,17 +294,17 @@ fn offline_and_nonexistent_accounts_are_indistinguishable() {
         let world = World::new(Vec::new());
         world.account("absent@example.com");
         let romeo = world.online("romeo@example.net/orchard");
-        let mut heard = Vec::new();
+        let mut responses = Vec::new();
         for stanza in stanzas {
             romeo.sends(&stanza.replace("TO", to));
             while let Some(answer) = romeo.takes() {
                 let mut out = Vec::new();
                 answer.write(&mut out, None);
                 let text = String::from_utf8(out).expect("UTF-8").replace(to, "TO");
-                heard.push(format!("{stanza} → {text}"));
+                responses.push(format!("{stanza} → {text}"));
             }
         }
-        heard
+        responses
     };
     assert_eq!(transcript("absent@example.com"), transcript("unknwn@example.com"));
 }

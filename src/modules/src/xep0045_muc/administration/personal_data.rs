@@ -1,7 +1,7 @@
 //! An account's affiliations and messages in rooms, for its export and erasure.
 
 use async_trait::async_trait;
-use vesta_engine::log::{LogId, LoggedMessage};
+use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::{DomainKind, StoreError};
 use vesta_management::error::{Result, optional};
 use vesta_management::personal_data::{Erasure, Export, Part, PersonalData};
@@ -71,7 +71,7 @@ struct RoomMessages<'a> {
     /// The room being read, and the account's occupant id in it.
     room: Option<(BareJid, String)>,
     /// The cursor for the current room's next page.
-    after: Option<LogId>,
+    after: Option<StoredId>,
 }
 
 impl<'a> RoomMessages<'a> {
@@ -81,7 +81,7 @@ impl<'a> RoomMessages<'a> {
     }
 
     /// Returns the next page, which may be empty. Every room yields at least one page.
-    async fn next(&mut self) -> std::result::Result<Option<(BareJid, Vec<LoggedMessage>)>, StoreError> {
+    async fn next(&mut self) -> std::result::Result<Option<(BareJid, Vec<StoredMessage>)>, StoreError> {
         if self.after.is_none() {
             let last = self.room.as_ref().map_or("", |(room, _)| room.as_str());
             let Some((name, value)) = self.store.next_value(ROOM, last).await? else { return Ok(None) };

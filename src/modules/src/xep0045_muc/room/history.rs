@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use vesta_engine::Timestamp;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::delay::Delay;
 use vesta_xmpp::payload::muc::join::HistoryRequest;
@@ -53,8 +53,8 @@ impl History {
     }
 
     /// The archive id of the newest message for which `is_wanted` holds.
-    pub(super) fn newest_archived(&self, is_wanted: impl Fn(&Envelope) -> bool) -> Option<LogId> {
-        self.0.iter().rev().find(|(_, it)| it.logged > 0 && is_wanted(it)).map(|(_, it)| LogId(it.logged))
+    pub(super) fn newest_archived(&self, is_wanted: impl Fn(&Envelope) -> bool) -> Option<StoredId> {
+        self.0.iter().rev().find(|(_, it)| it.logged > 0 && is_wanted(it)).map(|(_, it)| StoredId(it.logged))
     }
 
     /// The archived messages that may not have reached every occupant yet, oldest first.

@@ -5,7 +5,7 @@
 //! Clients speak either version 0.2 or 0.3 of XEP-0425. Both requests are served, and announcements and tombstones have both forms.
 
 use vesta_engine::Timestamp;
-use vesta_engine::log::{LogId, LoggedMessage};
+use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
@@ -25,7 +25,7 @@ pub(in super::super) const TOMBSTONES: &str = "urn:xmpp:message-retract:1#tombst
 #[derive(Debug)]
 pub(in super::super) struct Retraction {
     /// The message's archive id.
-    pub(in super::super) message: LogId,
+    pub(in super::super) message: StoredId,
     /// The id of the message that announces the retraction.
     id: String,
     /// The occupant id that the message's author must have. `None` allows any author.
@@ -84,10 +84,10 @@ impl Room {
     pub(in super::super) fn bury(
         &mut self,
         retraction: &Retraction,
-        said: &LoggedMessage,
+        said: &StoredMessage,
         now: Timestamp,
-    ) -> Option<LoggedMessage> {
-        let said = LoggedMessage { stanza: retraction.tombstone(&said.stanza, now)?.to_bytes(""), ..said.clone() };
+    ) -> Option<StoredMessage> {
+        let said = StoredMessage { stanza: retraction.tombstone(&said.stanza, now)?.to_bytes(""), ..said.clone() };
         if let Some(stanza) = said.read(&self.jid, self.archive_ids) {
             self.history.replace(stanza);
         }
@@ -106,10 +106,10 @@ fn sender_ids(message: &Element) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the messages in `later` that correct `original` (XEP-0308), directly or through another correction.
-pub(in super::super) fn corrections(original: &LoggedMessage, later: Vec<LoggedMessage>) -> Vec<LoggedMessage> {
+pub(in super::super) fn corrections(original: &StoredMessage, later: Vec<StoredMessage>) -> Vec<StoredMessage> {
     let Ok(original) = Element::parse(&original.stanza) else { return Vec::new() };
     let mut ids: Vec<String> = sender_ids(&original).map(str::to_owned).collect();
-    let is_correction = |message: &LoggedMessage| {
+    let is_correction = |message: &StoredMessage| {
         let Ok(message) = Element::parse(&message.stanza) else { return false };
         let target = message.child(ns::CORRECTION, "replace").and_then(|it| it.attribute("id"));
         let corrects = author_of(&message) == author_of(&original) && ids.iter().any(|id| Some(id.as_str()) == target);

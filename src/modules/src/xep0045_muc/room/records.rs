@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use vesta_engine::Timestamp;
-use vesta_engine::log::LoggedMessage;
+use vesta_engine::message_store::StoredMessage;
 use vesta_engine::service::{RecordChange, UNTIL_EMPTY};
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::data_form::{Form, FormKind};
@@ -98,7 +98,7 @@ impl Room {
         jid: &BareJid,
         data: &[(String, Bytes)],
         records: &[(String, Bytes)],
-        newest: &[LoggedMessage],
+        newest: &[StoredMessage],
         surroundings: Surroundings,
     ) -> Option<Self> {
         let value = |wanted| data.iter().find(|(name, _)| name == wanted).map(|(_, value)| value);
@@ -128,8 +128,8 @@ impl Room {
             }
         }
         for message in newest {
-            if let Some(stanza) = message.read_within(jid, room.archive_ids, engine_limits).and_then(without_user) {
-                room.remember_message(Arc::new(stanza), Timestamp(message.id.at().0));
+            if let Some(stanza) = message.read_size_limited(jid, room.archive_ids, engine_limits).and_then(without_user) {
+                room.remember_message(Arc::new(stanza), Timestamp(message.id.arrival_time().0));
             }
         }
         Some(room)

@@ -40,7 +40,7 @@ fn archive_ids(device: &Actor<'_>) -> Vec<String> {
 }
 
 fn archived(world: &World) -> usize {
-    world.store().log(&BareJid::parse(KIM).expect("a JID")).len()
+    world.store().stored_messages(&BareJid::parse(KIM).expect("a JID")).len()
 }
 
 fn change(owner: &Actor<'_>, item: &str) {

@@ -429,9 +429,9 @@ fn message_that_cannot_be_stored_is_bounced_and_not_broadcast() {
     hag.sends(&cry);
     hag.sends(&format!("<presence to='{ROOM}/thirdwitch'><show>away</show></presence>"));
     world.nobody_receives_anything();
-    world.store().set_away(true);
+    world.store().set_unavailable(true);
     world.release_store();
-    world.store().set_away(false);
+    world.store().set_unavailable(false);
     assert!(hag.takes().is_some_and(|answer| answer.kind.is_error()));
     crone.takes().filter(|it| !it.kind.is_error()).expect("the presence is still broadcast");
     hag.takes();

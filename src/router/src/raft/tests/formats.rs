@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use openraft::EntryPayload;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_engine::service::RecordChange;
 use vesta_engine::session::Available;
 use vesta_engine::{SessionChange, SessionKey, Timestamp};
@@ -69,7 +69,7 @@ fn shard_commands() -> Vec<Command> {
         change(SessionChange::Interested),
         change(SessionChange::Presence(Some(available))),
         change(SessionChange::Slot(crate::shard::state::FLAG_SLOT, Some(Default::default()))),
-        change(SessionChange::ReadsArchive(LogId(6))),
+        change(SessionChange::ReadsArchive(StoredId(6))),
         change(SessionChange::AddDirected(romeo.clone())),
         change(SessionChange::RemoveDirected(romeo.clone())),
         change(SessionChange::AddDirected(romeo)),
@@ -82,7 +82,7 @@ fn shard_commands() -> Vec<Command> {
             key,
             manager: manager("cm-2"),
             stream: StreamId(6),
-            pending_entries: vec![LogId(7)],
+            pending_entries: vec![StoredId(7)],
             from: "where it stood".into(),
         },
         Command::Unacked { sessions: vec![Unacked { key, messages: vec!["a message".into()] }] },

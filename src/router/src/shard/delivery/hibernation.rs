@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use vesta_engine::SessionKey;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_wire::Epoch;
 use vesta_xmpp::Envelope;
 
@@ -104,7 +104,7 @@ impl Delivery {
     }
 
     /// The ids of the stored messages that have not been sent to any manager.
-    pub fn unsent_entries(&self, key: SessionKey) -> Vec<LogId> {
+    pub fn unsent_entries(&self, key: SessionKey) -> Vec<StoredId> {
         let entries =
             |mailbox: &Mailbox| mailbox.outbox.progress().map(|(sent, _)| mailbox.outbox.open(sent).collect());
         self.read(key, entries).unwrap_or_default()

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use vesta_engine::SessionKey;
-use vesta_engine::recent::Recent;
+use vesta_engine::dedup::DedupTable;
 use vesta_telemetry::QueueLevel;
 use vesta_wire::attach::{Inbound, Target};
 use vesta_wire::high_water::{ReceivedMessages, HighWaterMarks};
@@ -55,7 +55,7 @@ pub struct Delivery {
     shard: ShardId,
     term: Term,
     /// Deduplicates stanzas that both an earlier leader and their sender retransmit.
-    recent: Arc<Recent>,
+    recent: Arc<DedupTable>,
     /// The mailboxes by session number. `None` once the leadership has ended.
     sessions: Mutex<Option<HashMap<u64, Mailbox>>>,
     slow_reader: SlowReader,
@@ -119,7 +119,7 @@ pub struct Behind {
 }
 
 impl Delivery {
-    pub fn new(shard: ShardId, term: Term, recent: Arc<Recent>) -> Self {
+    pub fn new(shard: ShardId, term: Term, recent: Arc<DedupTable>) -> Self {
         Self { shard, term, recent, sessions: Mutex::new(Some(HashMap::default())), slow_reader: SlowReader::default() }
     }
 

@@ -12,7 +12,7 @@ mod thinning;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_wire::Sequence;
 use vesta_wire::high_water::{BroadcastEntry, ReceivedMessages, HighWaterMarks};
 use vesta_xmpp::{Envelope, Flags, MessageType, DedupKey, StanzaType};
@@ -432,9 +432,9 @@ impl Outbox {
     }
 
     /// The ids of the stored messages whose guards are awaited, sorted.
-    pub fn awaited(&self) -> Vec<LogId> {
+    pub fn awaited(&self) -> Vec<StoredId> {
         let awaited = self.stanzas.iter().filter(|it| it.guard.is_awaited() && it.stanza.account_stored_id() > 0);
-        let mut awaited: Vec<_> = awaited.map(|it| LogId(it.stanza.account_stored_id())).collect();
+        let mut awaited: Vec<_> = awaited.map(|it| StoredId(it.stanza.account_stored_id())).collect();
         awaited.sort_unstable();
         awaited
     }
@@ -452,7 +452,7 @@ impl Outbox {
     }
 
     /// The ids of the stored messages after `delivered`.
-    pub fn open(&self, delivered: Sequence) -> impl Iterator<Item = LogId> {
-        self.behind(delivered).map(|stanza| LogId(stanza.account_stored_id())).filter(|logged| *logged > LogId(0))
+    pub fn open(&self, delivered: Sequence) -> impl Iterator<Item = StoredId> {
+        self.behind(delivered).map(|stanza| StoredId(stanza.account_stored_id())).filter(|logged| *logged > StoredId(0))
     }
 }

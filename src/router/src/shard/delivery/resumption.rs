@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tokio::sync::Notify;
 use vesta_engine::SessionKey;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_wire::high_water::{ReceivedMessages, HighWaterMarks};
 use vesta_wire::{Epoch, Sequence};
 use vesta_xmpp::Envelope;
@@ -50,7 +50,7 @@ impl Delivery {
     }
 
     /// The ids of a session's stored messages whose guards are awaited.
-    pub fn awaited(&self, key: SessionKey) -> Vec<LogId> {
+    pub fn awaited(&self, key: SessionKey) -> Vec<StoredId> {
         self.read(key, |mailbox| mailbox.outbox.awaited())
     }
 
@@ -60,7 +60,7 @@ impl Delivery {
     }
 
     /// The ids of a session's stored messages after `delivered`.
-    pub fn open(&self, key: SessionKey, delivered: Sequence) -> Vec<LogId> {
+    pub fn open(&self, key: SessionKey, delivered: Sequence) -> Vec<StoredId> {
         self.read(key, |mailbox| mailbox.outbox.open(delivered).collect())
     }
 

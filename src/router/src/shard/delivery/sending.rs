@@ -101,7 +101,7 @@ impl Delivery {
         if !is_again && !is_early && !has_waited {
             return false;
         }
-        let name = self.recent.name((number, entry.map(|entry| entry.source), stanza.logged));
+        let name = self.recent.hash_key((number, entry.map(|entry| entry.source), stanza.logged));
         let may_have_come = is_again || (has_waited && entry.is_none());
         let has_come = may_have_come && (mailbox.has_got(stanza, entry) || self.recent.contains(name));
         if !has_come {

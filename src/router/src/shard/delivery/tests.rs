@@ -2,7 +2,7 @@
 
 use futures_util::FutureExt;
 use tokio::sync::mpsc;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_wire::ManagerName;
 use vesta_wire::attach::ToManager;
 use vesta_wire::high_water::BroadcastEntry;
@@ -177,7 +177,7 @@ fn stanzas_for_a_session_that_left_its_manager_stay_in_the_outbox() {
     delivery.left(KEY);
     delivery.deliver(&[KEY], &entry("late", 20), &awaited);
     assert_eq!(received(&mut receiver), [(1, 1, "on its way".into())]);
-    assert_eq!(delivery.awaited(KEY), [LogId(10), LogId(20)]);
+    assert_eq!(delivery.awaited(KEY), [StoredId(10), StoredId(20)]);
 }
 
 /// P1: an offline message stays in the message store until the manager of one of its recipient sessions has received it.

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use vesta_engine::SessionKey;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_wire::Sequence;
 
 use super::{Event, Failover};
@@ -43,13 +43,13 @@ impl Failover {
         }
         if self.state.propose(Command::TrackRedeliveries { redeliveries: redeliveries.clone() }).await.is_ok() {
             for Redelivery { key, more, .. } in redeliveries {
-                self.delivery.release(key, |stanza| more.binary_search(&LogId(stanza.account_stored_id())).is_ok());
+                self.delivery.release(key, |stanza| more.binary_search(&StoredId(stanza.account_stored_id())).is_ok());
             }
         }
     }
 
     /// The stored messages after `delivered`, which only this leader holds until the new manager has them.
-    pub fn entries_to_redeliver(&self, key: SessionKey, delivered: Sequence) -> Vec<LogId> {
+    pub fn entries_to_redeliver(&self, key: SessionKey, delivered: Sequence) -> Vec<StoredId> {
         let got = self.delivery.got(key, delivered);
         let mut pending_entries = self.delivery.open(key, delivered);
         // An earlier leader's pending entries may not be loaded yet.
@@ -96,7 +96,7 @@ impl Failover {
         })
     }
 
-    pub fn pending_entries(&self, key: SessionKey) -> Vec<LogId> {
+    pub fn pending_entries(&self, key: SessionKey) -> Vec<StoredId> {
         self.state.read(|state| {
             let resumption = state.record(key).and_then(|record| record.resumption.as_ref());
             resumption.map(|it| it.pending_entries.clone()).unwrap_or_default()
@@ -112,7 +112,7 @@ mod tests {
     fn redeliveries_over_the_entry_limit_go_into_the_next_proposal() {
         let redelivery = |number, entries: usize| Redelivery {
             key: SessionKey { number, epoch: 1 },
-            more: (0..entries as u64).map(LogId).collect(),
+            more: (0..entries as u64).map(StoredId).collect(),
             got: Vec::new(),
         };
         let numbers = |redeliveries: Vec<Redelivery>| {

@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 use vesta_engine::Timestamp;
-use vesta_engine::recent::{Recent, TURN_EVERY};
+use vesta_engine::dedup::{DedupTable, ROTATION_INTERVAL};
 
 use super::Failover;
 use crate::clock;
@@ -20,7 +20,7 @@ use crate::shard::state::{Command, WindowStart};
 #[derive(Debug)]
 pub struct Window {
     /// The deduplication keys of recent stanzas.
-    pub recent: Arc<Recent>,
+    pub recent: Arc<DedupTable>,
     /// When the window last advanced.
     turned: Mutex<Instant>,
     /// The lower bound for new ids.
@@ -28,7 +28,7 @@ pub struct Window {
 }
 
 impl Window {
-    pub fn new(window_start: WindowStart, recent: Arc<Recent>) -> Self {
+    pub fn new(window_start: WindowStart, recent: Arc<DedupTable>) -> Self {
         Self { recent, turned: Mutex::new(clock::instant()), no_earlier: AtomicU64::new(window_start.newest.0) }
     }
 
@@ -39,7 +39,7 @@ impl Window {
 
     fn is_due(&self, now: Instant) -> bool {
         let mut turned = self.turned.lock();
-        let is_due = now.saturating_duration_since(*turned) >= TURN_EVERY;
+        let is_due = now.saturating_duration_since(*turned) >= ROTATION_INTERVAL;
         if is_due {
             *turned = now;
         }
@@ -52,11 +52,11 @@ impl Failover {
     pub fn advance_window(self: &Arc<Self>, now: Instant) {
         let is_due = self.window.is_due(now);
         if is_due {
-            self.window.recent.turn();
+            self.window.recent.rotate();
         }
         let (WindowStart { newest, .. }, time) = (self.state.read(|state| state.window_start()), clock::now());
         let at = match newest {
-            Timestamp(0) => Timestamp(time.0.saturating_sub(TURN_EVERY.as_millis() as u64)),
+            Timestamp(0) => Timestamp(time.0.saturating_sub(ROTATION_INTERVAL.as_millis() as u64)),
             newest if is_due || time < newest => time,
             _ => return,
         };

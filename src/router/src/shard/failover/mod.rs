@@ -30,7 +30,7 @@ use std::time::Instant;
 use futures_util::future::BoxFuture;
 use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
-use vesta_engine::recent::Recent;
+use vesta_engine::dedup::DedupTable;
 use vesta_wire::Sequence;
 use vesta_wire::attach::Inbound;
 use vesta_xmpp::{BareJid, Envelope, StanzaError, StreamError};
@@ -107,7 +107,7 @@ impl Failover {
         router: Arc<RouterCore>,
         state: Arc<Replicated>,
         delivery: Arc<Delivery>,
-        recent: Arc<Recent>,
+        recent: Arc<DedupTable>,
         leader: Weak<dyn Leader>,
     ) -> Self {
         let window = deduplication::Window::new(state.read(ShardState::window_start), recent);

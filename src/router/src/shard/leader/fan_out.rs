@@ -82,7 +82,7 @@ impl ShardLeader {
 
     fn targets(&self, stanza: &Envelope, recipients: &[Jid]) -> Vec<Targets> {
         let takes: Option<fn(&Session) -> bool> = match stanza.kind {
-            StanzaType::Message(MessageType::Headline) => Some(Session::takes_messages),
+            StanzaType::Message(MessageType::Headline) => Some(Session::accepts_messages),
             StanzaType::Presence(_) if stanza.is_ephemeral() => Some(|session| session.available.is_some()),
             _ => None,
         };

@@ -40,7 +40,7 @@ use futures_util::future::join;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use vesta_engine::recent::Recent;
+use vesta_engine::dedup::DedupTable;
 use vesta_engine::store::Fence;
 use vesta_wire::ShardId;
 
@@ -98,7 +98,7 @@ struct Lifecycle {
 impl ShardLeader {
     /// Begins to lead. Redeliveries are queued first, so that no new stanza overtakes them (P3).
     pub fn begin(router: Arc<RouterCore>, fence: Fence, group: Group<ShardMachine>) -> Arc<Self> {
-        let (shard, recent) = (ShardId(fence.shard), Arc::<Recent>::default());
+        let (shard, recent) = (ShardId(fence.shard), Arc::<DedupTable>::default());
         let life = router.meta().map_or(fence.generation, |meta| meta.read(|meta| meta.0.founded_in()));
         let state = Arc::new(Replicated { shard, fence, life, group, over: CancellationToken::new() });
         let delivery = Arc::new(Delivery::new(shard, state.term(), recent.clone()));

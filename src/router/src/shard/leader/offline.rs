@@ -36,7 +36,7 @@ impl ShardLeader {
     /// Looks for unfinished flushes when a leadership begins.
     pub fn flush_all_offline(self: &Arc<Self>) {
         let mut takers: Vec<BareJid> = self.state.read(|state| {
-            let takers = state.all().filter(|record| record.session.takes_messages());
+            let takers = state.all().filter(|record| record.session.accepts_messages());
             takers.map(|record| record.session.jid.to_bare()).collect()
         });
         if takers.is_empty() {
@@ -84,7 +84,7 @@ impl ShardLeader {
     pub fn defer_flush_while_detached(&self, account: &BareJid) -> bool {
         let are_away = || {
             self.state.read(|state| {
-                let mut takers = state.records(account).filter(|record| record.session.takes_messages()).peekable();
+                let mut takers = state.records(account).filter(|record| record.session.accepts_messages()).peekable();
                 takers.peek().is_some() && takers.all(|record| record.detached().is_some())
             })
         };

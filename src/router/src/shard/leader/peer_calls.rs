@@ -6,7 +6,7 @@ use std::time::Instant;
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use vesta_engine::extension::Decision;
-use vesta_engine::log::Mark;
+use vesta_engine::message_store::DedupHash;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_wire::forward::IngressId;
 use vesta_wire::peers::{PeerCall, PeerReply};
@@ -30,7 +30,7 @@ impl Leadership for ShardLeader {
         *self.lifecycle.since.lock()
     }
 
-    fn mark_of(&self, ingress: IngressId) -> Mark {
+    fn mark_of(&self, ingress: IngressId) -> DedupHash {
         self.mark(ingress)
     }
 

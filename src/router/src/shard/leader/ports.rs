@@ -8,12 +8,12 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::hooks::Activity;
-use vesta_engine::log::{LogId, Mark};
-use vesta_engine::ports::{ClockPorts, OfflinePorts, RoutingPorts, SessionPorts, Sessions, StorePorts, Undecided};
-use vesta_engine::recent::{Recent, before_a_turn};
+use vesta_engine::message_store::{StoredId, DedupHash};
+use vesta_engine::ports::{ClockPorts, OfflinePorts, RoutingPorts, SessionPorts, Sessions, StorePorts, OutcomeUnknown};
+use vesta_engine::dedup::{DedupTable, window_start};
 use vesta_engine::service::RecordChange;
 use vesta_engine::store::{Change, Fence, Store, StoreError};
-use vesta_engine::{DeliveryClass, DomainKind, Logged, Session, SessionChange, SessionKey, Timestamp};
+use vesta_engine::{DeliveryClass, DomainKind, WriteContinuation, Session, SessionChange, SessionKey, Timestamp};
 use vesta_wire::Epoch;
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, Outcome as AdminOutcome};
 use vesta_wire::forward::IngressId;
@@ -27,10 +27,10 @@ use crate::shard::state::{Command, FLAG_SLOT, Outcome, Record, in_pieces};
 
 impl ShardLeader {
     /// The deduplication key of an ingress id. It omits the epoch, because a resumed session continues its numbers.
-    pub(super) fn mark(&self, IngressId { session, sequence, part, .. }: IngressId) -> Mark {
+    pub(super) fn mark(&self, IngressId { session, sequence, part, .. }: IngressId) -> DedupHash {
         // Session numbers restart with each cluster bootstrap. A peer's ids do not.
         let life = if session.shard == vesta_wire::peers::PEER_SHARD { 0 } else { self.state.life };
-        Mark::ingress(life, session.shard.0, session.number, sequence.0, part)
+        DedupHash::ingress(life, session.shard.0, session.number, sequence.0, part)
     }
 }
 
@@ -109,7 +109,7 @@ impl<'a> ShardPorts<'a> {
     }
 
     /// Proposes an idempotent command until it commits or the leadership ends.
-    async fn insist(&self, command: Command) -> Result<Outcome, Undecided> {
+    async fn insist(&self, command: Command) -> Result<Outcome, OutcomeUnknown> {
         loop {
             if let Ok(outcome) = self.leader.state.propose(command.clone()).await {
                 return Ok(outcome);
@@ -117,14 +117,14 @@ impl<'a> ShardPorts<'a> {
             let pause = tokio::time::sleep(RETRY_AFTER);
             if self.leader.state.over.run_until_cancelled(pause).await.is_none() {
                 self.is_futile.store(true, Ordering::Relaxed);
-                return Err(Undecided);
+                return Err(OutcomeUnknown);
             }
         }
     }
 
     fn takers(&self, account: &BareJid) -> Vec<SessionKey> {
         let sessions = self.sessions(account);
-        sessions.iter().filter(|session| session.takes_messages()).map(|session| session.key).collect()
+        sessions.iter().filter(|session| session.accepts_messages()).map(|session| session.key).collect()
     }
 
     /// The ingress id of the next stanza that the frame causes. A retransmitted frame gets the same ids under another leader.
@@ -175,7 +175,7 @@ impl SessionPorts for ShardPorts<'_> {
         account: &BareJid,
         key: SessionKey,
         change: SessionChange,
-    ) -> Result<Option<Arc<Session>>, Undecided> {
+    ) -> Result<Option<Arc<Session>>, OutcomeUnknown> {
         if matches!(change, SessionChange::Slot(slot, _) if slot != FLAG_SLOT)
             && self.leader.router.feature_level() < SLOTS_LEVEL
         {
@@ -222,7 +222,7 @@ impl SessionPorts for ShardPorts<'_> {
         self.leader.state.read(|state| state.entities().records(entity))
     }
 
-    async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), Undecided> {
+    async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), OutcomeUnknown> {
         for changes in in_pieces(changes) {
             // Retried, because the leader's cache must match the replicas.
             self.insist(Command::ChangeRecords { entity: entity.clone(), changes }).await?;
@@ -263,25 +263,25 @@ impl RoutingPorts for ShardPorts<'_> {
         }
     }
 
-    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, Undecided> {
+    async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
         let command = AccountCommand { account: entity.clone(), action: AccountAction::Ask { is_set: true, payload } };
         match self.leader.state.over.run_until_cancelled(self.leader.router.administer(command)).await {
             Some(Ok(AdminOutcome::Answered(answer))) => Ok(Some(answer)),
             Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(None),
             Some(Err(error)) => {
                 tracing::warn!(%entity, %error, "an internal request to an entity failed; will retry");
-                Err(Undecided)
+                Err(OutcomeUnknown)
             }
-            None => Err(Undecided),
+            None => Err(OutcomeUnknown),
         }
     }
 
-    fn ingress(&self) -> Option<Mark> {
+    fn ingress(&self) -> Option<DedupHash> {
         self.ingress.map(|ingress| self.leader.mark(ingress))
     }
 
-    fn await_entry(&self, account: &BareJid, entry: LogId) {
-        if entry != LogId(0) && self.guard.is_awaited() {
+    fn await_entry(&self, account: &BareJid, entry: StoredId) {
+        if entry != StoredId(0) && self.guard.is_awaited() {
             // Counts as stored, so that a further duplicate waits too.
             self.is_in_log.store(true, Ordering::Relaxed);
             self.await_message(account, MessageId::Logged(entry.0));
@@ -294,10 +294,10 @@ impl RoutingPorts for ShardPorts<'_> {
 
     fn remembers_since(&self) -> Timestamp {
         let since = self.leader.state.read(|state| state.window_start().since());
-        since.unwrap_or_else(|| before_a_turn(self.now()))
+        since.unwrap_or_else(|| window_start(self.now()))
     }
 
-    fn recent(&self) -> &Recent {
+    fn recent(&self) -> &DedupTable {
         &self.leader.failover.window.recent
     }
 }
@@ -354,7 +354,7 @@ impl StorePorts for ShardPorts<'_> {
         &*self.leader.router.store
     }
 
-    fn log(&self, account: &BareJid, changes: Vec<Change>, logged: Logged) {
+    fn log(&self, account: &BareJid, changes: Vec<Change>, logged: WriteContinuation) {
         self.is_in_log.store(true, Ordering::Relaxed);
         // After the leadership has ended, the changes must not mark an undelivered offline message as delivered.
         let changes = if self.is_futile.load(Ordering::Relaxed) { Vec::new() } else { changes };

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use vesta_engine::engine::Undelivered;
 use vesta_engine::extension::EventKind;
 use vesta_engine::login::Generation;
-use vesta_engine::ports::{RoutingPorts, SessionPorts, Undecided};
-use vesta_engine::recent::Name;
+use vesta_engine::ports::{RoutingPorts, SessionPorts, OutcomeUnknown};
+use vesta_engine::dedup::KeyHash;
 use vesta_engine::{Account, DomainKind, Session, SessionChange, SessionKey, Slot};
 use vesta_telemetry::{Span, Value};
 use vesta_wire::attach::{Announced, BoundSession, EndReason, RequestId, StreamDetails, ToManager};
@@ -217,13 +217,13 @@ async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arri
     }
     // The engine deduplicates the stanzas that it has stored or queued.
     if let Some((name, sequence)) = known_by.filter(|_| !is_in_log) {
-        leader.failover.window.recent.note(name, sequence);
+        leader.failover.window.recent.record_latest(name, sequence);
     }
     guard.done();
 }
 
 /// Whether a stanza is a duplicate, or has been superseded.
-fn is_seen_to(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, name: Name, sequence: u64) -> bool {
+fn is_seen_to(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, name: KeyHash, sequence: u64) -> bool {
     let Some(newest) = leader.failover.window.recent.newest(name) else { return false };
     // A room answers a retransmitted join again, because no ack guard protects its first answer any more.
     newest > sequence || (newest == sequence && !is_presence_to_entity(leader, account, stanza))
@@ -236,15 +236,15 @@ fn is_presence_to_entity(leader: &ShardLeader, account: &BareJid, stanza: &Envel
 }
 
 /// A stanza's deduplication key. It omits the epoch, because a resumed session continues its numbers.
-fn name(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingress: IngressId) -> Name {
+fn name(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingress: IngressId) -> KeyHash {
     let IngressId { session, sequence, part, .. } = ingress;
     match stanza.kind {
         // One key per sender, so that an older presence cannot replace a newer one.
         StanzaType::Presence(_) if stanza.is_ephemeral() => {
-            leader.failover.window.recent.name((&stanza.from, &stanza.to, session))
+            leader.failover.window.recent.hash_key((&stanza.from, &stanza.to, session))
         }
         // A retransmitted frame may produce different parts.
-        kind => leader.failover.window.recent.name((account, session, sequence, part, kind)),
+        kind => leader.failover.window.recent.hash_key((account, session, sequence, part, kind)),
     }
 }
 
@@ -292,7 +292,7 @@ async fn bind(
             Ok(Some(BoundSession { session, epoch: Epoch(key.epoch), jid, term: leader.state.term() }))
         }
         Ok(_) => Err(refused(Condition::ResourceConstraint, "This account has reached its limit of sessions.")),
-        Err(Undecided) => Ok(None),
+        Err(OutcomeUnknown) => Ok(None),
     }
 }
 
@@ -329,7 +329,7 @@ fn finish_stream(
     key: SessionKey,
     reason: EndReason,
     said_by: Option<(Arc<ManagerHandle>, Sequence)>,
-    outcome: Result<Outcome, Undecided>,
+    outcome: Result<Outcome, OutcomeUnknown>,
 ) {
     match outcome {
         Ok(Outcome::Ended) => {
@@ -370,7 +370,7 @@ async fn tell_end(leader: &Arc<ShardLeader>, account: &mut Account, session: &Ar
         state.records(&account.jid).any(|it| it.session.jid == session.jid && it.session.available.is_some())
     });
     if !is_superseded {
-        leader.router.engine().ended(account, session, &ports).await;
+        leader.router.engine().session_ended(account, session, &ports).await;
     }
     ports.finish()
 }

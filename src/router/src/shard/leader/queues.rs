@@ -341,7 +341,7 @@ mod tests {
         let ingress =
             vesta_wire::forward::IngressId { session, epoch: Epoch(1), sequence: vesta_wire::Sequence(1), part: 0 };
         Work::Logged(Box::new(Durable {
-            logged: vesta_engine::Logged::nothing(),
+            logged: vesta_engine::WriteContinuation::noop(),
             outcome: Ok(()),
             ingress: Some(ingress),
             guard: AckGuard::none(),

@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use vesta_engine::store::Change;
-use vesta_engine::{Account, Logged, StoreError};
+use vesta_engine::{Account, WriteContinuation, StoreError};
 use vesta_telemetry::Span;
 use vesta_wire::forward::IngressId;
 use vesta_xmpp::BareJid;
@@ -22,7 +22,7 @@ use crate::routing::{AckGuard, Arrived};
 /// A completed write.
 #[derive(Debug)]
 pub struct Durable {
-    pub logged: Logged,
+    pub logged: WriteContinuation,
     pub outcome: Result<(), StoreError>,
     pub ingress: Option<IngressId>,
     pub guard: AckGuard,
@@ -59,7 +59,7 @@ impl ShardLeader {
         self: &Arc<Self>,
         account: &BareJid,
         changes: Vec<Change>,
-        logged: Logged,
+        logged: WriteContinuation,
         ingress: Option<IngressId>,
         guard: &AckGuard,
     ) {
@@ -108,7 +108,7 @@ pub async fn logged(leader: &Arc<ShardLeader>, account: &mut Account, durable: D
     let stanza = logged.inbound().cloned();
     let is_fenced = outcome == Err(StoreError::Fenced);
     let ports = ShardPorts::of_stanza(leader, &guard, ingress);
-    leader.router.engine().logged(account, logged, outcome, &ports).await;
+    leader.router.engine().write_completed(account, logged, outcome, &ports).await;
     if ports.finish() && !is_fenced {
         return guard.done();
     }

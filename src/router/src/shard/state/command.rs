@@ -1,7 +1,7 @@
 //! The commands that change a shard's state, and their outcomes.
 
 use bytes::Bytes;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_engine::service::RecordChange;
 use vesta_engine::{SessionChange, SessionKey, Timestamp};
 use vesta_wire::{ManagerName, StreamId};
@@ -54,7 +54,7 @@ pub enum Command {
         manager: ManagerName,
         /// A stream that resumes again gets the same epoch.
         stream: StreamId,
-        pending_entries: Vec<LogId>,
+        pending_entries: Vec<StoredId>,
         /// The resumption's checkpoint, saved as [`Resumption::resumed_from`].
         from: Bytes,
         /// The session's login slot. Empty leaves it as it is.
@@ -113,9 +113,9 @@ pub enum Outcome {
 pub struct Redelivery {
     pub key: SessionKey,
     /// The ids of the stored messages that become pending.
-    pub more: Vec<LogId>,
+    pub more: Vec<StoredId>,
     /// The ids of the stored messages that have been delivered.
-    pub got: Vec<LogId>,
+    pub got: Vec<StoredId>,
 }
 
 /// A session's unacked messages.

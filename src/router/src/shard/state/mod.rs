@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use smallvec::SmallVec;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_engine::{Session, SessionKey, Timestamp};
 use vesta_wire::attach::Digest;
 use vesta_wire::{ManagerName, StreamId};
@@ -59,7 +59,7 @@ pub struct Resumption {
     /// Set while it is detached. Only for display: each leader times the expiry with its own monotonic clock.
     pub detached_at: Option<Timestamp>,
     /// The stored messages that only a leader may hold for the session, oldest first.
-    pub pending_entries: Vec<LogId>,
+    pub pending_entries: Vec<StoredId>,
     /// The encoded unstored messages that only a leader may hold for the session, oldest first.
     pub unacked: Vec<Bytes>,
     /// The stream management checkpoint. Empty while the manager is linked.
@@ -224,7 +224,7 @@ impl ShardState {
         &mut self,
         key: SessionKey,
         (manager, stream): (ManagerName, StreamId),
-        pending_entries: Vec<LogId>,
+        pending_entries: Vec<StoredId>,
         from: Bytes,
         login: &[u8],
     ) -> Outcome {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio_util::sync::CancellationToken;
-use vesta_engine::ports::Undecided;
+use vesta_engine::ports::OutcomeUnknown;
 use vesta_engine::store::Fence;
 use vesta_engine::{Session, SessionKey};
 use vesta_wire::{ShardId, Term};
@@ -74,10 +74,10 @@ impl Replicated {
     ///
     /// # Errors
     /// [`Undecided`] if the outcome is unknown. The command may still be applied.
-    pub async fn propose(&self, command: Command) -> Result<Outcome, Undecided> {
+    pub async fn propose(&self, command: Command) -> Result<Outcome, OutcomeUnknown> {
         // An ended leadership must not propose, even if this node leads again in a newer term.
         if self.over.is_cancelled() {
-            return Err(Undecided);
+            return Err(OutcomeUnknown);
         }
         self.outcome(self.group.propose(command.encode()).await)
     }
@@ -89,9 +89,9 @@ impl Replicated {
     pub async fn propose_deferred(
         &self,
         command: Command,
-    ) -> Result<impl Future<Output = Result<Bytes, ProposeError>> + use<>, Undecided> {
+    ) -> Result<impl Future<Output = Result<Bytes, ProposeError>> + use<>, OutcomeUnknown> {
         if self.over.is_cancelled() {
-            return Err(Undecided);
+            return Err(OutcomeUnknown);
         }
         Ok(self.group.propose_deferred(command.encode()).await)
     }
@@ -100,14 +100,14 @@ impl Replicated {
     ///
     /// # Errors
     /// [`Undecided`]: the command may still be applied.
-    pub fn outcome(&self, reply: Result<Bytes, ProposeError>) -> Result<Outcome, Undecided> {
+    pub fn outcome(&self, reply: Result<Bytes, ProposeError>) -> Result<Outcome, OutcomeUnknown> {
         let reply = reply.map_err(|error| {
             tracing::warn!(shard = %self.shard, %error, "cannot commit a shard command; if this persists, check `vesta ctl cluster status`");
-            Undecided
+            OutcomeUnknown
         })?;
         Outcome::decode(&reply).map_err(|error| {
             tracing::error!(shard = %self.shard, %error, "cannot decode the shard's reply; report this bug");
-            Undecided
+            OutcomeUnknown
         })
     }
 

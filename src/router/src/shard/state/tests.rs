@@ -67,7 +67,7 @@ fn resume(state: &mut ShardState, key: SessionKey, by: &str, stream: u64) -> Out
         key,
         manager: manager(by),
         stream: StreamId(stream),
-        pending_entries: vec![LogId(8)],
+        pending_entries: vec![StoredId(8)],
         from: Bytes::new(),
     })
 }
@@ -100,16 +100,16 @@ fn pending_entries_are_kept_until_the_session_receives_them() {
     let track_redelivery = |key, more: &[u64], got: &[u64]| Command::TrackRedeliveries {
         redeliveries: vec![Redelivery {
             key,
-            more: more.iter().copied().map(LogId).collect(),
-            got: got.iter().copied().map(LogId).collect(),
+            more: more.iter().copied().map(StoredId).collect(),
+            got: got.iter().copied().map(StoredId).collect(),
         }],
     };
     state.apply(track_redelivery(session, &[7, 5], &[]));
     state.apply(track_redelivery(session, &[5, 6], &[7]));
-    assert_eq!(pending_entries(&state, session), Some(vec![LogId(5), LogId(6)]));
+    assert_eq!(pending_entries(&state, session), Some(vec![StoredId(5), StoredId(6)]));
     let next = SessionKey { epoch: 2, ..session };
     assert_eq!(resume(&mut state, session, "cm-2", 4), Outcome::Resumed { session: next });
-    assert_eq!(pending_entries(&state, next), Some(vec![LogId(8)]), "its new manager may not have it yet");
+    assert_eq!(pending_entries(&state, next), Some(vec![StoredId(8)]), "its new manager may not have it yet");
     state.apply(track_redelivery(next, &[], &[8]));
     assert_eq!(pending_entries(&state, next), Some(Vec::new()));
 }

@@ -39,9 +39,9 @@ impl Bug {
 
     pub(super) fn plant(self, world: &World) {
         match self {
-            Bug::HastyAcknowledgement => world.store.plant(StoreBug::Hasty),
-            Bug::NoFence => world.store.plant(StoreBug::Unfenced),
-            Bug::NoDeduplication => world.store.plant(StoreBug::Markless),
+            Bug::HastyAcknowledgement => world.store.plant_bug(StoreBug::Hasty),
+            Bug::NoFence => world.store.plant_bug(StoreBug::Unfenced),
+            Bug::NoDeduplication => world.store.plant_bug(StoreBug::Markless),
             Bug::EpochNotChecked => drop(world.wires.epochs.set(Default::default())),
             Bug::VoteNotSynced => world.residents().iter().for_each(|name| world.platter(name).forget_votes()),
             Bug::IdReused => world.residents().iter().for_each(|name| world.platter(name).forget_logs()),

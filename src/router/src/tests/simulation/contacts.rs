@@ -33,7 +33,7 @@ pub(super) async fn play(seed: u64, bug: Option<Bug>) -> Outcome {
     let mut stage = Stage::<Acquaintance>::set(cluster(seed, Vec::new()).await, seed, bug);
     // Delay the store, so that some leaderships end between a write and its notifications.
     let chance = Mutex::new(Chance::new(seed, 5));
-    stage.world.store.set_distant(move || sleep(chance.lock().milliseconds(0..150)));
+    stage.world.store.set_latency(move || sleep(chance.lock().milliseconds(0..150)));
     stage.enter(PEOPLE).await;
     let mut bonds = Bonds::default();
     nemesis::during(nemesis::ONE_AT_A_TIME, seed, &mut stage, 0..80, |stage| bonds.somebody_moves(stage)).await;

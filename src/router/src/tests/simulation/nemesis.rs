@@ -183,7 +183,7 @@ async fn strike(world: &World, fault: Fault, router: &'static str, chance: &mut 
                 sleep(Duration::from_millis(1)).await;
                 match chance.once_in(2) {
                     true => drop(world.store.commit_next()),
-                    false => drop(world.store.tell_next()),
+                    false => drop(world.store.complete_next()),
                 }
             }
             world.store.release();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use vesta_engine::Store;
-use vesta_engine::log::LogEntry;
+use vesta_engine::message_store::MessageEntry;
 use vesta_engine::module::Module;
 use vesta_tests::ledger::history::Row;
 use vesta_xmpp::{BareJid, Envelope};
@@ -148,11 +148,11 @@ impl<P: Person> Stage<P> {
 
     /// The messages in an archive.
     pub(super) fn archive(&self, of: &BareJid) -> Vec<Row> {
-        let row = |entry: LogEntry| {
+        let row = |entry: MessageEntry| {
             let stanza = Envelope::read_standalone(&entry.stanza).expect("a stanza was stored");
             Row { id: entry.id.to_string(), line: talker::line(&stanza) }
         };
-        self.world.store.log(of).into_iter().filter(|entry| entry.archived).map(row).collect()
+        self.world.store.stored_messages(of).into_iter().filter(|entry| entry.archived).map(row).collect()
     }
 
     /// Returns the cluster's own rule violations. Call it after the cluster has settled.

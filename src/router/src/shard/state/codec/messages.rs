@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_engine::service::RecordChange;
 use vesta_engine::session::{Available, Slot, Slots};
 use vesta_engine::{Session, SessionKey, Timestamp};
@@ -405,7 +405,7 @@ impl RecordMessage {
             available: self.available.map(AvailableMessage::decode).transpose()?,
             interested: self.interested,
             slots,
-            reads_archive: self.reads_archive.then_some(LogId(self.newest_read)),
+            reads_archive: self.reads_archive.then_some(StoredId(self.newest_read)),
             directed: self.directed.iter().map(|text| jid(text)).collect::<Result<_, _>>()?,
         };
         Ok(Record {
@@ -527,10 +527,10 @@ pub(super) fn full_jid(text: &str) -> Result<FullJid, CodecError> {
     FullJid::parse(text).map_err(|error| CodecError(error.to_string()))
 }
 
-pub(super) fn numbers(entries: &[LogId]) -> Vec<u64> {
+pub(super) fn numbers(entries: &[StoredId]) -> Vec<u64> {
     entries.iter().map(|entry| entry.0).collect()
 }
 
-pub(super) fn entries(numbers: Vec<u64>) -> Vec<LogId> {
-    numbers.into_iter().map(LogId).collect()
+pub(super) fn entries(numbers: Vec<u64>) -> Vec<StoredId> {
+    numbers.into_iter().map(StoredId).collect()
 }

@@ -5,7 +5,7 @@ mod messages;
 
 use bytes::Bytes;
 use prost::Message;
-use vesta_engine::log::LogId;
+use vesta_engine::message_store::StoredId;
 use vesta_engine::{SessionChange, SessionKey, Slot, Timestamp};
 use vesta_wire::StreamId;
 use vesta_xmpp::Jid;
@@ -176,7 +176,7 @@ impl Command {
             CommandKind::Unavailable(key) => change(key.into(), SessionChange::Presence(None)),
             CommandKind::Interested(key) => change(key.into(), SessionChange::Interested),
             CommandKind::ReadsArchive(ReadsArchiveMessage { number, epoch, newest }) => {
-                change(SessionKey { number, epoch }, SessionChange::ReadsArchive(LogId(newest)))
+                change(SessionKey { number, epoch }, SessionChange::ReadsArchive(StoredId(newest)))
             }
             CommandKind::Flag(it) => change(key(it.key)?, SessionChange::Slot(FLAG_SLOT, it.flag.then(Bytes::new))),
             CommandKind::Slot(it) => change(key(it.key)?, SessionChange::Slot(Slot(it.slot as u16), it.value)),
@@ -321,7 +321,7 @@ mod tests {
                     received_before: 4,
                     sent_before: 2,
                     detached_at: Some(Timestamp(7)),
-                    pending_entries: vec![LogId(6), LogId(8)],
+                    pending_entries: vec![StoredId(6), StoredId(8)],
                     unacked: vec![Bytes::from_static(b"a message")],
                     checkpoint: vec![Bytes::from_static(b"an announcement")],
                     resumed_from: Bytes::from_static(b"an earlier one"),
@@ -330,14 +330,14 @@ mod tests {
             Command::Detach { key, at: Timestamp(8) },
             Command::Unacked { sessions: vec![Unacked { key, messages: vec![Bytes::from_static(b"another")] }] },
             Command::TrackRedeliveries {
-                redeliveries: vec![Redelivery { key, more: vec![LogId(9)], got: vec![LogId(6), LogId(7)] }],
+                redeliveries: vec![Redelivery { key, more: vec![StoredId(9)], got: vec![StoredId(6), StoredId(7)] }],
             },
             Command::Resume {
                 login: Bytes::from_static(b"PLAIN"),
                 key,
                 manager: ManagerName { name: "cm-2".into(), incarnation: 1 },
                 stream: StreamId(u64::MAX),
-                pending_entries: vec![LogId(5)],
+                pending_entries: vec![StoredId(5)],
                 from: Bytes::from_static(b"where it stood"),
             },
             Command::DropUnacked { keys: vec![key] },
@@ -348,7 +348,7 @@ mod tests {
             change(SessionChange::Interested),
             change(SessionChange::Slot(FLAG_SLOT, Some(Bytes::new()))),
             change(SessionChange::Slot(Slot(191), Some("value".into()))),
-            change(SessionChange::ReadsArchive(LogId(7))),
+            change(SessionChange::ReadsArchive(StoredId(7))),
             change(SessionChange::AddDirected(romeo.clone())),
             change(SessionChange::RemoveDirected(romeo)),
             Command::ChangeRecords {
@@ -393,7 +393,7 @@ mod tests {
         state.apply(Command::MakeResumable { key, resumption });
         state.apply(Command::Change { key, change: SessionChange::Slot(FLAG_SLOT, Some(Bytes::new())) });
         state.apply(Command::Change { key, change: SessionChange::Slot(Slot(191), Some("value".into())) });
-        state.apply(Command::Change { key, change: SessionChange::ReadsArchive(LogId(8)) });
+        state.apply(Command::Change { key, change: SessionChange::ReadsArchive(StoredId(8)) });
         let read = ShardState::decode(&state.encode()).expect("readable");
         assert_eq!(read.all().collect::<Vec<_>>(), state.all().collect::<Vec<_>>());
         assert!(state.all_departed().count() > 0);

@@ -24,11 +24,11 @@ const OPAQUE: u64 = 1 << (COUNTER_BITS - 1);
 
 /// The id of an entry. Strictly increasing within an account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct LogId(pub u64);
+pub struct StoredId(pub u64);
 
-impl LogId {
+impl StoredId {
     /// The id of an entry that arrives `now`. Always greater than `last`.
-    pub fn next(last: LogId, now: Timestamp) -> Self {
+    pub fn next(last: StoredId, now: Timestamp) -> Self {
         Self::first_of(now).max(Self(last.0 + 1))
     }
 
@@ -49,19 +49,19 @@ impl LogId {
     }
 
     /// The entry's arrival time.
-    pub fn at(self) -> Timestamp {
+    pub fn arrival_time(self) -> Timestamp {
         Timestamp(self.0 >> COUNTER_BITS)
     }
 
     /// Adds the entry's arrival time (XEP-0203) to a message that is delivered late to `owner`, unless it already has a delay stamp from
     /// the owner's domain.
-    pub fn stamp(self, stanza: &mut Envelope, owner: &BareJid, reason: Option<&str>) {
+    pub fn add_delay_stamp(self, stanza: &mut Envelope, owner: &BareJid, reason: Option<&str>) {
         let domain: Jid = owner.to_domain().into();
-        let delays = |element: Element| {
+        let has_own_delay = |element: Element| {
             element.children().filter_map(|child| Delay::parse(child).ok()).any(|it| it.from.as_ref() == Some(&domain))
         };
-        if !(stanza.flags.has(Flags::DELAY) && stanza.to_element().is_ok_and(delays)) {
-            let stamp = DateTime::from_unix_ms(self.at().0);
+        if !(stanza.flags.has(Flags::DELAY) && stanza.to_element().is_ok_and(has_own_delay)) {
+            let stamp = DateTime::from_unix_ms(self.arrival_time().0);
             let delay = Delay { from: Some(domain), stamp, reason: reason.map(Into::into) };
             stanza.append(&delay.to_element());
             stanza.flags.set(Flags::DELAY);
@@ -69,7 +69,7 @@ impl LogId {
     }
 }
 
-impl fmt::Display for LogId {
+impl fmt::Display for StoredId {
     /// Writes the plain (non-opaque) form of the id, in hexadecimal.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{:x}", self.0)
@@ -78,13 +78,13 @@ impl fmt::Display for LogId {
 
 /// A deduplication key: a 128-bit hash that identifies a retransmitted message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Mark(pub u128);
+pub struct DedupHash(pub u128);
 
-impl Mark {
+impl DedupHash {
     /// The deduplication key of the `part`th stanza that resulted from frame `sequence` of a client's session. The cluster's
     /// `incarnation` is included, because each incarnation numbers its sessions from the start.
-    pub fn ingress(life: u64, shard: u32, session: u64, sequence: u64, part: u32) -> Self {
-        let numbers = [life, u64::from(shard), session, sequence, u64::from(part)].map(u64::to_be_bytes);
+    pub fn ingress(incarnation: u64, shard: u32, session: u64, sequence: u64, part: u32) -> Self {
+        let numbers = [incarnation, u64::from(shard), session, sequence, u64::from(part)].map(u64::to_be_bytes);
         Self(digest128(&[b"ingress", numbers.as_flattened()]))
     }
 
@@ -113,15 +113,15 @@ impl Mark {
 
 /// A message in an account's message store.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LogEntry {
+pub struct MessageEntry {
     /// The entry's id.
-    pub id: LogId,
+    pub id: StoredId,
     /// The other party of the conversation, as given in the stanza: a bare or a full JID.
     pub peer: Jid,
     /// The deduplication key derived from the message's ingress id.
-    pub ingress: Option<Mark>,
+    pub ingress: Option<DedupHash>,
     /// The deduplication key derived from the message's origin id ([`DedupHash::origin`]).
-    pub origin: Option<Mark>,
+    pub origin: Option<DedupHash>,
     /// Whether the entry is in the archive. An entry that is not is deleted once it stops being an offline message.
     pub archived: bool,
     /// Whether the entry is an offline message that awaits delivery.
@@ -132,13 +132,13 @@ pub struct LogEntry {
 
 /// The state of an account's message store that a new shard leader needs before it appends.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LogState {
+pub struct MessageStoreState {
     /// The last id ever assigned.
-    pub last: LogId,
+    pub last: StoredId,
     /// The number of offline messages.
     pub waiting: u64,
     /// The ids and deduplication keys of the newest entries, newest first.
-    pub recent: Vec<(LogId, Option<Mark>, Option<Mark>)>,
+    pub recent: Vec<(StoredId, Option<DedupHash>, Option<DedupHash>)>,
 }
 
 /// A subset of a message store's entries.
@@ -152,17 +152,17 @@ pub enum View {
 
 /// A query of a message store. An entry must match all conditions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LogQuery {
+pub struct StoredQuery {
     /// The subset to search.
     pub view: View,
     /// Only entries with this peer. A bare JID matches all its resources.
     pub peer: Option<Jid>,
     /// Only entries with a greater id.
-    pub after: Option<LogId>,
+    pub after: Option<StoredId>,
     /// Only entries with a smaller id.
-    pub before: Option<LogId>,
+    pub before: Option<StoredId>,
     /// Only entries with these ids.
-    pub ids: Option<Vec<LogId>>,
+    pub ids: Option<Vec<StoredId>>,
     /// The maximum number of entries: the first matches, or the last with [`StoredQuery::backwards`]. Results are always in id order.
     pub limit: u32,
     /// Whether to return the last matches instead of the first.
@@ -171,27 +171,27 @@ pub struct LogQuery {
 
 /// An entry as a query returns it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LoggedMessage {
+pub struct StoredMessage {
     /// The entry's id.
-    pub id: LogId,
+    pub id: StoredId,
     /// Whether the entry is in the archive.
     pub archived: bool,
     /// The stanza as standalone XML.
     pub stanza: Bytes,
 }
 
-impl LoggedMessage {
+impl StoredMessage {
     /// The stanza as its owner may see it, with its archive id if it is archived (XEP-0313 §3.2). `None` if the stored bytes are not a
     /// stanza.
     pub fn read(&self, owner: &BareJid, ids: ArchiveIds) -> Option<Envelope> {
         let mut stanza = Envelope::read_standalone(&self.stanza).ok()?;
-        bear_id(&mut stanza, owner, ids, self.id, self.archived);
+        attach_id(&mut stanza, owner, ids, self.id, self.archived);
         Some(stanza)
     }
 
     /// Like [`StoredMessage::read`], but replaces a message that is too large to deliver with a notice, because it would end every
     /// session that gets it. Earlier releases have stored such messages.
-    pub fn read_within(&self, owner: &BareJid, ids: ArchiveIds, limits: Limits) -> Option<Envelope> {
+    pub fn read_size_limited(&self, owner: &BareJid, ids: ArchiveIds, limits: Limits) -> Option<Envelope> {
         const ID_BYTES_MAX: usize = 256;
         let stanza = self.read(owner, ids)?;
         // Allow 32 KiB for the addresses, and for the elements that the server added after its size check.
@@ -203,14 +203,14 @@ impl LoggedMessage {
         let mut notice = Envelope { from, to, id, flags: Flags::BODY, ..Envelope::new(kind) };
         let text = format!("[This message has {} bytes, which is too large to deliver.]", self.stanza.len());
         notice.append(&Element::new(ns::CLIENT, "body").with_text(text));
-        bear_id(&mut notice, owner, ids, self.id, self.archived);
+        attach_id(&mut notice, owner, ids, self.id, self.archived);
         Some(notice)
     }
 }
 
 /// Tags the owner's copy of a message with its entry id. An archived message also gets a stanza id for clients (XEP-0313 §3.2, XEP-0359).
 /// Other entities never see the id.
-pub(crate) fn bear_id(stanza: &mut Envelope, owner: &BareJid, ids: ArchiveIds, id: LogId, archived: bool) {
+pub(crate) fn attach_id(stanza: &mut Envelope, owner: &BareJid, ids: ArchiveIds, id: StoredId, archived: bool) {
     if archived {
         stanza.append(&StanzaId { id: ids.format(owner, id), by: owner.clone().into() }.to_element());
     }
@@ -223,11 +223,11 @@ mod tests {
 
     #[test]
     fn ids_grow_also_when_the_clock_goes_back() {
-        let first = LogId::next(LogId::default(), Timestamp(1_000));
-        assert_eq!(first.at(), Timestamp(1_000));
-        let second = LogId::next(first, Timestamp(400));
+        let first = StoredId::next(StoredId::default(), Timestamp(1_000));
+        assert_eq!(first.arrival_time(), Timestamp(1_000));
+        let second = StoredId::next(first, Timestamp(400));
         assert!(second > first);
-        assert_eq!(second.at(), Timestamp(1_000), "stamps don't go back either");
-        assert_eq!(LogId::next(second, Timestamp(1_001)), LogId::first_of(Timestamp(1_001)));
+        assert_eq!(second.arrival_time(), Timestamp(1_000), "stamps don't go back either");
+        assert_eq!(StoredId::next(second, Timestamp(1_001)), StoredId::first_of(Timestamp(1_001)));
     }
 }

@@ -1,0 +1,264 @@
+//! Deduplicates retransmitted stanzas (P2). A stanza is retransmitted when a link breaks before it is acked, when a shard changes leader,
+//! and when a client starts a new session and resends the stanzas that were unacked in the old one.
+//!
+//! The shard's leader holds one table for all accounts of the shard, so an idle account uses no memory:
+//!
+//! | item | key | checked by |
+//! |---|---|---|
+//! | messages | the account and one of the message's deduplication keys | the engine, before it stores them |
+//! | all other stanzas | the account and the ingress id | the router, before it passes them to the engine |
+//! | messages that an earlier leader may have sent to a session | the session and the message store entry | the router, before it sends them |
+//!
+//! **The deduplication window** covers at least the last [`ROTATION_INTERVAL`], and at most twice that. More than
+//! [`KEYS_PER_PERIOD_MAX`] keys in that time (a few hundred messages per second and shard) shorten it. The window does not depend on an
+//! account's own traffic.
+//!
+//! Keys that a new leader loads from the message store are *inherited*: the message was stored, but only the previous leader knew whether
+//! it was delivered. The first retransmission of such a message is delivered to the sessions that lack it ([`vesta_xmpp::Flags::AGAIN`]).
+//! Unstored messages and requests to clients are deduplicated by the sessions that received them ([`vesta_xmpp::Postmark`]). All other
+//! stanzas are known only to the leader that processed them.
+
+use std::hash::{BuildHasher, Hash};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use vesta_xmpp::BareJid;
+use vesta_xmpp::hash::{HashMap, RandomState};
+
+use super::message_store::{StoredId, DedupHash};
+use super::time::Timestamp;
+
+/// The interval at which to call [`DedupTable::rotate`]. It equals the default resumption timeout, after which a client resends its
+/// unacked stanzas.
+pub const ROTATION_INTERVAL: Duration = Duration::from_secs(300);
+/// The maximum number of keys kept since the last rotation (P7), at 17 bytes each. The previous period holds as many again.
+pub const KEYS_PER_PERIOD_MAX: usize = 114_688;
+
+/// The deduplication table of one shard.
+#[derive(Debug, Default)]
+pub struct DedupTable {
+    hasher: RandomState,
+    keys: Mutex<KeyWindow>,
+}
+
+/// A key of the table: a hash that outsiders cannot predict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyHash(u64);
+
+/// Maps each key to a message store id, a recorded number, or 0. The value may have [`INHERITED`] set.
+#[derive(Debug, Default)]
+struct KeyWindow {
+    current: HashMap<u64, u64>,
+    previous: HashMap<u64, u64>,
+}
+
+/// The bit that marks a value as inherited. The milliseconds in an id will not reach it for more than a hundred years.
+const INHERITED: u64 = 1 << 63;
+
+impl KeyWindow {
+    fn get(&self, KeyHash(name): KeyHash) -> Option<u64> {
+        self.current.get(&name).or_else(|| self.previous.get(&name)).copied()
+    }
+
+    fn insert(&mut self, KeyHash(name): KeyHash, entry: u64) {
+        if self.current.len() >= KEYS_PER_PERIOD_MAX {
+            self.rotate();
+        }
+        self.current.insert(name, entry);
+    }
+
+    fn remove(&mut self, KeyHash(name): KeyHash) {
+        self.current.remove(&name);
+        self.previous.remove(&name);
+    }
+
+    fn rotate(&mut self) {
+        self.previous = std::mem::take(&mut self.current);
+    }
+}
+
+impl DedupTable {
+    fn keys(&self) -> MutexGuard<'_, KeyWindow> {
+        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Hashes a value into a key.
+    pub fn hash_key(&self, value: impl Hash) -> KeyHash {
+        KeyHash(self.hasher.hash_one(value))
+    }
+
+    /// Whether the key is in the deduplication window.
+    pub fn contains(&self, name: KeyHash) -> bool {
+        self.keys().get(name).is_some()
+    }
+
+    /// Records the key as seen.
+    pub fn insert(&self, name: KeyHash) {
+        self.record_latest(name, 0);
+    }
+
+    /// Records `number` as the latest seen of a series of items that share one key.
+    pub fn record_latest(&self, name: KeyHash, number: u64) {
+        self.keys().insert(name, number);
+    }
+
+    /// The number last recorded for the key.
+    pub fn newest(&self, name: KeyHash) -> Option<u64> {
+        self.keys().get(name)
+    }
+
+    /// Rotates the window: drops the keys recorded before the previous call.
+    pub fn rotate(&self) {
+        self.keys().rotate();
+    }
+
+    /// A view of the table for the messages of one account.
+    pub(crate) fn messages<'a>(&'a self, account: &'a BareJid) -> AccountDedup<'a> {
+        AccountDedup { table: self, account }
+    }
+}
+
+/// The deduplication keys of a message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct DedupHashes {
+    /// The key derived from the ingress id.
+    pub(crate) ingress: Option<DedupHash>,
+    /// The key derived from the sender's origin id.
+    pub(crate) origin: Option<DedupHash>,
+}
+
+/// A view of the deduplication table for the messages of one account.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AccountDedup<'a> {
+    table: &'a DedupTable,
+    account: &'a BareJid,
+}
+
+impl AccountDedup<'_> {
+    fn key_hashes(self, hashes: DedupHashes) -> impl Iterator<Item = KeyHash> {
+        let hashes = [hashes.ingress, hashes.origin].into_iter().flatten();
+        hashes.map(move |hash| self.table.hash_key((self.account, hash)))
+    }
+
+    /// Whether all of these entries are within the window.
+    pub(crate) fn all_in_window(self, stored: &[(StoredId, Option<DedupHash>, Option<DedupHash>)], since: Timestamp) -> bool {
+        stored.iter().all(|(id, ..)| *id >= StoredId::first_of(since))
+    }
+
+    /// Adds the keys that a new leader has loaded from the message store. Keys already in the table are newer and stay unchanged.
+    pub(crate) fn inherit(self, stored: &[(StoredId, Option<DedupHash>, Option<DedupHash>)], since: Timestamp) {
+        for (id, ingress, origin) in stored.iter().filter(|(id, ..)| *id >= StoredId::first_of(since)) {
+            for name in self.key_hashes(DedupHashes { ingress: *ingress, origin: *origin }) {
+                let mut keys = self.table.keys();
+                if keys.get(name).is_none() {
+                    keys.insert(name, id.0 | INHERITED);
+                }
+            }
+        }
+    }
+
+    /// The id of an earlier message with one of these keys, if there is one. The id is 0 if that message was not stored.
+    pub(crate) fn find(self, hashes: DedupHashes) -> Option<StoredId> {
+        self.key_hashes(hashes).find_map(|name| self.table.keys().get(name)).map(|entry| StoredId(entry & !INHERITED))
+    }
+
+    /// Returns whether the message is inherited, and clears that flag. The caller becomes responsible for delivery.
+    pub(crate) fn claim(self, hashes: DedupHashes) -> bool {
+        let mut is_inherited = false;
+        for name in self.key_hashes(hashes) {
+            let mut keys = self.table.keys();
+            if let Some(entry) = keys.get(name).filter(|entry| entry & INHERITED != 0) {
+                keys.insert(name, entry & !INHERITED);
+                is_inherited = true;
+            }
+        }
+        is_inherited
+    }
+
+    /// Records a message as seen. A message without keys cannot be deduplicated.
+    pub(crate) fn insert(self, id: StoredId, hashes: DedupHashes) {
+        self.key_hashes(hashes).for_each(|name| self.table.keys().insert(name, id.0));
+    }
+
+    /// Removes the keys of a message that was rejected or could not be stored.
+    pub(crate) fn forget(self, id: StoredId, hashes: DedupHashes) {
+        for name in self.key_hashes(hashes) {
+            let mut keys = self.table.keys();
+            if keys.get(name).is_some_and(|entry| entry & !INHERITED == id.0) {
+                keys.remove(name);
+            }
+        }
+    }
+}
+
+/// The start of the deduplication window, assuming that the clock has always been correct.
+pub fn window_start(now: Timestamp) -> Timestamp {
+    Timestamp(now.0.saturating_sub(ROTATION_INTERVAL.as_millis() as u64))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: Timestamp = Timestamp(1_000_000);
+
+    fn hashes(ingress: u128, origin: u128) -> DedupHashes {
+        let hash = |number| (number != 0).then_some(DedupHash(number));
+        DedupHashes { ingress: hash(ingress), origin: hash(origin) }
+    }
+
+    fn jid(jid: &str) -> BareJid {
+        BareJid::parse(jid).expect("a JID")
+    }
+
+    #[test]
+    fn message_is_found_by_either_deduplication_key_within_its_account() {
+        let (recent, juliet, nurse) = (DedupTable::default(), jid("juliet@example.com"), jid("nurse@example.com"));
+        let messages = recent.messages(&juliet);
+        messages.insert(StoredId(7), hashes(1, 2));
+        messages.insert(StoredId(0), hashes(0, 3));
+        assert_eq!(messages.find(hashes(1, 9)), Some(StoredId(7)));
+        assert_eq!(messages.find(hashes(9, 2)), Some(StoredId(7)));
+        assert_eq!(messages.find(hashes(0, 3)), Some(StoredId(0)));
+        assert_eq!(messages.find(hashes(9, 8)), None);
+        assert_eq!(messages.find(hashes(0, 0)), None);
+        assert_eq!(recent.messages(&nurse).find(hashes(1, 2)), None);
+        messages.forget(StoredId(8), hashes(1, 2));
+        assert_eq!(messages.find(hashes(1, 2)), Some(StoredId(7)), "forgetting another id keeps the key");
+        messages.forget(StoredId(7), hashes(1, 2));
+        assert_eq!(messages.find(hashes(1, 2)), None);
+    }
+
+    #[test]
+    fn deduplication_keys_from_the_previous_leader_are_claimed_once() {
+        let (recent, juliet) = (DedupTable::default(), jid("juliet@example.com"));
+        let messages = recent.messages(&juliet);
+        let (young, old) = (StoredId::first_of(NOW), StoredId::first_of(Timestamp(1)));
+        messages.insert(young, hashes(8, 0));
+        let stored = [(young, Some(DedupHash(8)), None), (young, Some(DedupHash(7)), Some(DedupHash(6))), (old, Some(DedupHash(5)), None)];
+        messages.inherit(&stored, window_start(NOW));
+        assert!(!messages.claim(hashes(8, 0)), "a key that this leader recorded is not inherited");
+        assert!(messages.claim(hashes(7, 6)) && !messages.claim(hashes(7, 6)));
+        assert_eq!(messages.find(hashes(7, 0)), Some(young));
+        assert_eq!(messages.find(hashes(5, 0)), None, "too long ago");
+    }
+
+    /// P2: a busy account has the same window as an idle one, and a long-idle account uses no memory.
+    #[test]
+    fn deduplication_window_has_time_and_size_limits_shared_by_all_accounts() {
+        let recent = DedupTable::default();
+        let name = |number: usize| recent.hash_key(number);
+        recent.insert(name(0));
+        recent.rotate();
+        assert!(recent.contains(name(0)), "a key survives one rotation");
+        recent.rotate();
+        assert!(!recent.contains(name(0)));
+        (0..=KEYS_PER_PERIOD_MAX).for_each(|number| recent.insert(name(number)));
+        assert!(recent.contains(name(0)) && recent.contains(name(KEYS_PER_PERIOD_MAX)));
+        (0..=2 * KEYS_PER_PERIOD_MAX).for_each(|number| recent.insert(name(number)));
+        assert!(!recent.contains(name(0)));
+        recent.rotate();
+        recent.rotate();
+        assert_eq!(recent.keys().previous.capacity(), 0);
+    }
+}
