@@ -130,7 +130,7 @@ impl Admin {
 
     /// Revokes all grants to a removed account now, instead of waiting for the next pass over pending removals.
     pub(crate) async fn finish_removal(&self, account: &BareJid) -> Result<()> {
-        self.store.reopen_removal(account).await?;
+        self.store.mark_removal_pending(account).await?;
         self.ask(account, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
     }
 

@@ -14,7 +14,7 @@ use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_modules::stored::{self, WholeNode};
 use vesta_storage::SqlStore;
 use vesta_storage::administration::values::AccountValue;
-use vesta_storage::import::{Row, UNFINISHED};
+use vesta_storage::import::{Row, UNFINISHED_IMPORT_KEY};
 use vesta_xmpp::sasl::{Hash, scram};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaType};
 
@@ -392,7 +392,7 @@ fn derive(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch {
 async fn existing(store: &SqlStore, source: &str) -> std::result::Result<HashMap<BareJid, State>, StoreError> {
     let (mut accounts, mut after) = (HashMap::new(), String::new());
     loop {
-        let rows = store.all_accounts_with(UNFINISHED, &after).await?;
+        let rows = store.all_accounts_with(UNFINISHED_IMPORT_KEY, &after).await?;
         if rows.is_empty() {
             break;
         }

@@ -30,64 +30,64 @@ const NOW: u64 = 1_767_225_600_000;
 #[tokio::main(flavor = "multi_thread", worker_threads = 2)]
 async fn main() {
     let arguments: Vec<_> = std::env::args().skip(1).filter(|argument| !argument.starts_with("--")).collect();
-    let number = |place: usize, default: u64| {
-        arguments.get(place).map_or(default, |argument| argument.parse().expect("a number"))
+    let number = |index: usize, default: u64| {
+        arguments.get(index).map_or(default, |argument| argument.parse().expect("a number"))
     };
     let Some(database) = arguments.get(1) else {
         println!("say append or pages, and sqlite or the URL of a PostgreSQL server: see the documentation");
         return;
     };
-    let place = Place::new(database).await;
-    let store = Arc::new(place.open().await);
+    let location = DatabaseLocation::new(database).await;
+    let store = Arc::new(location.open().await);
     match arguments[0].as_str() {
         "append" => {
-            append(&place, store.clone(), number(2, 200_000), number(3, 512), number(4, 1_000), number(5, 0)).await
+            append(&location, store.clone(), number(2, 200_000), number(3, 512), number(4, 1_000), number(5, 0)).await
         }
-        "pages" => pages(&place, store.clone(), number(2, 1_000_000)).await,
+        "pages" => pages(&location, store.clone(), number(2, 1_000_000)).await,
         other => panic!("{other} is neither append nor pages"),
     }
     store.close().await;
 }
 
 /// The benchmark's own directory or schema, which is left behind for inspection.
-enum Place {
+enum DatabaseLocation {
     Sqlite(PathBuf),
     Postgres { server: String, url: String },
 }
 
-impl Place {
+impl DatabaseLocation {
     async fn new(database: &str) -> Self {
         let name = format!("bench_{}", std::process::id());
         if database == "sqlite" {
             let directory = std::env::temp_dir().join(name);
             std::fs::create_dir_all(&directory).expect("a directory");
             println!("in {}", directory.display());
-            return Place::Sqlite(directory.join("log.db"));
+            return DatabaseLocation::Sqlite(directory.join("log.db"));
         }
         let mut connection = PgConnection::connect(database).await.expect("the server answers");
         let sql = format!("CREATE SCHEMA {name}");
         sqlx::raw_sql(sqlx::AssertSqlSafe(sql)).execute(&mut connection).await.expect("a schema");
         println!("in the schema {name}");
-        Place::Postgres { server: database.into(), url: format!("{database}?options=-csearch_path%3D{name}") }
+        DatabaseLocation::Postgres { server: database.into(), url: format!("{database}?options=-csearch_path%3D{name}") }
     }
 
     async fn open(&self) -> SqlStore {
         match self {
-            Place::Sqlite(path) => SqlStore::open_sqlite(path).await,
-            Place::Postgres { url, .. } => SqlStore::open_postgres(url, PostgresOptions::default()).await,
+            DatabaseLocation::Sqlite(path) => SqlStore::open_sqlite(path).await,
+            DatabaseLocation::Postgres { url, .. } => SqlStore::open_postgres(url, PostgresOptions::default()).await,
         }
         .expect("the store opens")
     }
 
     /// Bytes that the database has written so far: to its files, or to its write-ahead log.
-    async fn written(&self) -> u64 {
+    async fn bytes_written(&self) -> u64 {
         match self {
-            Place::Sqlite(_) => {
+            DatabaseLocation::Sqlite(_) => {
                 let io = std::fs::read_to_string("/proc/self/io").expect("Linux");
                 let line = io.lines().find_map(|line| line.strip_prefix("wchar: ")).expect("wchar");
                 line.parse().expect("a number")
             }
-            Place::Postgres { server, .. } => {
+            DatabaseLocation::Postgres { server, .. } => {
                 let mut connection = PgConnection::connect(server).await.expect("the server answers");
                 let sql = "SELECT (pg_current_wal_insert_lsn() - '0/0'::pg_lsn)::bigint AS bytes";
                 let row = sqlx::query(sql).fetch_one(&mut connection).await.expect("a row");
@@ -135,15 +135,15 @@ fn fence(account: u64) -> Fence {
     Fence { shard: account as u32 % SHARDS, generation: 1, term: 1 }
 }
 
-async fn accounts(store: &SqlStore, count: u64) -> Vec<BareJid> {
+async fn create_accounts(store: &SqlStore, count: u64) -> Vec<BareJid> {
     let accounts: Vec<_> = (0..count).map(jid).collect();
     let none = Credentials { verifiers: Default::default() };
-    let made = accounts
+    let created = accounts
         .iter()
         .zip(0..)
         .map(|(account, number)| store.create_account(fence(number), account, &none, Timestamp(NOW)));
-    for made in futures_util::future::join_all(made).await {
-        assert_eq!(made, Ok(true));
+    for created in futures_util::future::join_all(created).await {
+        assert_eq!(created, Ok(true));
     }
     accounts
 }
@@ -168,47 +168,47 @@ fn entry(id: u64, peer: &BareJid) -> MessageEntry {
     }
 }
 
-async fn append(place: &Place, store: Arc<SqlStore>, rows: u64, under_way: u64, count: u64, rate: u64) {
-    let accounts = accounts(&store, count).await;
-    let places = Arc::new(Semaphore::new(under_way as usize * 2));
+async fn append(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64, in_flight: u64, count: u64, rate: u64) {
+    let accounts = create_accounts(&store, count).await;
+    let permits = Arc::new(Semaphore::new(in_flight as usize * 2));
     let mut ticks = (rate > 0).then(|| interval(Duration::from_secs_f64(10.0 / rate as f64)));
     if let Some(ticks) = &mut ticks {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);
     }
     let latencies = Arc::new(parking_lot::Mutex::new(Vec::with_capacity(rows as usize)));
-    let (cpu, written, begun) = (Cpu::now(), place.written().await, Instant::now());
-    let mut chance = 1_u64;
+    let (cpu, written, started) = (Cpu::now(), location.bytes_written().await, Instant::now());
+    let mut rng = 1_u64;
     for message in 0..rows / 2 {
         if let Some(ticks) = &mut ticks
             && message % 10 == 0
         {
             ticks.tick().await;
         }
-        chance = chance.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        let sender = (chance >> 33) % count;
+        rng = rng.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        let sender = (rng >> 33) % count;
         // Each account sends to ten others.
-        let recipient = (sender + 1 + (chance >> 20) % 10) % count;
+        let recipient = (sender + 1 + (rng >> 20) % 10) % count;
         for (owner, peer) in [(sender, recipient), (recipient, sender)] {
-            let permit = places.clone().acquire_owned().await.expect("open");
+            let permit = permits.clone().acquire_owned().await.expect("open");
             let change = Change::Log(entry(((NOW + message) << 20) + owner % 2, &accounts[peer as usize]));
-            let (latencies, asked) = (latencies.clone(), Instant::now());
+            let (latencies, submitted_at) = (latencies.clone(), Instant::now());
             let done = move |outcome| {
                 assert_eq!(outcome, Ok(()));
-                latencies.lock().push(asked.elapsed());
+                latencies.lock().push(submitted_at.elapsed());
                 drop(permit);
             };
             store.submit(fence(owner), &accounts[owner as usize], vec![change], Box::new(done));
         }
     }
-    let _all = places.acquire_many(under_way as u32 * 2).await.expect("open");
-    let (after, written) = (Cpu::now(), place.written().await - written);
+    let _all = permits.acquire_many(in_flight as u32 * 2).await.expect("open");
+    let (after, written) = (Cpu::now(), location.bytes_written().await - written);
     let per_row = |seconds: f64| seconds * 1e6 / rows as f64;
     let mut latencies = std::mem::take(&mut *latencies.lock());
     latencies.sort_unstable();
     let quantile = |part: f64| latencies[((latencies.len() - 1) as f64 * part) as usize];
     println!(
         "{rows} rows in {:.1?}: {:.1} + {:.1} µs of CPU and {} bytes written for each; durable after {:.1?} (median), {:.1?} (99 %)",
-        begun.elapsed(),
+        started.elapsed(),
         per_row(after.own - cpu.own),
         per_row(after.database - cpu.database),
         written / rows,
@@ -217,9 +217,9 @@ async fn append(place: &Place, store: Arc<SqlStore>, rows: u64, under_way: u64, 
     );
 }
 
-async fn pages(place: &Place, store: Arc<SqlStore>, rows: u64) {
-    append(place, store.clone(), 20_000, 512, 100, 0).await;
-    let romeo = accounts_of_one(&store).await;
+async fn pages(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64) {
+    append(location, store.clone(), 20_000, 512, 100, 0).await;
+    let romeo = create_archive_owner(&store).await;
     // Nine in ten messages come from one contact, the rest from a thousand contacts.
     let peers: Vec<_> = (0..1_000).map(jid).collect();
     let at = |number: u64| StoredId((NOW + number * 1_000) << 20);
@@ -238,24 +238,24 @@ async fn pages(place: &Place, store: Arc<SqlStore>, rows: u64) {
         backwards: false,
     };
     let rare = StoredQuery { peer: Some(peers[500].clone().into()), ..all.clone() };
-    let often = StoredQuery { peer: Some(peers[0].clone().into()), ..all.clone() };
+    let frequent = StoredQuery { peer: Some(peers[0].clone().into()), ..all.clone() };
     let middle = Some(at(rows / 2));
     let ids = Some((0..50).map(|number| at(number * (rows / 50))).collect());
-    let questions = [
+    let queries = [
         ("first page", all.clone()),
         ("page behind the middle", StoredQuery { after: middle, ..all.clone() }),
         ("page before the middle", StoredQuery { before: middle, backwards: true, ..all.clone() }),
         ("last page", StoredQuery { backwards: true, ..all.clone() }),
-        ("first page of a frequent contact", often.clone()),
-        ("page of a frequent contact behind the middle", StoredQuery { after: middle, ..often.clone() }),
-        ("last page of a frequent contact", StoredQuery { backwards: true, ..often }),
+        ("first page of a frequent contact", frequent.clone()),
+        ("page of a frequent contact behind the middle", StoredQuery { after: middle, ..frequent.clone() }),
+        ("last page of a frequent contact", StoredQuery { backwards: true, ..frequent }),
         ("first page of a rare contact", rare.clone()),
         ("page of a rare contact behind the middle", StoredQuery { after: middle, ..rare.clone() }),
         ("last page of a rare contact", StoredQuery { backwards: true, ..rare }),
         ("fifty ids", StoredQuery { ids, ..all.clone() }),
         ("what waits, of which there is nothing", StoredQuery { view: View::Waiting, ..all }),
     ];
-    for (name, query) in questions {
+    for (name, query) in queries {
         let (cpu, times) = (Cpu::now(), 500);
         let mut found = 0;
         for _ in 0..times {
@@ -271,17 +271,17 @@ async fn pages(place: &Place, store: Arc<SqlStore>, rows: u64) {
 
 /// Measures the cost of pruning part of a long archive.
 async fn prune(store: &SqlStore, before: StoredId) {
-    let (cpu, mut taken) = (Cpu::now(), 0);
+    let (cpu, mut pruned) = (Cpu::now(), 0);
     for _ in 0..20 {
-        taken += store.log_prune("montague.example", before, 500).await.expect("pruned");
+        pruned += store.log_prune("montague.example", before, 500).await.expect("pruned");
     }
     let after = Cpu::now();
-    let each = |seconds: f64| seconds * 1e6 / taken as f64;
+    let each = |seconds: f64| seconds * 1e6 / pruned as f64;
     let (own, database) = (each(after.own - cpu.own), each(after.database - cpu.database));
-    println!("{taken} entries pruned, {own:.1} + {database:.1} µs of CPU for each");
+    println!("{pruned} entries pruned, {own:.1} + {database:.1} µs of CPU for each");
 }
 
-async fn accounts_of_one(store: &SqlStore) -> BareJid {
+async fn create_archive_owner(store: &SqlStore) -> BareJid {
     let romeo = BareJid::parse("romeo@montague.example").expect("a JID");
     let none = Credentials { verifiers: Default::default() };
     assert_eq!(store.create_account(fence(0), &romeo, &none, Timestamp(NOW)).await, Ok(true));

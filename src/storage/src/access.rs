@@ -27,7 +27,7 @@ macro_rules! select_access {
     };
 }
 
-const RAISE: &str = "UPDATE accounts SET generation = generation + 1 WHERE account = $1";
+const RAISE_GENERATION: &str = "UPDATE accounts SET generation = generation + 1 WHERE account = $1";
 const DELETE_TOKENS: &str = "DELETE FROM admin_tokens WHERE account = $1";
 
 fn read_all(rows: &[Row]) -> Result<Vec<(BareJid, Access)>, Fault> {
@@ -48,20 +48,20 @@ fn read_all(rows: &[Row]) -> Result<Vec<(BareJid, Access)>, Fault> {
     Ok(all)
 }
 
-pub(crate) async fn of(reader: &Reader, account: &BareJid) -> Result<Option<Access>, StoreError> {
+pub(crate) async fn load(reader: &Reader, account: &BareJid) -> Result<Option<Access>, StoreError> {
     let rows = reader.rows(select_access!("accounts", "WHERE a.account = $1"), &[Value::Jid(account)]).await?;
     Ok(read_all(&rows)?.pop().map(|(_, access)| access))
 }
 
 /// Increments the credential generation, deletes the account's tokens, and writes the change's audit entry. The caller stores the verifiers
 /// and values. Returns `false` if the account does not exist.
-pub(crate) async fn raise(
+pub(crate) async fn raise_generation(
     connection: &mut Connection,
     account: &BareJid,
     change: &AccessChange,
 ) -> Result<bool, Fault> {
     let key = [Value::Text(account.as_str())];
-    if connection.execute(RAISE, &key).await? == 0 {
+    if connection.execute(RAISE_GENERATION, &key).await? == 0 {
         return Ok(false);
     }
     connection.execute(DELETE_TOKENS, &key).await?;
@@ -95,7 +95,7 @@ impl SqlStore {
     /// Raises an account's generation from any router, and deletes its console sessions and API tokens. The caller must then tell the
     /// account's leader.
     pub async fn end_generation(&self, account: &BareJid) -> Result<(), StoreError> {
-        for sql in [RAISE, DELETE_TOKENS] {
+        for sql in [RAISE_GENERATION, DELETE_TOKENS] {
             self.reader.rows(sql, &[Value::Jid(account)]).await?;
         }
         Ok(())

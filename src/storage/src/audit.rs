@@ -30,7 +30,7 @@ pub struct Entry {
 
 /// An audit log entry as [`SqlStore::audit_page`] returns it.
 #[derive(Clone, Debug)]
-pub struct Listed {
+pub struct ListedEntry {
     /// The entry's id. Later entries have higher ids.
     pub id: u64,
     /// The entry's time, in milliseconds since the Unix epoch.
@@ -61,7 +61,7 @@ fn read(row: &Row) -> Result<(u64, Entry), Fault> {
 
 impl SqlStore {
     /// The entries up to the id `last` that contain `text`, newest first. An empty domain means all.
-    pub async fn audit_page(&self, domain: &str, text: &str, last: u64, limit: u64) -> Result<Vec<Listed>, StoreError> {
+    pub async fn audit_page(&self, domain: &str, text: &str, last: u64, limit: u64) -> Result<Vec<ListedEntry>, StoreError> {
         macro_rules! select {
         ($condition:literal) => {
             concat!(
@@ -76,7 +76,7 @@ impl SqlStore {
         let entry = |row: &Record| {
             let [actor, via, command, input, outcome] =
                 ["actor", "via", "command", "input", "outcome"].map(|it| row.text(it));
-            Ok(Listed {
+            Ok(ListedEntry {
                 id: row.number("id")?,
                 at: row.number("at")?,
                 actor: actor?,
@@ -107,7 +107,7 @@ impl SqlStore {
             Value::Text(&entry.outcome),
             Value::OptionalText(entry.subjects.as_deref()),
         ];
-        let row = self.reader.ready()?.row(sql, &values).await?;
+        let row = self.reader.ready_database()?.row(sql, &values).await?;
         Ok(row.ok_or_else(|| StoreError::Broken("an audit entry got no id".into()))?.number("id")?)
     }
 
@@ -121,7 +121,7 @@ impl SqlStore {
     ) -> Result<(), StoreError> {
         let sql = "UPDATE audit_log SET outcome = CASE WHEN subjects = $2 THEN $3 ELSE $4 END WHERE id = $1";
         let values = [Value::number(id), Value::Text(subjects), Value::Text(outcome), Value::Text(if_erased)];
-        self.reader.ready()?.rows(sql, &values).await?;
+        self.reader.ready_database()?.rows(sql, &values).await?;
         Ok(())
     }
 
@@ -174,10 +174,10 @@ impl SqlStore {
     }
 
     /// Records that an erasure has begun, and returns its pseudonym: that of an incomplete earlier attempt, or else `new_pseudonym`.
-    pub async fn begin_erasure(&self, account: &BareJid, fresh: &str, now: u64) -> Result<String, StoreError> {
+    pub async fn begin_erasure(&self, account: &BareJid, new_pseudonym: &str, now: u64) -> Result<String, StoreError> {
         let sql = "INSERT INTO pending_erasures (account, pseudonym, tried_at) VALUES ($1, $2, $3) \
                    ON CONFLICT (account) DO UPDATE SET tried_at = excluded.tried_at RETURNING pseudonym";
-        let row = self.reader.row(sql, &[Value::Jid(account), Value::Text(fresh), Value::number(now)]).await?;
+        let row = self.reader.row(sql, &[Value::Jid(account), Value::Text(new_pseudonym), Value::number(now)]).await?;
         Ok(row.ok_or_else(|| StoreError::Broken("an erasure got no pseudonym".into()))?.get("pseudonym")?)
     }
 

@@ -17,7 +17,7 @@ use crate::database::Database;
 
 /// The number of writes between checkpoints. Under load that is a few milliseconds' worth of pages, and a quiet hour triggers no
 /// checkpoint.
-pub(crate) const EVERY: usize = 128;
+pub(crate) const WRITES_PER_CHECKPOINT: usize = 128;
 
 /// The pause after each checkpoint, which leaves the disk to the writer. The last index pages of busy accounts change in nearly every
 /// transaction, so the pause amortizes the cost of copying a page over all the messages that changed it.
@@ -38,7 +38,7 @@ pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: Cancell
         match copied {
             Ok(open) => {
                 connection = Some(open);
-                bring_to_disk(database.clone()).await;
+                sync_to_disk(database.clone()).await;
             }
             // The writer's own checkpoint will do the work, or will also fail and report the error.
             Err(fault) => debug!(reason = %fault, "write-ahead log checkpoint failed"),
@@ -51,7 +51,7 @@ pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: Cancell
 }
 
 /// Syncs the database file. Restarting the write-ahead log blocks until all copied pages are on disk, so syncing early shortens that wait.
-async fn bring_to_disk(database: Arc<Database>) {
+async fn sync_to_disk(database: Arc<Database>) {
     match spawn_blocking(move || database.sync()).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => debug!(reason = %error, "background sync of the database file failed"),

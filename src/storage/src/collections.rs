@@ -51,7 +51,7 @@ pub(crate) async fn index(reader: &Reader, account: &BareJid, collection: &str) 
     let sql = "SELECT key, place, CAST(length(value) AS BIGINT) AS bytes FROM collection_items \
                WHERE account = $1 AND collection = $2 ORDER BY place";
     let rows = reader.rows(sql, &[Value::Text(account.as_str()), Value::Text(collection)]).await?;
-    Ok(rows.iter().map(entry).collect::<Result<_, Fault>>()?)
+    Ok(rows.iter().map(read_entry).collect::<Result<_, Fault>>()?)
 }
 
 pub(crate) async fn items(
@@ -66,17 +66,17 @@ pub(crate) async fn items(
     let (first, last) = (Value::number(*positions.start()), Value::number(*positions.end()));
     let values = [Value::Text(account.as_str()), Value::Text(collection), first, last, Value::Integer(limit.into())];
     let rows = reader.rows(sql, &values).await?;
-    let item = |row: &Row| Ok((entry(row)?, row.get::<Vec<u8>>("value")?.into()));
+    let item = |row: &Row| Ok((read_entry(row)?, row.get::<Vec<u8>>("value")?.into()));
     Ok(rows.iter().rev().map(item).collect::<Result<_, Fault>>()?)
 }
 
-pub(crate) async fn bytes(reader: &Reader, account: &BareJid) -> Result<u64, StoreError> {
+pub(crate) async fn total_bytes(reader: &Reader, account: &BareJid) -> Result<u64, StoreError> {
     let sql = "SELECT CAST(COALESCE(SUM(octet_length(collection) + octet_length(key) + length(value)), 0) AS BIGINT) AS bytes \
                FROM collection_items WHERE account = $1";
     let row = reader.row(sql, &[Value::Text(account.as_str())]).await?;
     Ok(row.map_or(Ok(0), |row| row.number("bytes"))?)
 }
 
-fn entry(row: &Row) -> Result<ItemEntry, Fault> {
+fn read_entry(row: &Row) -> Result<ItemEntry, Fault> {
     Ok(ItemEntry { key: row.get("key")?, position: row.number("place")?, bytes: row.number("bytes")? })
 }

@@ -104,7 +104,7 @@ impl SqliteCopy {
         progress: &dyn Fn(u64),
     ) -> Result<(), CopyError> {
         let Database::Postgres(server) = &*target.database else { return Err(CopyError::NotPostgres) };
-        let mut target = server.connect_plain().await?;
+        let mut target = server.connect_unconfigured().await?;
         if !overwrite && target.fetch_optional("SELECT 1 FROM accounts LIMIT 1").await?.is_some() {
             return Err(CopyError::NotEmpty);
         }

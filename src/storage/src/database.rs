@@ -24,7 +24,7 @@ use sqlx::{Arguments, ConnectOptions, Decode, Encode, Executor, Row as _, Type};
 use tokio::time::timeout;
 use vesta_xmpp::Jid;
 
-pub(crate) use bulk::{Bulk, Kind};
+pub(crate) use bulk::{BulkStatement, ColumnType};
 
 use crate::fault::{Fault, OpenError};
 use crate::{PostgresOptions, SQLITE_READERS};
@@ -110,7 +110,7 @@ impl Row {
 
 /// The connection options and pool of a SQLite or PostgreSQL database.
 pub(crate) enum Database {
-    Sqlite { options: Box<SqliteConnectOptions>, pool: sqlx::SqlitePool, file: KeptOpen },
+    Sqlite { options: Box<SqliteConnectOptions>, pool: sqlx::SqlitePool, file: SyncHandle },
     Postgres(postgres::Server),
 }
 
@@ -135,7 +135,7 @@ impl Database {
             // above 64 KiB, which costs a quarter of a busy writer's CPU. See also `BulkStatement::new`.
             .pragma("temp_store", "MEMORY");
         let pool = SqlitePoolOptions::new().max_connections(SQLITE_READERS).connect_lazy_with(readers);
-        Database::Sqlite { options: Box::new(options), pool, file: KeptOpen::default() }
+        Database::Sqlite { options: Box::new(options), pool, file: SyncHandle::default() }
     }
 
     /// A PostgreSQL database. The server need not be reachable yet.
@@ -150,7 +150,7 @@ impl Database {
             Database::Sqlite { options, .. } => {
                 // A migration may sort a large archive, so keep temporary data in files.
                 let mut connection = options.clone().pragma("temp_store", "FILE").connect().await?;
-                forgiving(&SQLITE_MIGRATIONS).run_direct(None, &mut connection, false).await?;
+                ignoring_unknown_migrations(&SQLITE_MIGRATIONS).run_direct(None, &mut connection, false).await?;
             }
             Database::Postgres(server) => server.migrate().await?,
         }
@@ -169,11 +169,11 @@ impl Database {
     pub(crate) async fn rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, Fault> {
         Ok(match self {
             Database::Sqlite { pool, .. } => {
-                let rows = on_pooled(pool.acquire().await?, bind::<Sqlite>(sql, values)?).await?;
+                let rows = fetch_on_pooled_connection(pool.acquire().await?, bind::<Sqlite>(sql, values)?).await?;
                 rows.into_iter().map(Row::Sqlite).collect()
             }
             Database::Postgres(postgres::Server { pool, .. }) => {
-                let rows = on_pooled(pool.acquire().await?, bind::<Postgres>(sql, values)?).await?;
+                let rows = fetch_on_pooled_connection(pool.acquire().await?, bind::<Postgres>(sql, values)?).await?;
                 rows.into_iter().map(Row::Postgres).collect()
             }
         })
@@ -187,7 +187,7 @@ impl Database {
     /// Syncs the SQLite file to disk. This call blocks.
     pub(crate) fn sync(&self) -> io::Result<()> {
         match self {
-            Database::Sqlite { options, file, .. } => file.of(options.get_filename())?.sync_data(),
+            Database::Sqlite { options, file, .. } => file.get_or_open(options.get_filename())?.sync_data(),
             Database::Postgres { .. } => Ok(()),
         }
     }
@@ -204,11 +204,11 @@ impl Database {
 /// A second handle to the SQLite file. It stays open as long as the database, because closing a file releases all of the process's locks
 /// on it, including SQLite's.
 #[derive(Default)]
-pub(crate) struct KeptOpen(OnceLock<File>);
+pub(crate) struct SyncHandle(OnceLock<File>);
 
-impl KeptOpen {
+impl SyncHandle {
     /// Returns the file, opening it on first use. Must not be called concurrently: the caller that lost the race would close its handle.
-    fn of(&self, path: &Path) -> io::Result<&File> {
+    fn get_or_open(&self, path: &Path) -> io::Result<&File> {
         if let Some(file) = self.0.get() {
             return Ok(file);
         }
@@ -285,7 +285,7 @@ impl Connection {
 
 /// Runs a query on a pooled connection. If the query hangs, the connection is closed instead of returned to the pool, where it would block
 /// other queries.
-async fn on_pooled<DB>(
+async fn fetch_on_pooled_connection<DB>(
     mut connection: PoolConnection<DB>,
     query: Query<'_, DB, DB::Arguments>,
 ) -> Result<Vec<DB::Row>, Fault>
@@ -335,18 +335,18 @@ where
     Ok(query)
 }
 
-async fn within<T>(
+async fn with_timeout<T>(
     limit: Duration,
-    what: &str,
+    operation_name: &str,
     operation: impl Future<Output = Result<T, sqlx::Error>>,
 ) -> Result<T, Fault> {
     match timeout(limit, operation).await {
         Ok(outcome) => Ok(outcome?),
-        Err(_) => Err(Fault::timed_out(what)),
+        Err(_) => Err(Fault::timed_out(operation_name)),
     }
 }
 
-fn forgiving(migrations: &Migrator) -> Migrator {
+fn ignoring_unknown_migrations(migrations: &Migrator) -> Migrator {
     let mut migrations = Migrator { migrations: migrations.migrations.clone(), ..Migrator::DEFAULT };
     migrations.set_ignore_missing(true);
     migrations

@@ -24,7 +24,7 @@ pub(crate) async fn check(database: &Database) -> Result<Durability, StoreError>
             failover: false,
             note: "SQLite writes each commit to the disk before it is acknowledged; there is no second copy".into(),
         }),
-        Database::Postgres { .. } => Ok(judge(&read_settings(database).await?)),
+        Database::Postgres { .. } => Ok(assess(&read_settings(database).await?)),
     }
 }
 
@@ -55,7 +55,7 @@ async fn read_settings(database: &Database) -> Result<Settings, StoreError> {
     Ok(settings)
 }
 
-fn judge(settings: &Settings) -> Durability {
+fn assess(settings: &Settings) -> Durability {
     let mut faults = Vec::new();
     if settings.synchronous_commit == "off" {
         faults.push("synchronous_commit is off: a crash loses the last moments of acknowledged data");
@@ -100,20 +100,20 @@ mod tests {
         }
     }
 
-    fn judged(synchronous_commit: &str, fsync: &str, full_page_writes: &str, standby: &str) -> (bool, bool) {
-        let durability = judge(&settings(synchronous_commit, fsync, full_page_writes, standby));
+    fn crash_and_failover(synchronous_commit: &str, fsync: &str, full_page_writes: &str, standby: &str) -> (bool, bool) {
+        let durability = assess(&settings(synchronous_commit, fsync, full_page_writes, standby));
         (durability.crash, durability.failover)
     }
 
     #[test]
     fn postgres_settings_determine_commit_durability() {
-        assert_eq!(judged("on", "on", "on", ""), (true, false));
-        assert_eq!(judged("on", "on", "on", "FIRST 1 (b)"), (true, true));
-        assert_eq!(judged("local", "on", "on", "FIRST 1 (b)"), (true, false));
-        assert_eq!(judged("off", "on", "on", "FIRST 1 (b)"), (false, false));
-        assert_eq!(judged("on", "off", "on", ""), (false, false));
-        assert_eq!(judged("on", "on", "off", ""), (false, false));
-        let trusting = Settings { data_sync_retry: "on".into(), ..settings("on", "on", "on", "") };
-        assert!(!judge(&trusting).crash);
+        assert_eq!(crash_and_failover("on", "on", "on", ""), (true, false));
+        assert_eq!(crash_and_failover("on", "on", "on", "FIRST 1 (b)"), (true, true));
+        assert_eq!(crash_and_failover("local", "on", "on", "FIRST 1 (b)"), (true, false));
+        assert_eq!(crash_and_failover("off", "on", "on", "FIRST 1 (b)"), (false, false));
+        assert_eq!(crash_and_failover("on", "off", "on", ""), (false, false));
+        assert_eq!(crash_and_failover("on", "on", "off", ""), (false, false));
+        let with_sync_retry = Settings { data_sync_retry: "on".into(), ..settings("on", "on", "on", "") };
+        assert!(!assess(&with_sync_retry).crash);
     }
 }

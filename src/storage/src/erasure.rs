@@ -6,17 +6,17 @@ use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
 use crate::database::Value;
-use crate::log::peer;
+use crate::message_store::peer;
 
 /// The maximum number of accounts or messages that one statement scans.
-const STEP: u64 = 2_000;
+const BATCH_SIZE: u64 = 2_000;
 
 impl SqlStore {
     /// Splits the numbers of all accounts' message stores into ranges of [`BATCH_SIZE`].
     async fn owner_ranges(&self) -> Result<impl Iterator<Item = [Value<'static>; 2]> + use<>, StoreError> {
         let row = self.reader.row("SELECT CAST(COALESCE(MAX(number), 0) AS BIGINT) AS last FROM logs", &[]).await?;
         let last = row.map_or(Ok(0), |row| row.number("last"))?;
-        Ok((0..=last / STEP).map(|step| [step * STEP, (step + 1) * STEP - 1].map(Value::number)))
+        Ok((0..=last / BATCH_SIZE).map(|step| [step * BATCH_SIZE, (step + 1) * BATCH_SIZE - 1].map(Value::number)))
     }
 
     /// The accounts that have `contact` in their rosters.
@@ -45,13 +45,13 @@ impl SqlStore {
                    AND e.owner = l.number AND e.peer_hash = $3 AND (e.peer = $4 OR (e.peer >= $4 || '/' AND e.peer < $4 || '0')) LIMIT $5";
         let mut count = 0;
         for [first, last] in self.owner_ranges().await? {
-            let values = [first, last, Value::Integer(peer::hash(account)), Value::Jid(account), Value::number(STEP)];
+            let values = [first, last, Value::Integer(peer::hash(account)), Value::Jid(account), Value::number(BATCH_SIZE)];
             loop {
                 let rows = self.reader.rows(sql, &values).await?;
                 let entries: Result<Vec<_>, StoreError> =
                     rows.iter().map(|row| Ok((row.number("owner")?, row.number("id")?))).collect();
                 count += self.delete_entries(&entries?).await?;
-                if (rows.len() as u64) < STEP {
+                if (rows.len() as u64) < BATCH_SIZE {
                     break;
                 }
             }
@@ -67,7 +67,7 @@ impl SqlStore {
         after: StoredId,
     ) -> Result<(Vec<StoredMessage>, Option<StoredId>), StoreError> {
         let sql = "SELECT id FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id > $2 ORDER BY id LIMIT 1 OFFSET $3";
-        let end = self.reader.row(sql, &[Value::Jid(owner), Value::number(after.0), Value::number(STEP)]).await?;
+        let end = self.reader.row(sql, &[Value::Jid(owner), Value::number(after.0), Value::number(BATCH_SIZE)]).await?;
         let end = end.map(|row| row.number("id")).transpose()?;
         macro_rules! containing {
             ($position:literal) => {

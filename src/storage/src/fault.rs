@@ -37,7 +37,7 @@ pub enum OpenError {
 pub(crate) enum Fault {
     /// The connection failed or was lost. Retry on a new connection.
     #[error("{0}")]
-    Away(String),
+    Unavailable(String),
     /// The database is reachable but denies access. This may clear once the operator fixes the cause.
     #[error("{0}")]
     Refused(String),
@@ -54,15 +54,15 @@ pub(crate) enum Fault {
 
 impl Fault {
     /// The error for an operation that timed out.
-    pub(crate) fn timed_out(what: &str) -> Self {
-        Fault::Away(format!("{what} took too long"))
+    pub(crate) fn timed_out(operation: &str) -> Self {
+        Fault::Unavailable(format!("{operation} took too long"))
     }
 }
 
 impl From<Fault> for OpenError {
     fn from(fault: Fault) -> Self {
         match fault {
-            Fault::Away(reason) | Fault::Contended(reason) => OpenError::Unavailable(reason),
+            Fault::Unavailable(reason) | Fault::Contended(reason) => OpenError::Unavailable(reason),
             Fault::Refused(reason) => OpenError::Refused(reason),
             Fault::Unsuitable(reason) => OpenError::Unsuitable(reason),
             Fault::Broken(reason) => OpenError::Migration(reason),
@@ -73,7 +73,7 @@ impl From<Fault> for OpenError {
 impl From<Fault> for StoreError {
     fn from(fault: Fault) -> Self {
         match fault {
-            Fault::Away(reason) | Fault::Refused(reason) | Fault::Unsuitable(reason) | Fault::Contended(reason) => {
+            Fault::Unavailable(reason) | Fault::Refused(reason) | Fault::Unsuitable(reason) | Fault::Contended(reason) => {
                 StoreError::Unavailable(reason)
             }
             Fault::Broken(reason) => StoreError::Broken(reason),
@@ -94,7 +94,7 @@ impl From<sqlx::Error> for Fault {
             | sqlx::Error::PoolTimedOut
             | sqlx::Error::PoolClosed
             | sqlx::Error::WorkerCrashed
-            | sqlx::Error::BeginFailed => Fault::Away(reason),
+            | sqlx::Error::BeginFailed => Fault::Unavailable(reason),
             sqlx::Error::Tls(tls) => Fault::Refused(format!("TLS error: {tls}")),
             sqlx::Error::Configuration(_) => Fault::Refused(reason),
             sqlx::Error::Database(database) => match database.code() {
@@ -117,7 +117,7 @@ fn from_code(code: &str, reason: String) -> Fault {
         ("40", _) | (_, "55P03" | "57014") => Fault::Contended(reason),
         // Connection lost; out of disk, memory or connections; shutting down or starting; I/O error; idle-in-transaction timeout; read-only
         // standby, as after a failover.
-        ("08" | "53" | "57" | "58", _) | (_, "25P03" | "25006") => Fault::Away(reason),
+        ("08" | "53" | "57" | "58", _) | (_, "25P03" | "25006") => Fault::Unavailable(reason),
         // Wrong user or password; no such database; no permission.
         ("28" | "3D", _) | (_, "42501") => Fault::Refused(reason),
         _ => Fault::Broken(reason),
@@ -129,7 +129,7 @@ fn from_sqlite_code(code: u32, reason: String) -> Fault {
         // BUSY, LOCKED.
         5 | 6 => Fault::Contended(reason),
         // IOERR, FULL, CANTOPEN.
-        10 | 13 | 14 => Fault::Away(reason),
+        10 | 13 | 14 => Fault::Unavailable(reason),
         _ => Fault::Broken(reason),
     }
 }
@@ -141,7 +141,7 @@ mod tests {
     #[test]
     fn sqlstate_codes_map_to_fault_kinds() {
         let kind = |code: &str| match from_code(code, String::new()) {
-            Fault::Away(_) => "away",
+            Fault::Unavailable(_) => "away",
             Fault::Refused(_) | Fault::Unsuitable(_) => "refused",
             Fault::Contended(_) => "contended",
             Fault::Broken(_) => "broken",

@@ -7,57 +7,57 @@ use std::sync::LazyLock;
 use vesta_engine::Fence;
 use vesta_xmpp::hash::HashMap;
 
-use crate::database::{Bulk, Connection, Kind, Value};
+use crate::database::{BulkStatement, Connection, ColumnType, Value};
 use crate::fault::Fault;
 
-static PASS: LazyLock<Bulk> = LazyLock::new(|| {
-    let columns = [("shard", Kind::Integer), ("generation", Kind::Integer), ("term", Kind::Integer)];
+static ADVANCE_FENCES: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let columns = [("shard", ColumnType::Integer), ("generation", ColumnType::Integer), ("term", ColumnType::Integer)];
     let statement = "INSERT INTO fences (shard, generation, term) SELECT shard, generation, term FROM rows WHERE shard IS NOT NULL \
                      ON CONFLICT (shard) DO UPDATE SET generation = excluded.generation, term = excluded.term \
                      WHERE (fences.generation, fences.term) <= (excluded.generation, excluded.term) RETURNING shard";
-    Bulk::new(&columns, statement)
+    BulkStatement::new(&columns, statement)
 });
 
 /// The results of one transaction's fence checks. The shards' fence rows stay locked until the transaction ends.
-pub(crate) struct Fences {
+pub(crate) struct FenceChecks {
     /// For each shard, the last fence checked and whether it passed.
-    tried: HashMap<u32, (Fence, bool)>,
+    checked: HashMap<u32, (Fence, bool)>,
 }
 
-impl Fences {
+impl FenceChecks {
     /// Checks and advances the fence of each shard in `fences`, using the shard's first fence. Runs one statement, in shard order.
-    pub(crate) async fn pass(connection: &mut Connection, fences: impl Iterator<Item = Fence>) -> Result<Self, Fault> {
+    pub(crate) async fn check(connection: &mut Connection, fences: impl Iterator<Item = Fence>) -> Result<Self, Fault> {
         let mut firsts = BTreeMap::new();
         for fence in fences {
             firsts.entry(fence.shard).or_insert(fence);
         }
-        let mut passed = Self { tried: HashMap::default() };
-        passed.try_all(connection, firsts.into_values().collect()).await?;
-        Ok(passed)
+        let mut checks = Self { checked: HashMap::default() };
+        checks.advance_all(connection, firsts.into_values().collect()).await?;
+        Ok(checks)
     }
 
     /// Whether a write with this fence may proceed. If a transaction has writes from several leaders of one shard, their fences are
     /// checked in order.
-    pub(crate) async fn let_through(&mut self, connection: &mut Connection, fence: Fence) -> Result<bool, Fault> {
+    pub(crate) async fn allows(&mut self, connection: &mut Connection, fence: Fence) -> Result<bool, Fault> {
         if self.outcome(fence).is_none() {
-            self.try_all(connection, vec![fence]).await?;
+            self.advance_all(connection, vec![fence]).await?;
         }
         Ok(self.outcome(fence) == Some(true))
     }
 
     fn outcome(&self, fence: Fence) -> Option<bool> {
-        self.tried.get(&fence.shard).filter(|(tried, _)| *tried == fence).map(|(_, passed)| *passed)
+        self.checked.get(&fence.shard).filter(|(tried, _)| *tried == fence).map(|(_, passed)| *passed)
     }
 
-    async fn try_all(&mut self, connection: &mut Connection, fences: Vec<Fence>) -> Result<(), Fault> {
+    async fn advance_all(&mut self, connection: &mut Connection, fences: Vec<Fence>) -> Result<(), Fault> {
         let row = |fence: &Fence| {
             [Value::Integer(fence.shard.into()), Value::number(fence.generation), Value::number(fence.term)]
         };
         let values: Vec<_> = fences.iter().flat_map(row).collect();
-        let rows = connection.rows_for(&PASS, &values).await?;
+        let rows = connection.query_bulk(&ADVANCE_FENCES, &values).await?;
         let passed = rows.iter().map(|row| row.number("shard")).collect::<Result<Vec<_>, _>>()?;
         for fence in fences {
-            self.tried.insert(fence.shard, (fence, passed.contains(&fence.shard.into())));
+            self.checked.insert(fence.shard, (fence, passed.contains(&fence.shard.into())));
         }
         Ok(())
     }

@@ -24,7 +24,7 @@ const ROSTER_HOLDERS: &str = "SELECT account FROM roster_items WHERE contact = $
     AND (subscription <> 'none' OR pending_out OR pending_in IS NOT NULL OR approved OR item_groups <> '[]') \
     ORDER BY account LIMIT $3";
 
-pub(crate) async fn to(
+pub(crate) async fn find_for_grantee(
     reader: &Reader,
     account: &BareJid,
     after: Option<&BareJid>,
@@ -63,7 +63,7 @@ async fn holders(reader: &Reader, sql: &'static str, values: &[Value<'_>]) -> Re
 
 impl SqlStore {
     /// Records a removal as pending for a name without an account, so that the grants to that name are revoked.
-    pub async fn reopen_removal(&self, account: &BareJid) -> Result<(), StoreError> {
+    pub async fn mark_removal_pending(&self, account: &BareJid) -> Result<(), StoreError> {
         let sql = "INSERT INTO pending_removals (account) SELECT $1 \
                    WHERE NOT EXISTS (SELECT 1 FROM accounts WHERE account = $1) ON CONFLICT DO NOTHING";
         self.reader.rows(sql, &[Value::Jid(account)]).await.map(drop)

@@ -10,14 +10,14 @@ use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
-use crate::database::{Bulk, Connection, Kind, Value};
+use crate::database::{BulkStatement, Connection, ColumnType, Value};
 use crate::fault::Fault;
-use crate::log::append::Pending;
+use crate::message_store::append::PendingEntries;
 use crate::operation::{hash_name, subscription_name};
 use crate::verifiers::encode_keys;
 
 /// The key of the value that marks an account's import as unfinished. The value is the import's name.
-pub const UNFINISHED: &str = "import";
+pub const UNFINISHED_IMPORT_KEY: &str = "import";
 
 /// One piece of imported data for an account or entity.
 #[derive(Debug)]
@@ -82,10 +82,10 @@ enum Statement {
     Item,
 }
 
-static STATEMENTS: LazyLock<[Bulk; 12]> = LazyLock::new(|| {
-    use Kind::{Boolean, Integer, OptionalBytes as Bytes, OptionalText, Text};
-    let bulk = |columns: &[(&str, Kind)], sql: &str| Bulk::new(&[&[("account", Text)], columns].concat(), sql);
-    let insert = |table: &str, columns: &[(&str, Kind)], on_conflict: &str| {
+static STATEMENTS: LazyLock<[BulkStatement; 12]> = LazyLock::new(|| {
+    use ColumnType::{Boolean, Integer, OptionalBytes as Bytes, OptionalText, Text};
+    let bulk = |columns: &[(&str, ColumnType)], sql: &str| BulkStatement::new(&[&[("account", Text)], columns].concat(), sql);
+    let insert = |table: &str, columns: &[(&str, ColumnType)], on_conflict: &str| {
         let names = String::from_iter(columns.iter().flat_map(|(name, _)| [", ", name]));
         bulk(
             columns,
@@ -142,7 +142,7 @@ pub struct Writer {
 impl SqlStore {
     /// Opens a connection for an import. `source` names the import, and must stay the same when the import is run again.
     pub async fn import_writer(&self, source: String, now: Timestamp) -> Result<Writer, StoreError> {
-        Ok(Writer { connection: self.reader.ready()?.connect().await?, source, roster_version: now.0 })
+        Ok(Writer { connection: self.reader.ready_database()?.connect().await?, source, roster_version: now.0 })
     }
 
     /// Whether another Vesta process uses this PostgreSQL database. Always `false` on SQLite.
@@ -150,7 +150,7 @@ impl SqlStore {
         // This process has just started, so any connection older than it belongs to a running server.
         let postgres = "SELECT CAST(COUNT(*) AS BIGINT) AS count FROM pg_stat_activity WHERE datname = current_database() \
                         AND application_name = 'vesta' AND backend_start < now() - $1 * interval '1 millisecond'";
-        let age = self.opened.elapsed().as_millis() as u64 + 100;
+        let age = self.opened_at.elapsed().as_millis() as u64 + 100;
         let rows = self.query(self.dialect(postgres, "SELECT 0 * $1 AS count"), &[age.into()]).await?;
         rows.first().map_or(Ok(false), |row| Ok(row.number("count")? > 0))
     }
@@ -177,7 +177,7 @@ impl Writer {
             _ => (String::new(), Vec::new()),
         };
         let encoded: Vec<(String, Vec<Option<Vec<u8>>>)> = rows.iter().map(encode).collect();
-        let (mut values, mut messages): ([Vec<Value<'_>>; 12], _) = (Default::default(), Pending::new(true));
+        let (mut values, mut messages): ([Vec<Value<'_>>; 12], _) = (Default::default(), PendingEntries::new(true));
         for ((account, row), (groups, alternatives)) in rows.iter().zip(&encoded) {
             let domain = Value::Text(account.domain());
             macro_rules! add {
@@ -192,7 +192,7 @@ impl Writer {
                     }
                     add!(Account, domain, Value::number(created.0), Value::number(self.roster_version));
                     add!(Log);
-                    add!(Value, Value::Text(UNFINISHED), Value::Bytes(self.source.as_bytes()));
+                    add!(Value, Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes()));
                 }
                 Row::Created(at) => add!(Created, Value::number(at.0)),
                 Row::Credentials(credentials) => {
@@ -248,7 +248,7 @@ impl Writer {
             }
         }
         for (statement, values) in STATEMENTS.iter().zip(&values).filter(|(_, values)| !values.is_empty()) {
-            self.connection.execute_for(statement, values).await?;
+            self.connection.execute_bulk(statement, values).await?;
         }
         messages.flush(&mut self.connection).await
     }
@@ -257,7 +257,7 @@ impl Writer {
     pub async fn finish(mut self) -> Result<(), StoreError> {
         let sql = "DELETE FROM account_data WHERE key = $1 AND account IN \
                    (SELECT account FROM account_data WHERE key = $1 AND value = $2 ORDER BY account LIMIT 10000)";
-        while self.connection.execute(sql, &[Value::Text(UNFINISHED), Value::Bytes(self.source.as_bytes())]).await? > 0
+        while self.connection.execute(sql, &[Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes())]).await? > 0
         {
         }
         self.connection.close().await;

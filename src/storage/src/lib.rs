@@ -49,7 +49,7 @@ mod fence;
 mod grants;
 mod hosts;
 pub mod import;
-mod log;
+mod message_store;
 pub mod metrics;
 mod operation;
 mod purge;
@@ -82,8 +82,8 @@ use database::Database;
 pub use durability::Durability;
 use fault::Fault;
 pub use fault::OpenError;
-use log::prune::Pruner;
-use queue::{Queue, Room};
+use message_store::prune::Pruner;
+use queue::{Queue, ByteBudget};
 use reader::Reader;
 use retry::RetryPolicy;
 use verifiers::Verifiers;
@@ -126,7 +126,7 @@ const SQLITE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long [`SqlStore::open_postgres`] waits for the first connection before it returns a store that is not ready yet.
 const FIRST_CONNECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The initial and maximum backoff between attempts to reach the database at startup. The delay doubles each time.
-const START_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
+const STARTUP_BACKOFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
 /// The SQL-backed store. Close it with [`SqlStore::close`]. Dropping it also stops it, but without a graceful shutdown.
 pub struct SqlStore {
@@ -138,7 +138,7 @@ pub struct SqlStore {
     is_indexed: Arc<AtomicBool>,
     writers: Vec<Queue>,
     readiness: watch::Receiver<Readiness>,
-    opened: tokio::time::Instant,
+    opened_at: tokio::time::Instant,
     tasks: TaskTracker,
     stop: CancellationToken,
 }
@@ -149,7 +149,7 @@ enum Readiness {
     /// The first migration attempt is running.
     Starting,
     /// The last attempt failed with this error.
-    Not(Fault),
+    Failed(Fault),
     /// The schema is migrated. This state is final.
     Ready,
 }
@@ -163,13 +163,13 @@ impl SqlStore {
         let store = Self::start(Database::sqlite(path), 1, SQLITE_RETRY_TIMEOUT);
         match store.first_readiness().await {
             Readiness::Ready => Ok(store),
-            Readiness::Not(Fault::Broken(reason)) => Err(store.fail(OpenError::Migration(reason)).await),
-            Readiness::Not(fault) => {
-                Err(store.fail(OpenError::File { path: path.into(), reason: fault.to_string() }).await)
+            Readiness::Failed(Fault::Broken(reason)) => Err(store.close_with_error(OpenError::Migration(reason)).await),
+            Readiness::Failed(fault) => {
+                Err(store.close_with_error(OpenError::File { path: path.into(), reason: fault.to_string() }).await)
             }
             Readiness::Starting => {
                 let reason = "another process holds it, or the disk does not answer".into();
-                Err(store.fail(OpenError::File { path: path.into(), reason }).await)
+                Err(store.close_with_error(OpenError::File { path: path.into(), reason }).await)
             }
         }
     }
@@ -183,11 +183,11 @@ impl SqlStore {
         let store = Self::start(Database::postgres(url, &options)?, POSTGRES_WRITERS, options.patience);
         match store.first_readiness().await {
             Readiness::Ready => Ok(store),
-            Readiness::Not(Fault::Away(reason) | Fault::Contended(reason)) => {
+            Readiness::Failed(Fault::Unavailable(reason) | Fault::Contended(reason)) => {
                 warn!(reason, "the database is unavailable; waiting for it");
                 Ok(store)
             }
-            Readiness::Not(fault) => Err(store.fail(fault.into()).await),
+            Readiness::Failed(fault) => Err(store.close_with_error(fault.into()).await),
             Readiness::Starting => {
                 warn!("the database has not responded yet; waiting for it");
                 Ok(store)
@@ -218,25 +218,25 @@ impl SqlStore {
         let database = Arc::new(database);
         let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
         let retry = RetryPolicy::new(retry_timeout, stop.clone());
-        let (announce, readiness) = watch::channel(Readiness::Starting);
-        tasks.spawn(make_ready(database.clone(), announce, stop.clone()));
+        let (readiness_sender, readiness) = watch::channel(Readiness::Starting);
+        tasks.spawn(migrate_until_ready(database.clone(), readiness_sender, stop.clone()));
         let checkpoint_due = Arc::new(Notify::new());
         if let Database::Sqlite { .. } = *database {
             tasks.spawn(checkpoint::run(database.clone(), checkpoint_due.clone(), stop.clone()));
         }
-        let (room, is_indexed) = (Room::new(), Arc::<AtomicBool>::default());
+        let (budget, is_indexed) = (ByteBudget::new(), Arc::<AtomicBool>::default());
         let writers = (0..writers)
             .map(|_| {
                 let (queue, writer) =
-                    Writer::new(database.clone(), retry.clone(), stop.clone(), room.clone(), checkpoint_due.clone());
-                tasks.spawn(writer.indexing_if(is_indexed.clone()).run());
+                    Writer::new(database.clone(), retry.clone(), stop.clone(), budget.clone(), checkpoint_due.clone());
+                tasks.spawn(writer.with_indexing_flag(is_indexed.clone()).run());
                 queue
             })
             .collect();
         let reader = Reader::new(database.clone(), retry, readiness.clone());
-        let (verifiers, gatherer) = Verifiers::new(reader.clone(), stop.clone());
-        tasks.spawn(gatherer.run());
-        let opened = tokio::time::Instant::now();
+        let (verifiers, batch_reader) = Verifiers::new(reader.clone(), stop.clone());
+        tasks.spawn(batch_reader.run());
+        let opened_at = tokio::time::Instant::now();
         Self {
             database,
             reader,
@@ -245,7 +245,7 @@ impl SqlStore {
             is_indexed,
             writers,
             readiness,
-            opened,
+            opened_at,
             tasks,
             stop,
         }
@@ -260,7 +260,7 @@ impl SqlStore {
         }
     }
 
-    async fn fail(self, error: OpenError) -> OpenError {
+    async fn close_with_error(self, error: OpenError) -> OpenError {
         self.close().await;
         error
     }
@@ -271,8 +271,8 @@ impl SqlStore {
     }
 
     /// The number of writes awaiting commit, for the metric. The limit is 65,536 per writer. SQLite has one writer and PostgreSQL two.
-    pub fn waiting_writes(&self) -> usize {
-        self.writers.iter().map(Queue::waiting).sum()
+    pub fn queued_writes(&self) -> usize {
+        self.writers.iter().map(Queue::queued_writes).sum()
     }
 
     /// Samples the queues and the connection pool for the metrics.
@@ -280,8 +280,8 @@ impl SqlStore {
         metrics::WRITES.report(self.writers.iter().map(Queue::level).collect());
         metrics::LOGIN_READS.report(self.verifiers.level());
         match &*self.database {
-            Database::Postgres(server) => metrics::METRICS.pool(&server.pool),
-            Database::Sqlite { pool, .. } => metrics::METRICS.pool(pool),
+            Database::Postgres(server) => metrics::METRICS.record_pool(&server.pool),
+            Database::Sqlite { pool, .. } => metrics::METRICS.record_pool(pool),
         }
     }
 
@@ -290,7 +290,7 @@ impl SqlStore {
     /// # Errors
     /// The database is unavailable.
     pub async fn durability_note(&self) -> Result<Durability, StoreError> {
-        durability::check(self.reader.ready()?).await
+        durability::check(self.reader.ready_database()?).await
     }
 
     /// Stops accepting writes, finishes the queued ones, and closes all connections.
@@ -309,8 +309,8 @@ impl Drop for SqlStore {
 }
 
 /// Migrates the schema, retrying until it succeeds.
-async fn make_ready(database: Arc<Database>, announce: watch::Sender<Readiness>, stop: CancellationToken) {
-    let (mut pause, longest_pause) = START_PAUSES;
+async fn migrate_until_ready(database: Arc<Database>, readiness_sender: watch::Sender<Readiness>, stop: CancellationToken) {
+    let (mut backoff, max_backoff) = STARTUP_BACKOFF;
     loop {
         let outcome = tokio::select! {
             outcome = database.migrate().instrument(info_span!("migrate the database")) => outcome,
@@ -319,16 +319,16 @@ async fn make_ready(database: Arc<Database>, announce: watch::Sender<Readiness>,
         match outcome {
             Ok(()) => {
                 info!("the database is ready");
-                announce.send_replace(Readiness::Ready);
+                readiness_sender.send_replace(Readiness::Ready);
                 return;
             }
             Err(fault) => {
                 warn!(reason = %fault, "the database is not ready; retrying");
-                announce.send_replace(Readiness::Not(fault));
+                readiness_sender.send_replace(Readiness::Failed(fault));
             }
         }
         tokio::select! {
-            () = sleep(pause) => pause = (pause * 2).min(longest_pause),
+            () = sleep(backoff) => backoff = (backoff * 2).min(max_backoff),
             () = stop.cancelled() => return,
         }
     }

@@ -36,25 +36,25 @@ pub(crate) static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::default);
 
 impl Metrics {
     /// Records one attempt at a `read` statement or a `write` transaction.
-    pub(crate) fn operation(&self, operation: &'static str, duration: Duration, is_ok: bool) {
-        self.durations.get_or_create(&[("operation", operation)]).observe(duration);
+    pub(crate) fn record_operation(&self, record_operation: &'static str, duration: Duration, is_ok: bool) {
+        self.durations.get_or_create(&[("operation", record_operation)]).observe(duration);
         if !is_ok {
-            self.errors.get_or_create(&[("operation", operation)]).inc();
+            self.errors.get_or_create(&[("operation", record_operation)]).inc();
         }
     }
 
-    pub(crate) fn messages(&self, archived: usize, offline: usize) {
+    pub(crate) fn record_messages(&self, archived: usize, offline: usize) {
         self.messages.get_or_create(&[("kind", "archive")]).inc_by(archived as u64);
         self.messages.get_or_create(&[("kind", "offline")]).inc_by(offline as u64);
     }
 
-    pub(crate) fn pool<D: sqlx::Database>(&self, pool: &sqlx::Pool<D>) {
-        let idle = pool.num_idle() as i64;
-        self.connections(i64::from(pool.size()).saturating_sub(idle).max(0), idle);
-        self.connections_limit.set(pool.options().get_max_connections().into());
+    pub(crate) fn record_pool<D: sqlx::Database>(&self, record_pool: &sqlx::Pool<D>) {
+        let idle = record_pool.num_idle() as i64;
+        self.record_connections(i64::from(record_pool.size()).saturating_sub(idle).max(0), idle);
+        self.connections_limit.set(record_pool.options().get_max_connections().into());
     }
 
-    fn connections(&self, used: i64, idle: i64) {
+    fn record_connections(&self, used: i64, idle: i64) {
         self.connections.get_or_create(&[("state", "used")]).set(used);
         self.connections.get_or_create(&[("state", "idle")]).set(idle);
     }
@@ -67,8 +67,8 @@ pub fn register(registry: &mut Registry) {
         metrics.durations.get_or_create_owned(&[("operation", operation)]);
         metrics.errors.get_or_create_owned(&[("operation", operation)]);
     }
-    metrics.messages(0, 0);
-    metrics.connections(0, 0);
+    metrics.record_messages(0, 0);
+    metrics.record_connections(0, 0);
     let registry = registry.sub_registry_with_prefix("vesta_database");
     registry.register("up", "1 if the database answered the last health check, 0 if not", metrics.up.clone());
     let help = "Duration of a read statement, including the wait for a connection, or of a write transaction";

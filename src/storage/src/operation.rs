@@ -12,7 +12,7 @@ use vesta_xmpp::{BareJid, Jid};
 
 use crate::database::{Connection, Value};
 use crate::fault::Fault;
-use crate::log::append::{self, Pending};
+use crate::message_store::append::{self, PendingEntries};
 use crate::verifiers::encode_keys;
 
 /// A write request to the store.
@@ -38,7 +38,7 @@ pub(crate) enum Operation {
 
 /// The result of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Answer {
+pub(crate) enum OperationOutput {
     /// Whether the operation had an effect. Always true for data changes.
     Done(bool),
     /// The result of [`Operation::ReadLogState`].
@@ -47,7 +47,7 @@ pub(crate) enum Answer {
 
 impl Operation {
     /// Whether a retry gives the same result if the first attempt was committed.
-    pub(crate) fn may_be_repeated(&self) -> bool {
+    pub(crate) fn is_idempotent(&self) -> bool {
         match self {
             Operation::SetCredentials(_)
             | Operation::RaiseGeneration(_)
@@ -71,7 +71,7 @@ impl Operation {
 
     /// The operation's approximate size in bytes while it is queued.
     pub(crate) fn size(&self) -> usize {
-        let own = |change: &Change| match change {
+        let payload_size = |change: &Change| match change {
             Change::Log(entry) => entry.stanza.len(),
             Change::DataPut { value, .. }
             | Change::ItemPut { value, .. }
@@ -84,7 +84,7 @@ impl Operation {
             | Change::ItemsRemove { .. } => 0,
         };
         match self {
-            Operation::Change(changes) => changes.iter().map(|change| size_of::<Change>() + own(change)).sum(),
+            Operation::Change(changes) => changes.iter().map(|change| size_of::<Change>() + payload_size(change)).sum(),
             _ => size_of::<Self>(),
         }
     }
@@ -95,50 +95,50 @@ impl Operation {
         &'a self,
         account: &'a BareJid,
         connection: &mut Connection,
-        pending: &mut Pending<'a>,
-    ) -> Result<Answer, Fault> {
+        pending: &mut PendingEntries<'a>,
+    ) -> Result<OperationOutput, Fault> {
         match self {
             Operation::Create { credentials, now } => {
-                create(connection, account, credentials, *now).await.map(Answer::Done)
+                create(connection, account, credentials, *now).await.map(OperationOutput::Done)
             }
             Operation::SetCredentials(credentials) => {
-                set_credentials(connection, account, credentials).await.map(Answer::Done)
+                set_credentials(connection, account, credentials).await.map(OperationOutput::Done)
             }
             Operation::RaiseGeneration(raised) => {
-                if !access::raise(connection, account, raised).await? {
-                    return Ok(Answer::Done(false));
+                if !access::raise_generation(connection, account, raised).await? {
+                    return Ok(OperationOutput::Done(false));
                 }
                 if let Some(credentials) = &raised.credentials {
                     set_credentials(connection, account, credentials).await?;
                 }
                 for one in &raised.values {
-                    change(connection, account, one, pending).await?;
+                    apply_change(connection, account, one, pending).await?;
                 }
-                Ok(Answer::Done(true))
+                Ok(OperationOutput::Done(true))
             }
             Operation::Remove | Operation::BeginRemoval => {
-                pending.flush_of(account, connection).await?;
+                pending.flush_if_contains(account, connection).await?;
                 let key = [Value::Text(account.as_str())];
                 let existed = connection.execute("DELETE FROM accounts WHERE account = $1", &key).await? > 0;
                 if existed && matches!(self, Operation::BeginRemoval) {
                     let sql = "INSERT INTO pending_removals (account) VALUES ($1) ON CONFLICT DO NOTHING";
                     connection.execute(sql, &key).await?;
                 }
-                Ok(Answer::Done(existed))
+                Ok(OperationOutput::Done(existed))
             }
             Operation::FinishRemoval => {
                 let sql = "DELETE FROM pending_removals WHERE account = $1";
-                Ok(Answer::Done(connection.execute(sql, &[Value::Text(account.as_str())]).await? > 0))
+                Ok(OperationOutput::Done(connection.execute(sql, &[Value::Text(account.as_str())]).await? > 0))
             }
             Operation::Change(changes) => {
                 for one in changes {
-                    change(connection, account, one, pending).await?;
+                    apply_change(connection, account, one, pending).await?;
                 }
-                Ok(Answer::Done(true))
+                Ok(OperationOutput::Done(true))
             }
             Operation::ReadLogState(recent) => {
-                pending.flush_of(account, connection).await?;
-                append::state(connection, account, *recent).await.map(Answer::LogState)
+                pending.flush_if_contains(account, connection).await?;
+                append::load_state(connection, account, *recent).await.map(OperationOutput::LogState)
             }
         }
     }
@@ -162,7 +162,7 @@ async fn create(
         return Ok(false);
     }
     put_credentials(connection, account, credentials).await?;
-    append::begin(connection, account).await?;
+    append::create_store(connection, account).await?;
     Ok(true)
 }
 
@@ -204,11 +204,11 @@ async fn put_credentials(
     Ok(())
 }
 
-async fn change<'a>(
+async fn apply_change<'a>(
     connection: &mut Connection,
     account: &'a BareJid,
     change: &'a Change,
-    pending: &mut Pending<'a>,
+    pending: &mut PendingEntries<'a>,
 ) -> Result<(), Fault> {
     match change {
         Change::RosterPut { version, item } => {
@@ -224,16 +224,16 @@ async fn change<'a>(
             Ok(())
         }
         Change::LogReplace { id, stanza } => {
-            pending.flush_of(account, connection).await?;
+            pending.flush_if_contains(account, connection).await?;
             append::replace(connection, account, *id, stanza).await
         }
         Change::LogWait(id) => {
-            pending.flush_of(account, connection).await?;
-            append::wait(connection, account, *id).await
+            pending.flush_if_contains(account, connection).await?;
+            append::mark_offline(connection, account, *id).await
         }
         Change::LogSettle { from, up_to } => {
-            pending.flush_of(account, connection).await?;
-            append::settle(connection, account, *from, *up_to).await
+            pending.flush_if_contains(account, connection).await?;
+            append::mark_delivered(connection, account, *from, *up_to).await
         }
         Change::DataPut { key, value } => {
             let sql = "INSERT INTO account_data (account, key, value) VALUES ($1, $2, $3) \

@@ -13,7 +13,7 @@ use crate::database::{Connection, Database, Value};
 use crate::fault::Fault;
 
 /// An index of at most this many messages is rebuilt in one statement. A larger index spans several pages and is merged in steps.
-const REBUILD_MAX: u64 = 5_000;
+const REBUILD_MESSAGES_MAX: u64 = 5_000;
 /// The number of index pages that one merge statement writes.
 const MERGE_PAGES: i64 = 256;
 /// The pause between two statements, which lets the writer use the database.
@@ -24,10 +24,10 @@ impl SqlStore {
     /// Removes the remains of deleted rows from SQLite's files. Returns `false` if a long-running reader, such as a backup, prevents
     /// truncating the write-ahead log. Does nothing on PostgreSQL, whose autovacuum reclaims the space.
     pub async fn purge_deleted(&self) -> Result<bool, StoreError> {
-        let database @ Database::Sqlite { .. } = self.reader.ready()? else { return Ok(true) };
+        let database @ Database::Sqlite { .. } = self.reader.ready_database()? else { return Ok(true) };
         let mut connection = database.connect().await?;
         purge_index(&mut connection).await?;
-        let is_empty = truncate_log(&mut connection).await?;
+        let is_empty = truncate_wal(&mut connection).await?;
         connection.close().await;
         Ok(is_empty)
     }
@@ -35,7 +35,7 @@ impl SqlStore {
 
 async fn purge_index(connection: &mut Connection) -> Result<(), Fault> {
     let sql = "SELECT 1 FROM search_entries LIMIT 1 OFFSET $1";
-    if connection.rows(sql, &[Value::number(REBUILD_MAX)]).await?.is_empty() {
+    if connection.rows(sql, &[Value::number(REBUILD_MESSAGES_MAX)]).await?.is_empty() {
         return connection.execute("INSERT INTO search_words (search_words) VALUES ('rebuild')", &[]).await.map(drop);
     }
     merge_all(connection).await?;
@@ -70,7 +70,7 @@ async fn total_changes(connection: &mut Connection) -> Result<i64, Fault> {
     connection.rows("SELECT total_changes() AS changes", &[]).await?.first().map_or(Ok(0), |row| row.get("changes"))
 }
 
-async fn truncate_log(connection: &mut Connection) -> Result<bool, Fault> {
+async fn truncate_wal(connection: &mut Connection) -> Result<bool, Fault> {
     // The checkpoint blocks the writer while it waits for readers.
     connection.rows("PRAGMA busy_timeout = 200", &[]).await?;
     for _ in 0..TRUNCATE_ATTEMPTS {

@@ -9,16 +9,16 @@ use vesta_engine::{Fence, StoreError};
 use vesta_telemetry::QueueLevel;
 use vesta_xmpp::BareJid;
 
-use crate::operation::{Answer, Operation};
+use crate::operation::{OperationOutput, Operation};
 
 /// The maximum number of queued writes per writer. Further ones fail as `Unavailable` (P7). This covers all clients' writes in flight
 /// during a database outage of a few seconds.
-const WAITING_MAX: usize = 65_536;
+const QUEUED_WRITES_MAX: usize = 65_536;
 /// The maximum number of bytes queued across all writers of a store. Further writes fail as `Unavailable` (P7).
-const WAITING_BYTES_MAX: usize = 128 * 1024 * 1024;
+const QUEUED_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// The result of a write.
-pub(crate) type Outcome = Result<Answer, StoreError>;
+pub(crate) type Outcome = Result<OperationOutput, StoreError>;
 
 /// A queued write.
 pub(crate) struct Write {
@@ -27,13 +27,13 @@ pub(crate) struct Write {
     pub(crate) operation: Operation,
     pub(crate) reply: Reply,
     /// The write's share of the byte budget, released on drop.
-    _place: Option<Place>,
+    _reservation: Option<Reservation>,
 }
 
 /// Delivers a write's result to its caller. If dropped unanswered, it reports that the store was closed.
-pub(crate) struct Reply(Option<Receiver>);
+pub(crate) struct Reply(Option<ReplyTarget>);
 
-enum Receiver {
+enum ReplyTarget {
     Task(oneshot::Sender<Outcome>),
     /// The mutex is never locked. It makes writes `Sync`, because a writer shares a batch by reference across its async steps.
     Callback(Mutex<Callback>),
@@ -43,16 +43,16 @@ type Callback = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 
 impl Reply {
     pub(crate) fn send(mut self, outcome: Outcome) {
-        self.tell(outcome);
+        self.send_once(outcome);
     }
 
-    fn tell(&mut self, outcome: Outcome) {
+    fn send_once(&mut self, outcome: Outcome) {
         match self.0.take() {
-            Some(Receiver::Task(task)) => {
+            Some(ReplyTarget::Task(task)) => {
                 // The caller may have stopped waiting.
                 let _ = task.send(outcome);
             }
-            Some(Receiver::Callback(done)) => done.into_inner()(outcome.map(drop)),
+            Some(ReplyTarget::Callback(done)) => done.into_inner()(outcome.map(drop)),
             None => {}
         }
     }
@@ -60,72 +60,72 @@ impl Reply {
 
 impl Drop for Reply {
     fn drop(&mut self) {
-        self.tell(Err(StoreError::Unavailable("the store was closed meanwhile".into())));
+        self.send_once(Err(StoreError::Unavailable("the store was closed meanwhile".into())));
     }
 }
 
 /// The byte budget of a store's write queues. Counts the bytes in use.
 #[derive(Clone, Default)]
-pub(crate) struct Room(Arc<AtomicUsize>);
+pub(crate) struct ByteBudget(Arc<AtomicUsize>);
 
 /// One write's reservation in the byte budget.
-struct Place {
-    room: Room,
+struct Reservation {
+    budget: ByteBudget,
     bytes: usize,
 }
 
-impl Room {
+impl ByteBudget {
     pub(crate) fn new() -> Self {
         Self::default()
     }
 
-    fn take(&self, bytes: usize) -> Option<Place> {
+    fn reserve(&self, bytes: usize) -> Option<Reservation> {
         let taken = self.0.fetch_add(bytes, Ordering::Relaxed);
         // If the budget is exceeded, dropping `reservation` releases the bytes.
-        let place = Place { room: self.clone(), bytes };
-        (taken + bytes <= WAITING_BYTES_MAX).then_some(place)
+        let reservation = Reservation { budget: self.clone(), bytes };
+        (taken + bytes <= QUEUED_BYTES_MAX).then_some(reservation)
     }
 }
 
-impl Drop for Place {
+impl Drop for Reservation {
     fn drop(&mut self) {
-        self.room.0.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.budget.0.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }
 
 /// The sending end of a writer's queue.
 pub(crate) struct Queue {
     writes: mpsc::Sender<Write>,
-    room: Room,
+    budget: ByteBudget,
 }
 
 impl Queue {
     /// Creates a queue and the writer's receiving end.
-    pub(crate) fn new(room: Room) -> (Self, mpsc::Receiver<Write>) {
-        let (writes, queue) = mpsc::channel(WAITING_MAX);
-        (Self { writes, room }, queue)
+    pub(crate) fn new(budget: ByteBudget) -> (Self, mpsc::Receiver<Write>) {
+        let (writes, queue) = mpsc::channel(QUEUED_WRITES_MAX);
+        (Self { writes, budget }, queue)
     }
 
     /// Queues an operation and waits until it is durable.
     pub(crate) async fn write(&self, fence: Fence, account: &BareJid, operation: Operation) -> Outcome {
         let (task, outcome) = oneshot::channel();
-        self.put(fence, account, operation, Receiver::Task(task));
+        self.enqueue(fence, account, operation, ReplyTarget::Task(task));
         outcome.await.unwrap_or_else(|_| Err(StoreError::Unavailable("the store was closed meanwhile".into())))
     }
 
     /// Queues an operation. `done` is called when the operation is durable or has failed.
     pub(crate) fn submit(&self, fence: Fence, account: &BareJid, operation: Operation, done: Callback) {
-        self.put(fence, account, operation, Receiver::Callback(Mutex::new(done)));
+        self.enqueue(fence, account, operation, ReplyTarget::Callback(Mutex::new(done)));
     }
 
-    fn put(&self, fence: Fence, account: &BareJid, operation: Operation, receiver: Receiver) {
-        let reply = Reply(Some(receiver));
+    fn enqueue(&self, fence: Fence, account: &BareJid, operation: Operation, target: ReplyTarget) {
+        let reply = Reply(Some(target));
         let full = || {
             crate::metrics::WRITES.record_overflow();
             Err(StoreError::Unavailable("too many writes are waiting".into()))
         };
-        let Some(place) = self.room.take(size_of::<Write>() + operation.size()) else { return reply.send(full()) };
-        let write = Write { fence, account: account.clone(), operation, reply, _place: Some(place) };
+        let Some(reservation) = self.budget.reserve(size_of::<Write>() + operation.size()) else { return reply.send(full()) };
+        let write = Write { fence, account: account.clone(), operation, reply, _reservation: Some(reservation) };
         match self.writes.try_send(write) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(write)) => write.reply.send(full()),
@@ -137,12 +137,12 @@ impl Queue {
 
     /// The queue's fill level: the higher of its write count and the byte budget that all queues share, each relative to its limit.
     pub(crate) fn level(&self) -> QueueLevel {
-        let bytes = QueueLevel::of(self.room.0.load(Ordering::Relaxed), WAITING_BYTES_MAX);
-        QueueLevel::of(self.waiting(), WAITING_MAX).merge(QueueLevel { items: 0, ..bytes })
+        let bytes = QueueLevel::of(self.budget.0.load(Ordering::Relaxed), QUEUED_BYTES_MAX);
+        QueueLevel::of(self.queued_writes(), QUEUED_WRITES_MAX).merge(QueueLevel { items: 0, ..bytes })
     }
 
     /// The number of queued writes.
-    pub(crate) fn waiting(&self) -> usize {
+    pub(crate) fn queued_writes(&self) -> usize {
         self.writes.max_capacity() - self.writes.capacity()
     }
 }
@@ -150,8 +150,8 @@ impl Queue {
 #[cfg(test)]
 impl Write {
     /// Creates a write whose result is discarded.
-    pub(crate) fn of(fence: Fence, account: BareJid, operation: Operation) -> Self {
-        Self { fence, account, operation, reply: Reply(None), _place: None }
+    pub(crate) fn without_reply(fence: Fence, account: BareJid, operation: Operation) -> Self {
+        Self { fence, account, operation, reply: Reply(None), _reservation: None }
     }
 }
 
@@ -173,25 +173,25 @@ mod tests {
     #[test]
     fn full_queue_rejects_a_write_immediately_and_accepts_later_ones() {
         let account = BareJid::parse("romeo@montague.example").expect("a JID");
-        let (told, outcomes) = channel();
-        let (queue, mut writer) = Queue::new(Room::new());
+        let (sender, outcomes) = channel();
+        let (queue, mut writer) = Queue::new(ByteBudget::new());
         let submit = |bytes: usize| {
-            let told = told.clone();
+            let sender = sender.clone();
             queue.submit(
                 FENCE,
                 &account,
                 put(bytes),
-                Box::new(move |outcome| told.send(outcome).expect("receiver is open")),
+                Box::new(move |outcome| sender.send(outcome).expect("receiver is open")),
             );
         };
-        let half = WAITING_BYTES_MAX / 2;
+        let half = QUEUED_BYTES_MAX / 2;
         submit(half);
         submit(half);
         assert!(matches!(outcomes.try_recv(), Ok(Err(StoreError::Unavailable(reason))) if reason.contains("too many")));
         assert!(outcomes.try_recv().is_err(), "the first write is still queued");
 
         let Write { reply, .. } = writer.try_recv().expect("it is in the queue");
-        reply.send(Ok(Answer::Done(true)));
+        reply.send(Ok(OperationOutput::Done(true)));
         assert_eq!(outcomes.try_recv(), Ok(Ok(())));
         submit(half);
         assert!(outcomes.try_recv().is_err(), "the write is queued");
@@ -202,14 +202,14 @@ mod tests {
     #[test]
     fn write_queue_is_also_bounded_by_count() {
         let account = BareJid::parse("romeo@montague.example").expect("a JID");
-        let (told, outcomes) = channel();
-        let (queue, _writer) = Queue::new(Room::new());
-        for _ in 0..=WAITING_MAX {
-            let told = told.clone();
-            let done = Box::new(move |outcome: Result<(), StoreError>| told.send(outcome).expect("channel open"));
+        let (sender, outcomes) = channel();
+        let (queue, _writer) = Queue::new(ByteBudget::new());
+        for _ in 0..=QUEUED_WRITES_MAX {
+            let sender = sender.clone();
+            let done = Box::new(move |outcome: Result<(), StoreError>| sender.send(outcome).expect("channel open"));
             queue.submit(FENCE, &account, put(0), done);
         }
-        assert_eq!(queue.waiting(), WAITING_MAX);
+        assert_eq!(queue.queued_writes(), QUEUED_WRITES_MAX);
         assert!(matches!(outcomes.try_recv(), Ok(Err(StoreError::Unavailable(_)))));
         assert!(outcomes.try_recv().is_err(), "the other writes are still queued");
     }

@@ -26,24 +26,24 @@ impl Reader {
     }
 
     /// The database, or an error if the schema is not migrated yet.
-    pub(crate) fn ready(&self) -> Result<&Database, StoreError> {
+    pub(crate) fn ready_database(&self) -> Result<&Database, StoreError> {
         match &*self.readiness.borrow() {
             Readiness::Ready => Ok(&self.database),
-            Readiness::Not(fault) => Err(StoreError::Unavailable(fault.to_string())),
+            Readiness::Failed(fault) => Err(StoreError::Unavailable(fault.to_string())),
             Readiness::Starting => Err(StoreError::Unavailable("the database has not answered yet".into())),
         }
     }
 
     /// Runs a statement and returns all rows. A retry may run the statement twice.
     pub(crate) async fn rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
-        let mut waiting = self.retry.waiting();
+        let mut retry_state = self.retry.begin_operation();
         loop {
             let started = Instant::now();
-            let rows = self.ready()?.rows(sql, values).await;
-            METRICS.operation("read", started.elapsed(), rows.is_ok());
-            waiting.note(rows.as_ref().err());
+            let rows = self.ready_database()?.rows(sql, values).await;
+            METRICS.record_operation("read", started.elapsed(), rows.is_ok());
+            retry_state.record_attempt(rows.as_ref().err());
             match rows {
-                Err(Fault::Away(_)) if waiting.goes_on().await => {}
+                Err(Fault::Unavailable(_)) if retry_state.wait_before_retry().await => {}
                 rows => return Ok(rows?),
             }
         }
@@ -56,16 +56,16 @@ impl Reader {
 
     /// Checks the database once, without retries, so that a health check does not wait out an outage.
     pub(crate) async fn ping(&self) -> Result<(), StoreError> {
-        let waiting = self.retry.waiting();
-        let answer = self.ready()?.row("SELECT 1 AS one", &[]).await;
+        let retry_state = self.retry.begin_operation();
+        let answer = self.ready_database()?.row("SELECT 1 AS one", &[]).await;
         METRICS.up.set(answer.is_ok().into());
-        waiting.note(answer.as_ref().err());
+        retry_state.record_attempt(answer.as_ref().err());
         answer?;
         Ok(())
     }
 
     /// Whether the database is considered unavailable: an attempt could not reach it, and none has succeeded since.
-    pub(crate) fn is_away(&self) -> bool {
-        self.retry.is_away()
+    pub(crate) fn is_unavailable(&self) -> bool {
+        self.retry.is_unavailable()
     }
 }

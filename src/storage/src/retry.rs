@@ -13,80 +13,80 @@ use tokio_util::sync::CancellationToken;
 use crate::fault::Fault;
 
 /// The backoff after the first attempt. It doubles each time, up to [`MAX_BACKOFF`].
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(50);
 /// The maximum backoff. It bounds the delay between the database's recovery and the server's.
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Tracks database outages and their timeout. Clones share the state.
 #[derive(Clone, Debug)]
 pub(crate) struct RetryPolicy {
-    limit: Duration,
-    known: Arc<Mutex<Known>>,
+    timeout: Duration,
+    availability: Arc<Mutex<Availability>>,
     /// Cancelled when the store closes, which ends all retries.
     stop: CancellationToken,
 }
 
 /// The database's observed availability.
 #[derive(Debug, Default)]
-struct Known {
+struct Availability {
     /// The start of the current outage, or `None` if the database is available.
-    away_since: Option<Instant>,
+    unavailable_since: Option<Instant>,
     /// The time of the last successful attempt.
-    well_at: Option<Instant>,
+    last_success: Option<Instant>,
 }
 
 impl RetryPolicy {
-    pub(crate) fn new(limit: Duration, stop: CancellationToken) -> Self {
-        Self { limit, known: Arc::default(), stop }
+    pub(crate) fn new(timeout: Duration, stop: CancellationToken) -> Self {
+        Self { timeout, availability: Arc::default(), stop }
     }
 
     /// Whether an attempt has found the database unavailable, and none has succeeded since that attempt began.
-    pub(crate) fn is_away(&self) -> bool {
-        self.known.lock().away_since.is_some()
+    pub(crate) fn is_unavailable(&self) -> bool {
+        self.availability.lock().unavailable_since.is_some()
     }
 
     /// Creates the retry state for a new operation.
-    pub(crate) fn waiting(&self) -> Waiting<'_> {
+    pub(crate) fn begin_operation(&self) -> RetryState<'_> {
         let now = Instant::now();
-        Waiting { retry: self, begun: now, tried: now, pause: FIRST_PAUSE }
+        RetryState { retry: self, started: now, last_attempt: now, backoff: INITIAL_BACKOFF }
     }
 }
 
 /// The retry state of one operation.
-pub(crate) struct Waiting<'a> {
+pub(crate) struct RetryState<'a> {
     retry: &'a RetryPolicy,
     /// When the first attempt began. An outage counts from here, although it is noticed only when an attempt fails.
-    begun: Instant,
+    started: Instant,
     /// When the last attempt began.
-    tried: Instant,
-    pause: Duration,
+    last_attempt: Instant,
+    backoff: Duration,
 }
 
-impl Waiting<'_> {
+impl RetryState<'_> {
     /// Updates the database's availability from an attempt's result. A failure while other attempts succeed is ignored, because the pool
     /// may just have been exhausted.
-    pub(crate) fn note(&self, fault: Option<&Fault>) {
-        let mut known = self.retry.known.lock();
+    pub(crate) fn record_attempt(&self, fault: Option<&Fault>) {
+        let mut availability = self.retry.availability.lock();
         match fault {
-            Some(Fault::Away(_)) if known.well_at.is_some_and(|well_at| well_at > self.tried) => {}
-            Some(Fault::Away(_)) => {
-                known.away_since.get_or_insert(self.begun);
+            Some(Fault::Unavailable(_)) if availability.last_success.is_some_and(|last_success| last_success > self.last_attempt) => {}
+            Some(Fault::Unavailable(_)) => {
+                availability.unavailable_since.get_or_insert(self.started);
             }
-            _ => *known = Known { away_since: None, well_at: Some(Instant::now()) },
+            _ => *availability = Availability { unavailable_since: None, last_success: Some(Instant::now()) },
         }
     }
 
     /// Backs off after an attempt that found the database unavailable. Returns `false` if the operation must not be retried.
-    pub(crate) async fn goes_on(&mut self) -> bool {
-        let away_since = self.retry.known.lock().away_since.unwrap_or(self.begun).min(self.begun);
-        if away_since.elapsed() >= self.retry.limit {
+    pub(crate) async fn wait_before_retry(&mut self) -> bool {
+        let unavailable_since = self.retry.availability.lock().unavailable_since.unwrap_or(self.started).min(self.started);
+        if unavailable_since.elapsed() >= self.retry.timeout {
             return false;
         }
-        let pause = self.pause;
-        self.pause = (pause * 2).min(LONGEST_PAUSE);
-        let goes_on = self.retry.stop.run_until_cancelled(sleep(pause)).await.is_some();
-        self.tried = Instant::now();
-        goes_on
+        let backoff = self.backoff;
+        self.backoff = (backoff * 2).min(MAX_BACKOFF);
+        let should_retry = self.retry.stop.run_until_cancelled(sleep(backoff)).await.is_some();
+        self.last_attempt = Instant::now();
+        should_retry
     }
 }
 
@@ -94,23 +94,23 @@ impl Waiting<'_> {
 mod tests {
     use super::*;
 
-    const LIMIT: Duration = Duration::from_secs(30);
+    const TIMEOUT: Duration = Duration::from_secs(30);
 
     fn retry() -> RetryPolicy {
-        RetryPolicy::new(LIMIT, CancellationToken::new())
+        RetryPolicy::new(TIMEOUT, CancellationToken::new())
     }
 
-    fn away() -> Result<(), Fault> {
-        Err(Fault::Away("restarting".into()))
+    fn unavailable() -> Result<(), Fault> {
+        Err(Fault::Unavailable("restarting".into()))
     }
 
     /// Retries an operation against a simulated database that recovers at `moment`.
-    async fn back_at(retry: &RetryPolicy, moment: Instant) -> Result<(), Fault> {
-        let mut waiting = retry.waiting();
+    async fn retry_until_recovery(retry: &RetryPolicy, recovers_at: Instant) -> Result<(), Fault> {
+        let mut retry_state = retry.begin_operation();
         loop {
-            let outcome = if Instant::now() < moment { away() } else { Ok(()) };
-            waiting.note(outcome.as_ref().err());
-            if outcome.is_ok() || !waiting.goes_on().await {
+            let outcome = if Instant::now() < recovers_at { unavailable() } else { Ok(()) };
+            retry_state.record_attempt(outcome.as_ref().err());
+            if outcome.is_ok() || !retry_state.wait_before_retry().await {
                 return outcome;
             }
         }
@@ -118,48 +118,48 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn retries_hide_an_outage_shorter_than_the_timeout() {
-        let begun = Instant::now();
-        assert_eq!(back_at(&retry(), begun + Duration::from_secs(29)).await, Ok(()));
-        assert!(begun.elapsed() <= Duration::from_secs(29) + LONGEST_PAUSE);
+        let started = Instant::now();
+        assert_eq!(retry_until_recovery(&retry(), started + Duration::from_secs(29)).await, Ok(()));
+        assert!(started.elapsed() <= Duration::from_secs(29) + MAX_BACKOFF);
     }
 
     #[tokio::test(start_paused = true)]
     async fn outage_longer_than_the_timeout_fails_requests_fast_until_recovery() {
-        let (retry, begun) = (retry(), Instant::now());
-        let back = begun + Duration::from_secs(60);
-        assert_eq!(back_at(&retry, back).await, away());
-        assert!(begun.elapsed() <= LIMIT + LONGEST_PAUSE);
+        let (retry, started) = (retry(), Instant::now());
+        let recovers_at = started + Duration::from_secs(60);
+        assert_eq!(retry_until_recovery(&retry, recovers_at).await, unavailable());
+        assert!(started.elapsed() <= TIMEOUT + MAX_BACKOFF);
         let failed = Instant::now();
-        assert_eq!(back_at(&retry, back).await, away());
+        assert_eq!(retry_until_recovery(&retry, recovers_at).await, unavailable());
         assert_eq!(failed.elapsed(), Duration::ZERO, "at once");
-        assert!(retry.is_away());
+        assert!(retry.is_unavailable());
 
-        tokio::time::sleep_until(back).await;
-        assert_eq!(back_at(&retry, back).await, Ok(()));
-        assert!(!retry.is_away());
+        tokio::time::sleep_until(recovers_at).await;
+        assert_eq!(retry_until_recovery(&retry, recovers_at).await, Ok(()));
+        assert!(!retry.is_unavailable());
         // The next outage gets a fresh timeout.
-        assert_eq!(back_at(&retry, Instant::now() + Duration::from_secs(20)).await, Ok(()));
+        assert_eq!(retry_until_recovery(&retry, Instant::now() + Duration::from_secs(20)).await, Ok(()));
     }
 
     /// P3: offline messages are not looked up while the database is considered unavailable.
     #[tokio::test(start_paused = true)]
     async fn timeout_while_other_requests_succeed_does_not_mark_the_database_unavailable() {
         let retry = retry();
-        let in_vain = retry.waiting();
+        let timed_out = retry.begin_operation();
         tokio::time::advance(Duration::from_secs(3)).await;
-        retry.waiting().note(None);
-        in_vain.note(away().as_ref().err());
-        assert!(!retry.is_away());
-        retry.waiting().note(away().as_ref().err());
-        assert!(retry.is_away());
+        retry.begin_operation().record_attempt(None);
+        timed_out.record_attempt(unavailable().as_ref().err());
+        assert!(!retry.is_unavailable());
+        retry.begin_operation().record_attempt(unavailable().as_ref().err());
+        assert!(retry.is_unavailable());
     }
 
     #[tokio::test(start_paused = true)]
     async fn closed_store_stops_retrying_immediately() {
         let retry = retry();
         retry.stop.cancel();
-        let begun = Instant::now();
-        assert_eq!(back_at(&retry, begun + LIMIT).await, away());
-        assert_eq!(begun.elapsed(), Duration::ZERO);
+        let started = Instant::now();
+        assert_eq!(retry_until_recovery(&retry, started + TIMEOUT).await, unavailable());
+        assert_eq!(started.elapsed(), Duration::ZERO);
     }
 }

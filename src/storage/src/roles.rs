@@ -23,23 +23,23 @@ impl StoredRole {
     }
 }
 
-fn read_held(row: &Row) -> Result<(BareJid, StoredRole, String), Fault> {
+fn read_role_assignment(row: &Row) -> Result<(BareJid, StoredRole, String), Fault> {
     Ok((read_owner(row)?, StoredRole::read(row)?, row.get("source")?))
 }
 
 impl SqlStore {
-    async fn role_by(&self, sql: &'static str, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
-        Ok(self.reader.ready()?.rows(sql, &[Value::Jid(account)]).await?.first().map(StoredRole::read).transpose()?)
+    async fn query_role(&self, sql: &'static str, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
+        Ok(self.reader.ready_database()?.rows(sql, &[Value::Jid(account)]).await?.first().map(StoredRole::read).transpose()?)
     }
 
     /// The role that an administrator or the directory has granted.
     pub async fn role(&self, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
-        self.role_by("SELECT role, domain FROM admin_roles WHERE account = $1", account).await
+        self.query_role("SELECT role, domain FROM admin_roles WHERE account = $1", account).await
     }
 
     /// The role that an administrator has granted.
     pub async fn granted_role(&self, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
-        self.role_by("SELECT role, domain FROM admin_roles WHERE account = $1 AND source = ''", account).await
+        self.query_role("SELECT role, domain FROM admin_roles WHERE account = $1 AND source = ''", account).await
     }
 
     /// Lists the roles of `account`, or of all accounts if `None`. A non-empty `domain` selects only roles limited to that domain. Each
@@ -61,7 +61,7 @@ impl SqlStore {
         }
         let sql = if account.is_some() { select!("account = $1") } else { select!("$1 = ''") };
         let values = [Value::Text(account.map_or("", |it| it.as_str())), Value::Text(domain)];
-        Ok(self.reader.ready()?.rows(sql, &values).await?.iter().map(read_held).collect::<Result<_, _>>()?)
+        Ok(self.reader.ready_database()?.rows(sql, &values).await?.iter().map(read_role_assignment).collect::<Result<_, _>>()?)
     }
 
     /// Replaces or revokes the role that [`SqlStore::role`] returns. `source` is the provider that manages it, or empty.
@@ -83,12 +83,12 @@ impl SqlStore {
     pub async fn roles_of_host(&self, host: &str) -> Result<Vec<(BareJid, StoredRole, String)>, StoreError> {
         let sql = "SELECT r.account, r.role, r.domain, r.source FROM admin_roles r CROSS JOIN accounts a \
                    WHERE a.account = r.account AND a.domain = $1";
-        Ok(self.reader.rows(sql, &[Value::Text(host)]).await?.iter().map(read_held).collect::<Result<_, _>>()?)
+        Ok(self.reader.rows(sql, &[Value::Text(host)]).await?.iter().map(read_role_assignment).collect::<Result<_, _>>()?)
     }
 
     /// The role derived from the account's groups at the OpenID provider, as of its last console login.
     pub async fn sso_role(&self, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
-        self.role_by("SELECT role, domain FROM sso_roles WHERE account = $1", account).await
+        self.query_role("SELECT role, domain FROM sso_roles WHERE account = $1", account).await
     }
 
     /// Replaces or deletes the role that [`SqlStore::sso_role`] returns.

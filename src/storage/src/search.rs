@@ -26,7 +26,7 @@ const INSERT_SQLITE: &str = "INSERT INTO search_entries (owner, id, words) SELEC
     FROM json_each($1) e CROSS JOIN logs l WHERE l.account = e.value ->> 0 ON CONFLICT DO NOTHING";
 
 /// Builds a search statement: `$start`, the full-text condition in the store's SQL dialect, and `$end`.
-macro_rules! matching {
+macro_rules! search_statement {
     ($store:expr, $start:literal, $end:literal) => {
         $store.dialect(
             concat!($start, " s.words @@ $1::tsquery ", $end),
@@ -48,7 +48,7 @@ fn words(text: &str) -> BTreeSet<String> {
 }
 
 /// The index entry of a message, as `[account, id, words]`.
-fn entry(account: &BareJid, id: StoredId, stanza: &[u8]) -> Option<serde_json::Value> {
+fn index_entry(account: &BareJid, id: StoredId, stanza: &[u8]) -> Option<serde_json::Value> {
     let words = Vec::from_iter(words(&Element::parse(stanza).ok()?.child(ns::CLIENT, "body")?.text()));
     (!words.is_empty()).then(|| serde_json::json!([account.as_str(), id.0, words.join(" ")]))
 }
@@ -64,7 +64,7 @@ pub(crate) async fn update(
         let Operation::Change(changes) = operation else { continue };
         for change in changes {
             match change {
-                Change::Log(it) if is_indexed && it.archived => added.extend(entry(account, it.id, &it.stanza)),
+                Change::Log(it) if is_indexed && it.archived => added.extend(index_entry(account, it.id, &it.stanza)),
                 Change::LogReplace { id, .. } => replaced.push((*account, *id)),
                 _ => {}
             }
@@ -83,7 +83,7 @@ pub(crate) async fn update(
 }
 
 /// A message that a search of a whole domain has found.
-pub struct Found {
+pub struct SearchHit {
     /// The account or room whose archive contains the message.
     pub owner: String,
     /// The entry's id in the owner's archive.
@@ -105,7 +105,7 @@ impl SqlStore {
 
     /// Indexes messages that were archived earlier.
     pub async fn index_messages(&self, account: &BareJid, messages: &[StoredMessage]) -> Result<(), StoreError> {
-        let entries: serde_json::Value = messages.iter().filter_map(|it| entry(account, it.id, &it.stanza)).collect();
+        let entries: serde_json::Value = messages.iter().filter_map(|it| index_entry(account, it.id, &it.stanza)).collect();
         self.reader
             .rows(self.dialect(INSERT_POSTGRES, INSERT_SQLITE), &[Value::Text(&entries.to_string())])
             .await
@@ -113,7 +113,7 @@ impl SqlStore {
     }
 
     /// Builds a full-text query that requires all words of `text`. Returns `None` if `text` has no words.
-    fn all_words(&self, text: &str) -> Option<String> {
+    fn match_all_query(&self, text: &str) -> Option<String> {
         let quote = self.dialect("'", "\"");
         let quoted: Vec<_> = words(text).iter().take(32).map(|word| format!("{quote}{word}{quote}")).collect();
         (!quoted.is_empty()).then(|| quoted.join(self.dialect(" & ", " AND ")))
@@ -125,10 +125,10 @@ impl SqlStore {
         text: &str,
         query: &StoredQuery,
     ) -> Result<Option<Vec<StoredId>>, StoreError> {
-        let Some(words) = self.all_words(text).filter(|_| self.has_search_index()) else {
+        let Some(words) = self.match_all_query(text).filter(|_| self.has_search_index()) else {
             return Ok(self.has_search_index().then(Vec::new));
         };
-        let sql = matching!(
+        let sql = search_statement!(
             self,
             "SELECT s.id FROM search_entries s JOIN log_entries e ON e.owner = s.owner AND e.id = s.id WHERE",
             "AND s.owner = (SELECT number FROM logs WHERE account = $2) AND s.id > $3 AND s.id < $4 \
@@ -156,9 +156,9 @@ impl SqlStore {
         after: StoredId,
         before: (StoredId, &str),
         limit: u32,
-    ) -> Result<Vec<Found>, StoreError> {
-        let Some(words) = self.all_words(text) else { return Ok(Vec::new()) };
-        let sql = matching!(
+    ) -> Result<Vec<SearchHit>, StoreError> {
+        let Some(words) = self.match_all_query(text) else { return Ok(Vec::new()) };
+        let sql = search_statement!(
             self,
             "SELECT a.account, s.id, e.stanza FROM search_entries s JOIN logs l ON l.number = s.owner \
              JOIN accounts a ON a.account = l.account JOIN log_entries e ON e.owner = s.owner AND e.id = s.id WHERE",
@@ -177,7 +177,7 @@ impl SqlStore {
         ];
         let rows = self.reader.rows(sql, &values).await?;
         let found = rows.iter().map(|row| {
-            Ok(Found { owner: row.get("account")?, id: StoredId(row.number("id")?), stanza: row.get("stanza")? })
+            Ok(SearchHit { owner: row.get("account")?, id: StoredId(row.number("id")?), stanza: row.get("stanza")? })
         });
         Ok(found.collect::<Result<_, Fault>>()?)
     }

@@ -43,7 +43,7 @@ impl Record {
     }
 
     /// A `TEXT` column that may be NULL.
-    pub(crate) fn optional(&self, column: &'static str) -> Result<Option<String>, StoreError> {
+    pub(crate) fn optional_text(&self, column: &'static str) -> Result<Option<String>, StoreError> {
         Ok(self.0.get(column)?)
     }
 
@@ -62,7 +62,7 @@ impl SqlStore {
     /// Runs one statement in a transaction of its own. It is not retried while the database is unavailable.
     pub(crate) async fn query(&self, sql: &'static str, params: &[Param<'_>]) -> Result<Vec<Record>, StoreError> {
         let values: Vec<_> = params.iter().map(|param| param.0).collect();
-        Ok(self.reader.ready()?.rows(sql, &values).await?.into_iter().map(Record).collect())
+        Ok(self.reader.ready_database()?.rows(sql, &values).await?.into_iter().map(Record).collect())
     }
 
     /// Returns the variant of a statement for this store's database.

@@ -16,14 +16,14 @@ use vesta_xmpp::{BareJid, Jid, Secret};
 use crate::SqlStore;
 use crate::database::{Row, Value};
 use crate::fault::Fault;
-use crate::log::page::Question;
-use crate::log::waiting;
-use crate::operation::{Answer, Operation, subscription_name};
+use crate::message_store::page::MessageQuery;
+use crate::message_store::offline;
+use crate::operation::{OperationOutput, Operation, subscription_name};
 
 #[async_trait]
 impl Store for SqlStore {
     async fn verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError> {
-        Ok(self.verifiers.of(account, hash).await?.map(|(verifier, _)| verifier))
+        Ok(self.verifiers.get(account, hash).await?.map(|(verifier, _)| verifier))
     }
 
     async fn login_verifier(
@@ -31,11 +31,11 @@ impl Store for SqlStore {
         account: &BareJid,
         hash: Hash,
     ) -> Result<Option<(Verifier, Generation)>, StoreError> {
-        self.verifiers.of(account, hash).await
+        self.verifiers.get(account, hash).await
     }
 
     async fn access(&self, account: &BareJid) -> Result<Option<Access>, StoreError> {
-        access::of(&self.reader, account).await
+        access::load(&self.reader, account).await
     }
 
     async fn raise_generation(
@@ -53,7 +53,7 @@ impl Store for SqlStore {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<Grant>, StoreError> {
-        grants::to(&self.reader, account, after, limit).await
+        grants::find_for_grantee(&self.reader, account, after, limit).await
     }
 
     async fn account_exists(&self, account: &BareJid) -> Result<bool, StoreError> {
@@ -135,18 +135,18 @@ impl Store for SqlStore {
     }
 
     async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError> {
-        match self.carry_out(fence, account, Operation::ReadLogState(recent)).await? {
-            Answer::LogState(state) => Ok(state),
-            Answer::Done(_) => Err(StoreError::Broken("the state of a log was not read".into())),
+        match self.execute_operation(fence, account, Operation::ReadLogState(recent)).await? {
+            OperationOutput::LogState(state) => Ok(state),
+            OperationOutput::Done(_) => Err(StoreError::Broken("the state of a log was not read".into())),
         }
     }
 
     async fn log_page(&self, account: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError> {
-        Question::new(&self.reader, account, query).page().await
+        MessageQuery::new(&self.reader, account, query).page().await
     }
 
     async fn log_count(&self, account: &BareJid, query: &StoredQuery) -> Result<u64, StoreError> {
-        Question::new(&self.reader, account, query).count().await
+        MessageQuery::new(&self.reader, account, query).count().await
     }
 
     async fn log_search(
@@ -159,11 +159,11 @@ impl Store for SqlStore {
     }
 
     async fn log_waits(&self, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError> {
-        waiting::among(&self.reader, accounts).await
+        offline::accounts_with_messages(&self.reader, accounts).await
     }
 
     async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
-        self.pruner.step(&self.reader, host, before, limit).await
+        self.pruner.prune_batch(&self.reader, host, before, limit).await
     }
 
     async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
@@ -219,7 +219,7 @@ impl Store for SqlStore {
     }
 
     async fn item_bytes(&self, account: &BareJid) -> Result<u64, StoreError> {
-        collections::bytes(&self.reader, account).await
+        collections::total_bytes(&self.reader, account).await
     }
 
     async fn data_by_account(
@@ -241,7 +241,7 @@ impl Store for SqlStore {
     }
 
     async fn write(&self, fence: Fence, account: &BareJid, changes: Vec<Change>) -> Result<(), StoreError> {
-        self.carry_out(fence, account, Operation::Change(changes)).await.map(drop)
+        self.execute_operation(fence, account, Operation::Change(changes)).await.map(drop)
     }
 
     fn submit(
@@ -251,7 +251,7 @@ impl Store for SqlStore {
         changes: Vec<Change>,
         done: Box<dyn FnOnce(Result<(), StoreError>) + Send>,
     ) {
-        match self.reader.ready() {
+        match self.reader.ready_database() {
             Ok(_) => self.writer(fence.shard).submit(fence, account, Operation::Change(changes), done),
             Err(error) => done(Err(error)),
         }
@@ -262,7 +262,7 @@ impl Store for SqlStore {
     }
 
     fn is_away(&self) -> bool {
-        self.reader.is_away()
+        self.reader.is_unavailable()
     }
 
     async fn next_generation(&self) -> Result<u64, StoreError> {
@@ -320,15 +320,15 @@ impl SqlStore {
         self.reader.rows(sql, &[Value::Text(name), Value::Bytes(value)]).await.map(drop)
     }
 
-    async fn carry_out(&self, fence: Fence, account: &BareJid, operation: Operation) -> Result<Answer, StoreError> {
-        self.reader.ready()?;
+    async fn execute_operation(&self, fence: Fence, account: &BareJid, operation: Operation) -> Result<OperationOutput, StoreError> {
+        self.reader.ready_database()?;
         self.writer(fence.shard).write(fence, account, operation).await
     }
 
     async fn change_account(&self, fence: Fence, account: &BareJid, operation: Operation) -> Result<bool, StoreError> {
-        match self.carry_out(fence, account, operation).await? {
-            Answer::Done(done) => Ok(done),
-            Answer::LogState(_) => Err(StoreError::Broken("the account was not changed".into())),
+        match self.execute_operation(fence, account, operation).await? {
+            OperationOutput::Done(done) => Ok(done),
+            OperationOutput::LogState(_) => Err(StoreError::Broken("the account was not changed".into())),
         }
     }
 }

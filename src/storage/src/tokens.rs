@@ -64,7 +64,7 @@ impl SqlStore {
             Value::number(token.expires_at),
             Value::number(token.used_at),
         ];
-        self.reader.ready()?.rows(sql, &values).await?;
+        self.reader.ready_database()?.rows(sql, &values).await?;
         Ok(())
     }
 
@@ -72,14 +72,14 @@ impl SqlStore {
     pub async fn token(&self, hash: &str) -> Result<Option<StoredToken>, StoreError> {
         let sql = "SELECT hash, kind, name, account, generation, parent, role, domain, expires_at, used_at \
                    FROM admin_tokens WHERE hash = $1";
-        Ok(self.reader.ready()?.rows(sql, &[Value::Text(hash)]).await?.first().map(read).transpose()?)
+        Ok(self.reader.ready_database()?.rows(sql, &[Value::Text(hash)]).await?.first().map(read).transpose()?)
     }
 
     /// The API tokens of `domain`, or of all domains if `domain` is empty.
     pub async fn api_tokens(&self, domain: &str) -> Result<Vec<StoredToken>, StoreError> {
         let sql = "SELECT hash, kind, name, account, generation, parent, role, domain, expires_at, used_at \
                    FROM admin_tokens WHERE kind = 'api' AND $1 IN ('', domain)";
-        Ok(self.reader.ready()?.rows(sql, &[Value::Text(domain)]).await?.iter().map(read).collect::<Result<_, _>>()?)
+        Ok(self.reader.ready_database()?.rows(sql, &[Value::Text(domain)]).await?.iter().map(read).collect::<Result<_, _>>()?)
     }
 
     /// Records when a token was used.

@@ -11,9 +11,9 @@ use crate::database::{Row, Value};
 use crate::fault::Fault;
 
 /// The number of rows that one statement scans.
-const STEP: u64 = 1_000;
+const BATCH_SIZE: u64 = 1_000;
 /// The number of stored messages that one statement scans. It is larger because few of them are returned.
-const MESSAGE_STEP: u64 = 5_000;
+const MESSAGE_BATCH_SIZE: u64 = 5_000;
 
 /// The position of a scan of the message store. The default is the start.
 #[derive(Clone, Copy, Debug, Default)]
@@ -81,7 +81,7 @@ impl SqlStore {
         // Pass the hosts as one space-separated string, which both dialects can search. No domain contains a space.
         let hosts = format!(" {} ", hosts.join(" "));
         let [address, occupant_id] = [account.as_str(), ns::OCCUPANT_ID].map(|text| Value::Bytes(text.as_bytes()));
-        let values = [owner, id, Value::number(MESSAGE_STEP), Value::Text(&hosts), address, occupant_id];
+        let values = [owner, id, Value::number(MESSAGE_BATCH_SIZE), Value::Text(&hosts), address, occupant_id];
         let (mut messages, mut next) = (Vec::new(), None);
         for row in self.reader.rows(sql, &values).await? {
             let id = row.number("id")?;
@@ -98,7 +98,7 @@ impl SqlStore {
         let sql = "SELECT account, collection, key, substr(value, 1, CAST($4 AS INTEGER)) AS head FROM collection_items \
                    WHERE (account, collection, key) > ($1, $2, $3) ORDER BY account, collection, key LIMIT $5";
         let [owner, collection, key] = [&after.owner, &after.collection, &after.key].map(|text| Value::Text(text));
-        let values = [owner, collection, key, Value::number(head_bytes as u64), Value::number(STEP)];
+        let values = [owner, collection, key, Value::number(head_bytes as u64), Value::number(BATCH_SIZE)];
         let item = |row: &Row| {
             let head = row.get::<Option<Vec<u8>>>("head")?.unwrap_or_default();
             Ok(Item { owner: row.get("account")?, collection: row.get("collection")?, key: row.get("key")?, head })
@@ -115,7 +115,7 @@ impl SqlStore {
     /// The next batch of deliveries of all webhooks. Empty if `after` was the last delivery.
     pub async fn deliveries_after(&self, after: &Delivery) -> Result<Vec<Delivery>, StoreError> {
         let sql = "SELECT webhook, id, body FROM webhook_deliveries WHERE (webhook, id) > ($1, $2) ORDER BY webhook, id LIMIT $3";
-        let values = [Value::Text(&after.webhook), Value::Text(&after.id), Value::number(STEP)];
+        let values = [Value::Text(&after.webhook), Value::Text(&after.id), Value::number(BATCH_SIZE)];
         let delivery =
             |row: &Row| Ok(Delivery { webhook: row.get("webhook")?, id: row.get("id")?, body: row.get("body")? });
         Ok(self.reader.rows(sql, &values).await?.iter().map(delivery).collect::<Result<_, Fault>>()?)
@@ -137,7 +137,7 @@ impl SqlStore {
                 "SELECT domain AS key, state AS document FROM directory_state WHERE domain > $1 ORDER BY domain LIMIT $2"
             }
         };
-        let rows = self.reader.rows(sql, &[Value::Text(after), Value::number(STEP)]).await?;
+        let rows = self.reader.rows(sql, &[Value::Text(after), Value::number(BATCH_SIZE)]).await?;
         Ok(rows.iter().map(|row| Ok((row.get("key")?, row.get("document")?))).collect::<Result<_, Fault>>()?)
     }
 
@@ -165,8 +165,8 @@ impl SqlStore {
         let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'client' AND (day, subject) IN ( \
             SELECT day, subject FROM statistics WHERE domain = $1 AND metric = 'client' AND value = 1 AND subject NOT IN \
             (SELECT subject FROM statistics WHERE domain = $1 AND metric = 'client' AND day = $2) LIMIT $3) RETURNING day";
-        let values = [Value::Text(host), Value::number(today), Value::number(STEP)];
-        while self.reader.rows(sql, &values).await?.len() as u64 == STEP {}
+        let values = [Value::Text(host), Value::number(today), Value::number(BATCH_SIZE)];
+        while self.reader.rows(sql, &values).await?.len() as u64 == BATCH_SIZE {}
         Ok(())
     }
 

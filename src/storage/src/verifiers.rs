@@ -20,16 +20,16 @@ use crate::operation::hash_name;
 use crate::reader::Reader;
 
 /// The maximum number of queued reads. Further ones fail as `Unavailable` (P7).
-const WAITING_MAX: usize = 8_192;
+const QUEUED_READS_MAX: usize = 8_192;
 /// The numbers of accounts that a statement can take. Unused parameters repeat the last account, so that few statements are prepared.
-const SIZES: [usize; 3] = [1, 8, 32];
+const BATCH_SIZES: [usize; 3] = [1, 8, 32];
 
-static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| SIZES.map(statement));
+static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| BATCH_SIZES.map(statement));
 
 /// Builds the query for this many accounts. It skips accounts that an external provider has taken over, whose verifiers release 0.1.1 did
 /// not delete: see [`Access::owner`](vesta_engine::login::Access::owner).
 fn statement(accounts: usize) -> String {
-    let places: Vec<_> = (2..=accounts + 1).map(|place| format!("${place}")).collect();
+    let placeholders: Vec<_> = (2..=accounts + 1).map(|number| format!("${number}")).collect();
     format!(
         "SELECT c.account, salt, iterations, stored_key, server_key, alternative_keys, \
          (SELECT generation FROM accounts a WHERE a.account = c.account) AS generation FROM credentials c \
@@ -38,44 +38,44 @@ fn statement(accounts: usize) -> String {
          AND COALESCE((SELECT MIN(d.key) FROM account_data d WHERE d.account = c.account \
              AND d.key IN ('identity:internal', 'identity:ldap', 'identity:oidc', 'identity:plugin')), \
              'identity:internal') = 'identity:internal'",
-        places.join(", ")
+        placeholders.join(", ")
     )
 }
 
 /// A queued read.
-struct Asked {
+struct ReadRequest {
     account: BareJid,
     hash: Hash,
-    reply: oneshot::Sender<Answer>,
+    reply: oneshot::Sender<ReadResult>,
 }
 
-type Answer = Result<Option<(Verifier, Generation)>, StoreError>;
+type ReadResult = Result<Option<(Verifier, Generation)>, StoreError>;
 
 /// The handle for submitting verifier reads.
-pub(crate) struct Verifiers(mpsc::Sender<Asked>);
+pub(crate) struct Verifiers(mpsc::Sender<ReadRequest>);
 
 /// The task that runs the reads, one statement at a time, while the next batch accumulates.
-pub(crate) struct Gatherer {
+pub(crate) struct BatchReader {
     reader: Reader,
-    asked: mpsc::Receiver<Asked>,
+    requests: mpsc::Receiver<ReadRequest>,
     stop: CancellationToken,
 }
 
 impl Verifiers {
     /// Creates the handle and the task that serves it through [`BatchReader::run`].
-    pub(crate) fn new(reader: Reader, stop: CancellationToken) -> (Self, Gatherer) {
-        let (sender, asked) = mpsc::channel(WAITING_MAX);
-        (Self(sender), Gatherer { reader, asked, stop })
+    pub(crate) fn new(reader: Reader, stop: CancellationToken) -> (Self, BatchReader) {
+        let (sender, requests) = mpsc::channel(QUEUED_READS_MAX);
+        (Self(sender), BatchReader { reader, requests, stop })
     }
 
     pub(crate) fn level(&self) -> vesta_telemetry::QueueLevel {
-        vesta_telemetry::QueueLevel::of(WAITING_MAX - self.0.capacity(), WAITING_MAX)
+        vesta_telemetry::QueueLevel::of(QUEUED_READS_MAX - self.0.capacity(), QUEUED_READS_MAX)
     }
 
     /// The verifier of an account for a hash function, if it has one.
-    pub(crate) async fn of(&self, account: &BareJid, hash: Hash) -> Answer {
+    pub(crate) async fn get(&self, account: &BareJid, hash: Hash) -> ReadResult {
         let (reply, answer) = oneshot::channel();
-        self.0.try_send(Asked { account: account.clone(), hash, reply }).map_err(|error| match error {
+        self.0.try_send(ReadRequest { account: account.clone(), hash, reply }).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => {
                 crate::metrics::LOGIN_READS.record_overflow();
                 StoreError::Unavailable("too many reads are waiting".into())
@@ -86,7 +86,7 @@ impl Verifiers {
     }
 }
 
-impl Gatherer {
+impl BatchReader {
     /// Serves reads until it is stopped. Reads that are still queued then fail.
     pub(crate) async fn run(mut self) {
         let stop = self.stop.clone();
@@ -94,20 +94,20 @@ impl Gatherer {
     }
 
     async fn serve(&mut self) {
-        let mut asked = Vec::new();
-        while self.asked.recv_many(&mut asked, SIZES[SIZES.len() - 1]).await > 0 {
+        let mut batch = Vec::new();
+        while self.requests.recv_many(&mut batch, BATCH_SIZES[BATCH_SIZES.len() - 1]).await > 0 {
             // Batch by hash function, which is nearly always the same for all reads.
-            while let Some(hash) = asked.first().map(|first| first.hash) {
-                let alike: Vec<_> = asked.extract_if(.., |it| it.hash == hash).collect();
-                answer(&self.reader, hash, alike).await;
+            while let Some(hash) = batch.first().map(|first| first.hash) {
+                let same_hash: Vec<_> = batch.extract_if(.., |it| it.hash == hash).collect();
+                serve_batch(&self.reader, hash, same_hash).await;
             }
         }
     }
 }
 
-async fn answer(reader: &Reader, hash: Hash, asked: Vec<Asked>) {
-    let found = read(reader, hash, &asked).await;
-    for Asked { account, reply, .. } in asked {
+async fn serve_batch(reader: &Reader, hash: Hash, batch: Vec<ReadRequest>) {
+    let found = read(reader, hash, &batch).await;
+    for ReadRequest { account, reply, .. } in batch {
         let answer = match &found {
             Ok(found) => found.get(account.as_str()).cloned().transpose(),
             Err(error) => Err(error.clone()),
@@ -118,15 +118,15 @@ async fn answer(reader: &Reader, hash: Hash, asked: Vec<Asked>) {
 }
 
 /// The verifiers found, by account. An unreadable row fails only its own account.
-type Found = HashMap<String, Result<(Verifier, Generation), StoreError>>;
+type VerifiersByAccount = HashMap<String, Result<(Verifier, Generation), StoreError>>;
 
-async fn read(reader: &Reader, hash: Hash, asked: &[Asked]) -> Result<Found, StoreError> {
-    let Some(last) = asked.last() else { return Ok(HashMap::new()) };
-    let size = SIZES.iter().position(|size| *size >= asked.len()).unwrap_or(SIZES.len() - 1);
-    let accounts = asked.iter().chain(std::iter::repeat(last)).take(SIZES[size]);
-    let accounts = accounts.map(|asked| Value::Text(asked.account.as_str()));
+async fn read(reader: &Reader, hash: Hash, batch: &[ReadRequest]) -> Result<VerifiersByAccount, StoreError> {
+    let Some(last) = batch.last() else { return Ok(HashMap::new()) };
+    let size = BATCH_SIZES.iter().position(|size| *size >= batch.len()).unwrap_or(BATCH_SIZES.len() - 1);
+    let accounts = batch.iter().chain(std::iter::repeat(last)).take(BATCH_SIZES[size]);
+    let accounts = accounts.map(|request| Value::Text(request.account.as_str()));
     let values: Vec<_> = std::iter::once(Value::Text(hash_name(hash))).chain(accounts).collect();
-    let mut found = Found::new();
+    let mut found = VerifiersByAccount::new();
     for row in reader.rows(&STATEMENTS[size], &values).await? {
         let generation = Generation(row.number("generation")?);
         let verifier = read_verifier(&row, hash).map_err(StoreError::from);

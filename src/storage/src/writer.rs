@@ -20,20 +20,20 @@ use vesta_xmpp::BareJid;
 use crate::checkpoint;
 use crate::database::{Connection, Database, OPERATION_TIMEOUT, Value};
 use crate::fault::Fault;
-use crate::fence::Fences;
-use crate::log::append::Pending;
+use crate::fence::FenceChecks;
+use crate::message_store::append::PendingEntries;
 use crate::metrics::METRICS;
 use crate::operation::Operation;
-use crate::queue::{Outcome, Queue, Room, Write};
+use crate::queue::{Outcome, Queue, ByteBudget, Write};
 use crate::retry::RetryPolicy;
 
 /// The maximum number of writes per transaction.
 const BATCH_MAX: usize = 1024;
 /// A batch of this size suggests that more writes are coming, so the next batch waits briefly to fill.
-const CROWD: usize = 4;
+const BUSY_BATCH_MIN: usize = 4;
 /// The minimum interval between transaction starts under load, which amortizes a transaction's fixed cost over more writes. Timers have
 /// millisecond resolution, so the actual wait is 1 ms longer.
-const GATHER: Duration = Duration::from_millis(2);
+const BUSY_COMMIT_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Owns one connection and runs the writes from its queue, in order within each shard.
 pub(crate) struct Writer {
@@ -45,11 +45,11 @@ pub(crate) struct Writer {
     /// The idle connection between transactions. `None` if the last transaction left it in an unknown state.
     connection: Option<Connection>,
     /// When the next transaction may begin.
-    due: Instant,
+    next_transaction_at: Instant,
     /// Whether the batch was refused once. After a commit with an unknown outcome, its message store entries may already exist.
-    is_again: bool,
+    is_retry: bool,
     /// The number of writes since `checkpoint_due` was last notified.
-    written: usize,
+    writes_since_checkpoint: usize,
     /// Notified when the write-ahead log has pages to checkpoint.
     checkpoint_due: Arc<Notify>,
 }
@@ -67,12 +67,12 @@ impl Writer {
         database: Arc<Database>,
         retry: RetryPolicy,
         stop: CancellationToken,
-        room: Room,
+        budget: ByteBudget,
         checkpoint_due: Arc<Notify>,
     ) -> (Queue, Self) {
-        let (sender, queue) = Queue::new(room);
-        let due = Instant::now();
-        let is_again = false;
+        let (sender, queue) = Queue::new(budget);
+        let next_transaction_at = Instant::now();
+        let is_retry = false;
         (
             sender,
             Self {
@@ -82,9 +82,9 @@ impl Writer {
                 queue,
                 stop,
                 connection: None,
-                due,
-                is_again,
-                written: 0,
+                next_transaction_at,
+                is_retry,
+                writes_since_checkpoint: 0,
                 checkpoint_due,
             },
         )
@@ -103,7 +103,7 @@ impl Writer {
                     continue;
                 }
             }
-            self.gather(&mut batch).await;
+            self.fill_batch(&mut batch).await;
             // The sort is stable, so each shard's writes keep their order. All writers lock shards in the same order, so they cannot
             // deadlock. Sorting cached keys avoids most moves of the writes.
             batch.sort_by_cached_key(|write| write.fence.shard);
@@ -115,20 +115,20 @@ impl Writer {
     }
 
     /// Waits for more writes to join the batch, if the last transaction was recent and large.
-    async fn gather(&mut self, batch: &mut Vec<Write>) {
-        if Instant::now() < self.due && batch.len() < BATCH_MAX {
-            let _ = self.stop.run_until_cancelled(sleep_until(self.due)).await;
+    async fn fill_batch(&mut self, batch: &mut Vec<Write>) {
+        if Instant::now() < self.next_transaction_at && batch.len() < BATCH_MAX {
+            let _ = self.stop.run_until_cancelled(sleep_until(self.next_transaction_at)).await;
             while batch.len() < BATCH_MAX
                 && let Ok(write) = self.queue.try_recv()
             {
                 batch.push(write);
             }
         }
-        self.due = Instant::now() + if batch.len() < CROWD { Duration::ZERO } else { GATHER };
+        self.next_transaction_at = Instant::now() + if batch.len() < BUSY_BATCH_MIN { Duration::ZERO } else { BUSY_COMMIT_INTERVAL };
     }
 
     async fn write(&mut self, batch: Vec<Write>) {
-        self.is_again = false;
+        self.is_retry = false;
         let mut parts = vec![batch];
         while let Some(part) = parts.pop() {
             match self.attempt_with_retries(&part).await {
@@ -137,13 +137,13 @@ impl Writer {
                         write.reply.send(outcome);
                     }
                 }
-                Err(Failure { fault: Fault::Broken(_), .. }) if !self.is_again => {
-                    self.is_again = true;
+                Err(Failure { fault: Fault::Broken(_), .. }) if !self.is_retry => {
+                    self.is_retry = true;
                     parts.push(part);
                 }
                 Err(failure) => match split(part, &failure.fault) {
                     Ok(smaller) => parts.extend(smaller.into_iter().rev()),
-                    Err(part) => give_up(part, failure.fault),
+                    Err(part) => fail_writes(part, failure.fault),
                 },
             }
         }
@@ -152,32 +152,32 @@ impl Writer {
     /// Runs the transaction, retrying while the database is unavailable if a retry is safe.
     async fn attempt_with_retries(&mut self, part: &[Write]) -> Result<Vec<Outcome>, Failure> {
         let retry = self.retry.clone();
-        let mut waiting = retry.waiting();
+        let mut retry_state = retry.begin_operation();
         loop {
             let started = Instant::now();
             let outcome = self.attempt(part).await;
-            METRICS.operation("write", started.elapsed(), outcome.is_ok());
-            waiting.note(outcome.as_ref().err().map(|failure| &failure.fault));
+            METRICS.record_operation("write", started.elapsed(), outcome.is_ok());
+            retry_state.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
             match outcome {
-                Err(failure) if failure.may_be_repeated(part) && waiting.goes_on().await => {}
+                Err(failure) if failure.is_retryable(part) && retry_state.wait_before_retry().await => {}
                 outcome => return outcome,
             }
         }
     }
 
     /// Adds new archive entries to the search index while the flag is set.
-    pub(crate) fn indexing_if(self, is_indexed: Arc<AtomicBool>) -> Self {
+    pub(crate) fn with_indexing_flag(self, is_indexed: Arc<AtomicBool>) -> Self {
         Self { is_indexed, ..self }
     }
 
     async fn attempt(&mut self, part: &[Write]) -> Result<Vec<Outcome>, Failure> {
-        let before = |fault| Failure { fault, commit_unknown: false };
+        let before_commit = |fault| Failure { fault, commit_unknown: false };
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
-            None => self.database.connect().await.map_err(before)?,
+            None => self.database.connect().await.map_err(before_commit)?,
         };
         let is_indexed = self.is_indexed.load(Ordering::Relaxed);
-        let outcomes = timeout(OPERATION_TIMEOUT, transact(&mut connection, part, self.is_again, is_indexed))
+        let outcomes = timeout(OPERATION_TIMEOUT, transact(&mut connection, part, self.is_retry, is_indexed))
             .await
             .unwrap_or_else(|_| Err(Fault::timed_out("a transaction")));
         let outcomes = match outcomes {
@@ -189,7 +189,7 @@ impl Writer {
                 {
                     self.connection = Some(connection);
                 }
-                return Err(before(fault));
+                return Err(before_commit(fault));
             }
         };
         timeout(OPERATION_TIMEOUT, connection.commit())
@@ -198,9 +198,9 @@ impl Writer {
             .map_err(|fault| Failure { fault, commit_unknown: true })?;
         self.connection = Some(connection);
         METRICS.writes.inc_by(part.len() as u64);
-        self.written += part.len();
-        if self.written >= checkpoint::EVERY {
-            self.written = 0;
+        self.writes_since_checkpoint += part.len();
+        if self.writes_since_checkpoint >= checkpoint::WRITES_PER_CHECKPOINT {
+            self.writes_since_checkpoint = 0;
             self.checkpoint_due.notify_one();
         }
         Ok(outcomes)
@@ -208,9 +208,9 @@ impl Writer {
 }
 
 impl Failure {
-    fn may_be_repeated(&self, part: &[Write]) -> bool {
-        matches!(self.fault, Fault::Away(_))
-            && (!self.commit_unknown || part.iter().all(|write| write.operation.may_be_repeated()))
+    fn is_retryable(&self, part: &[Write]) -> bool {
+        matches!(self.fault, Fault::Unavailable(_))
+            && (!self.commit_unknown || part.iter().all(|write| write.operation.is_idempotent()))
     }
 }
 
@@ -218,18 +218,18 @@ impl Failure {
 async fn transact(
     connection: &mut Connection,
     part: &[Write],
-    is_again: bool,
+    is_retry: bool,
     is_indexed: bool,
 ) -> Result<Vec<Outcome>, Fault> {
     connection.begin().await?;
-    let mut fences = Fences::pass(connection, part.iter().map(|write| write.fence)).await?;
-    let mut pending = Pending::new(is_again);
+    let mut fences = FenceChecks::check(connection, part.iter().map(|write| write.fence)).await?;
+    let mut pending = PendingEntries::new(is_retry);
     let mut outcomes = Vec::with_capacity(part.len());
-    let mut existence = Existence::default();
+    let mut existence = AccountExistenceCache::default();
     for write in part {
-        outcomes.push(if !fences.let_through(connection, write.fence).await? {
+        outcomes.push(if !fences.allows(connection, write.fence).await? {
             Err(StoreError::Fenced)
-        } else if is_again && existence.lacks_account(connection, write).await? {
+        } else if is_retry && existence.lacks_account(connection, write).await? {
             Err(StoreError::Broken(format!("the account {} does not exist", write.account)))
         } else {
             Ok(write.operation.apply(&write.account, connection, &mut pending).await?)
@@ -244,9 +244,9 @@ async fn transact(
 
 /// Caches which accounts exist at the current point of a transaction.
 #[derive(Default)]
-struct Existence<'a>(HashMap<&'a BareJid, bool>);
+struct AccountExistenceCache<'a>(HashMap<&'a BareJid, bool>);
 
-impl<'a> Existence<'a> {
+impl<'a> AccountExistenceCache<'a> {
     /// Whether the database would refuse the write because its account does not exist. Called for every write, in order.
     async fn lacks_account(&mut self, connection: &mut Connection, write: &'a Write) -> Result<bool, Fault> {
         if !matches!(write.operation, Operation::Change(_)) {
@@ -288,7 +288,7 @@ fn split(mut part: Vec<Write>, fault: &Fault) -> Result<Vec<Vec<Write>>, Vec<Wri
     }
 }
 
-fn give_up(part: Vec<Write>, fault: Fault) {
+fn fail_writes(part: Vec<Write>, fault: Fault) {
     warn!(writes = part.len(), reason = %fault, "database write failed and the senders get errors; check the database");
     let error = StoreError::from(fault);
     for write in part {
@@ -305,7 +305,7 @@ mod tests {
     fn write(shard: u32) -> Write {
         let account = BareJid::parse("romeo@montague.example").expect("a JID");
         let fence = Fence { shard, generation: 1, term: 1 };
-        Write::of(fence, account, Operation::Change(Vec::new()))
+        Write::without_reply(fence, account, Operation::Change(Vec::new()))
     }
 
     fn shards(parts: &[Vec<Write>]) -> Vec<Vec<u32>> {
@@ -332,15 +332,15 @@ mod tests {
 
     #[test]
     fn unavailable_database_fails_the_whole_batch() {
-        assert!(split([1, 2].map(write).into(), &Fault::Away(String::new())).is_err());
+        assert!(split([1, 2].map(write).into(), &Fault::Unavailable(String::new())).is_err());
     }
 
     #[test]
     fn commit_with_unknown_outcome_is_retried_only_if_idempotent() {
-        let failure = Failure { fault: Fault::Away(String::new()), commit_unknown: true };
+        let failure = Failure { fault: Fault::Unavailable(String::new()), commit_unknown: true };
         let mut part = vec![write(1)];
-        assert!(failure.may_be_repeated(&part));
+        assert!(failure.is_retryable(&part));
         part[0].operation = Operation::Remove;
-        assert!(!failure.may_be_repeated(&part));
+        assert!(!failure.is_retryable(&part));
     }
 }

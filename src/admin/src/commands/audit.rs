@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_storage::audit::Listed;
+use vesta_storage::audit::ListedEntry;
 
 use super::access::List;
 use super::or_empty;
@@ -40,7 +40,7 @@ struct Entry {
 async fn audit(call: Call, AuditSearch { search, list: List { domain, paging } }: AuditSearch) -> Result<Page<Entry>> {
     let text = search.as_deref().unwrap_or_default().trim();
     let rows = call.store.audit_page(or_empty(&domain), text, paging.start_number()?, paging.fetch()).await?;
-    let entry = |Listed { id, at, actor, via, command, input, outcome }| Entry {
+    let entry = |ListedEntry { id, at, actor, via, command, input, outcome }| Entry {
         time: Time(at),
         actor,
         via,

@@ -9,7 +9,7 @@ use vesta_plugins::config::Webhook;
 use vesta_plugins::hub::{Event, Events, Reserve};
 use vesta_plugins::webhook::{self, Sender};
 use vesta_plugins::{Config, metrics};
-use vesta_storage::administration::webhooks::Claimed;
+use vesta_storage::administration::webhooks::ClaimedDelivery;
 
 use crate::Admin;
 use crate::access::tokens::digest;
@@ -94,9 +94,9 @@ async fn attempt(
     admin: &Admin,
     name: &str,
     sender: &std::result::Result<Sender, String>,
-    claimed: &Claimed,
+    claimed: &ClaimedDelivery,
 ) -> Result<()> {
-    let Claimed { id, body, attempts } = claimed;
+    let ClaimedDelivery { id, body, attempts } = claimed;
     let outcome = match sender {
         Ok(sender) => sender.send(id, body, now()).await,
         Err(error) => Err(error.clone()),

@@ -11,7 +11,7 @@ use vesta_engine::{Store, StoreError};
 use vesta_modules::stored;
 use vesta_storage::SqlStore;
 use vesta_storage::administration::values::StoredItem;
-use vesta_storage::import::UNFINISHED;
+use vesta_storage::import::UNFINISHED_IMPORT_KEY;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{BareJid, Element, Envelope, ns};
@@ -138,7 +138,7 @@ impl Exporter<'_> {
             return Ok(());
         }
         within(out, head.with_optional("name", account.local()).with("created", created_at.0.to_string()), OWN, |out| {
-            for (key, value) in data.iter().filter(|(key, _)| key != UNFINISHED) {
+            for (key, value) in data.iter().filter(|(key, _)| key != UNFINISHED_IMPORT_KEY) {
                 line(out, &with_value(Element::new(OWN, "value").with("key", key), value), OWN)?;
             }
             self.properties(account)?.map_or(Ok(()), |properties| line(out, &properties, OWN))?;
@@ -170,7 +170,7 @@ impl Exporter<'_> {
                 stored::VCARD | stored::PRIVATE => elements.push(parse(account, &value)?),
                 stored::BLOCK_LIST => elements.push(privacy_list(&String::from_utf8_lossy(&value))),
                 DEVICES if self.dialect == Dialect::Personal => elements.push(without_tokens(&parse(account, &value)?)),
-                DEVICES | UNFINISHED => {}
+                DEVICES | UNFINISHED_IMPORT_KEY => {}
                 key if key.split(':').next() == Some("pubsub") => {}
                 key => elements.push(with_value(Element::new(OWN, "value").with("key", key), &value)),
             }

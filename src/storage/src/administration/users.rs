@@ -75,10 +75,10 @@ macro_rules! select_users {
 fn read(row: &Record) -> Result<StoredUser, StoreError> {
     Ok(StoredUser {
         account: row.text("account")?,
-        is_locked: row.optional("locked")?.is_some(),
+        is_locked: row.optional_text("locked")?.is_some(),
         created_at: row.number("created_at")?,
         seen_at: Some(row.number("seen_at")?).filter(|time| *time > 0),
-        client: row.optional("client")?,
+        client: row.optional_text("client")?,
     })
 }
 

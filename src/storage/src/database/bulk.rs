@@ -17,7 +17,7 @@ const SIZES: [usize; 7] = [1, 2, 4, 8, 16, 32, 64];
 
 /// The type of a column of `rows`.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ColumnType {
     Integer,
     Boolean,
     Text,
@@ -26,23 +26,23 @@ pub(crate) enum Kind {
 }
 
 /// A bulk statement and the column types of its `rows`.
-pub(crate) struct Bulk {
-    kinds: Vec<Kind>,
+pub(crate) struct BulkStatement {
+    kinds: Vec<ColumnType>,
     postgres: String,
     sqlite: [String; SIZES.len()],
 }
 
-impl Bulk {
+impl BulkStatement {
     /// Builds a bulk statement. `statement` follows `WITH rows (columns) AS (…)` and must skip rows whose first column is NULL. If it
     /// fails, the caller must roll back the whole transaction.
-    pub(crate) fn new(columns: &[(&str, Kind)], statement: &str) -> Self {
+    pub(crate) fn new(columns: &[(&str, ColumnType)], statement: &str) -> Self {
         let names: Vec<_> = columns.iter().map(|(name, _)| *name).collect();
         let with = |rows: String| format!("WITH rows ({}) AS ({rows}) {statement}", names.join(", "));
         // With `OR FAIL`, SQLite need not be able to undo the statement, so it does not journal the original pages.
         let or_fail = |statement: String| statement.replacen("INSERT INTO", "INSERT OR FAIL INTO", 1);
         // `unnest` goes in the select list. In FROM, PostgreSQL would first materialize each array row by row and then read it back.
         let arrays: Vec<_> =
-            (1..).zip(columns).map(|(place, (_, kind))| format!("unnest(${place}::{})", kind.array())).collect();
+            (1..).zip(columns).map(|(index, (_, kind))| format!("unnest(${index}::{})", kind.array_type())).collect();
         let row = format!("({})", vec!["?"; columns.len()].join(", "));
         Self {
             kinds: columns.iter().map(|(_, kind)| *kind).collect(),
@@ -52,20 +52,20 @@ impl Bulk {
     }
 }
 
-impl Kind {
-    fn array(self) -> &'static str {
+impl ColumnType {
+    fn array_type(self) -> &'static str {
         match self {
-            Kind::Integer => "bigint[]",
-            Kind::Boolean => "boolean[]",
-            Kind::Text | Kind::OptionalText => "text[]",
-            Kind::OptionalBytes => "bytea[]",
+            ColumnType::Integer => "bigint[]",
+            ColumnType::Boolean => "boolean[]",
+            ColumnType::Text | ColumnType::OptionalText => "text[]",
+            ColumnType::OptionalBytes => "bytea[]",
         }
     }
 }
 
 impl Connection {
     /// Runs a bulk statement and returns its result rows. `values` holds the input rows consecutively.
-    pub(crate) async fn rows_for(&mut self, bulk: &'static Bulk, values: &[Value<'_>]) -> Result<Vec<Row>, Fault> {
+    pub(crate) async fn query_bulk(&mut self, bulk: &'static BulkStatement, values: &[Value<'_>]) -> Result<Vec<Row>, Fault> {
         let mut rows = Vec::new();
         match self {
             Connection::Sqlite(connection) => {
@@ -83,7 +83,7 @@ impl Connection {
     }
 
     /// Runs a bulk statement. `values` holds the input rows consecutively.
-    pub(crate) async fn execute_for(&mut self, bulk: &'static Bulk, values: &[Value<'_>]) -> Result<(), Fault> {
+    pub(crate) async fn execute_bulk(&mut self, bulk: &'static BulkStatement, values: &[Value<'_>]) -> Result<(), Fault> {
         match self {
             Connection::Sqlite(connection) => {
                 for chunk in bulk.in_chunks(values) {
@@ -103,25 +103,25 @@ struct Chunk<'v, 'a> {
     sql: &'static str,
     values: &'v [Value<'a>],
     /// The number of NULL values appended as padding.
-    missing: usize,
+    padding: usize,
 }
 
 impl<'v> Chunk<'v, '_> {
     fn bind(&self) -> Result<Query<'v, Sqlite, SqliteArguments>, sqlx::Error> {
         let mut query = bind::<Sqlite>(self.sql, self.values)?;
-        for _ in 0..self.missing {
+        for _ in 0..self.padding {
             query.try_bind(None::<i64>).map_err(sqlx::Error::Encode)?;
         }
         Ok(query)
     }
 }
 
-impl Bulk {
+impl BulkStatement {
     fn in_chunks<'v, 'a>(&'static self, values: &'v [Value<'a>]) -> impl Iterator<Item = Chunk<'v, 'a>> {
         let columns = self.kinds.len();
         values.chunks(SIZES[SIZES.len() - 1] * columns).filter_map(move |values| {
             let size = SIZES.iter().position(|size| size * columns >= values.len())?;
-            Some(Chunk { sql: self.sqlite[size].as_str(), values, missing: SIZES[size] * columns - values.len() })
+            Some(Chunk { sql: self.sqlite[size].as_str(), values, padding: SIZES[size] * columns - values.len() })
         })
     }
 
@@ -133,24 +133,24 @@ impl Bulk {
         for (column, kind) in self.kinds.iter().enumerate() {
             let values = values.iter().skip(column).step_by(self.kinds.len());
             let bound = match kind {
-                Kind::Integer => query.try_bind(collect(values, |value| match value {
+                ColumnType::Integer => query.try_bind(collect(values, |value| match value {
                     Value::Integer(value) => Some(value),
                     _ => None,
                 })?),
-                Kind::Boolean => query.try_bind(collect(values, |value| match value {
+                ColumnType::Boolean => query.try_bind(collect(values, |value| match value {
                     Value::Boolean(value) => Some(value),
                     _ => None,
                 })?),
-                Kind::Text => query.try_bind(collect(values, |value| match value {
+                ColumnType::Text => query.try_bind(collect(values, |value| match value {
                     Value::Jid(value) => Some(value.as_str()),
                     Value::Text(value) => Some(value),
                     _ => None,
                 })?),
-                Kind::OptionalText => query.try_bind(collect(values, |value| match value {
+                ColumnType::OptionalText => query.try_bind(collect(values, |value| match value {
                     Value::OptionalText(value) => Some(value),
                     _ => None,
                 })?),
-                Kind::OptionalBytes => query.try_bind(collect(values, |value| match value {
+                ColumnType::OptionalBytes => query.try_bind(collect(values, |value| match value {
                     Value::Bytes(value) => Some(Some(value)),
                     Value::OptionalBytes(value) => Some(value),
                     _ => None,
@@ -181,8 +181,8 @@ mod tests {
 
     use super::*;
 
-    static BULK: LazyLock<Bulk> =
-        LazyLock::new(|| Bulk::new(&[("a", Kind::Integer), ("b", Kind::Text)], "SELECT a, b FROM rows"));
+    static BULK: LazyLock<BulkStatement> =
+        LazyLock::new(|| BulkStatement::new(&[("a", ColumnType::Integer), ("b", ColumnType::Text)], "SELECT a, b FROM rows"));
 
     #[test]
     fn bulk_rows_bind_as_arrays_on_postgres_and_single_values_on_sqlite() {
@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn sqlite_bulk_insert_uses_or_fail_to_avoid_statement_rollback() {
-        let bulk = Bulk::new(&[("a", Kind::Integer)], "INSERT INTO t SELECT a FROM rows");
+        let bulk = BulkStatement::new(&[("a", ColumnType::Integer)], "INSERT INTO t SELECT a FROM rows");
         assert_eq!(bulk.sqlite[0], "WITH rows (a) AS (VALUES (?)) INSERT OR FAIL INTO t SELECT a FROM rows");
         assert!(bulk.postgres.ends_with(" INSERT INTO t SELECT a FROM rows"), "PostgreSQL knows no such thing");
     }
@@ -201,7 +201,7 @@ mod tests {
     #[test]
     fn bulk_rows_are_split_into_fixed_size_chunks() {
         let values = [Value::Integer(1), Value::Text("one")].repeat(64 + 64 + 28);
-        let chunks: Vec<_> = BULK.in_chunks(&values).map(|chunk| (chunk.values.len() / 2, chunk.missing / 2)).collect();
+        let chunks: Vec<_> = BULK.in_chunks(&values).map(|chunk| (chunk.values.len() / 2, chunk.padding / 2)).collect();
         assert_eq!(chunks, [(64, 0), (64, 0), (28, 4)]);
         assert_eq!(BULK.in_chunks(&[]).count(), 0);
     }

@@ -7,7 +7,7 @@ use sqlx::migrate::{Migrate, Migrator};
 use sqlx::postgres::{PgConnectOptions, PgPoolOptions};
 use sqlx::{ConnectOptions, Executor, PgConnection, PgPool, Row};
 
-use super::{OPERATION_TIMEOUT, forgiving, postgres_url, within};
+use super::{OPERATION_TIMEOUT, ignoring_unknown_migrations, postgres_url, with_timeout};
 use crate::PostgresOptions;
 use crate::fault::{Fault, OpenError};
 
@@ -23,7 +23,7 @@ const TIMEOUTS: [(&str, &str); 3] =
 /// know how much accounts differ in size: an archive of a million rows is read as fast as one of ten only if the plan never collects rows
 /// to sort them. JIT is off because the disabled plan types inflate cost estimates past its threshold, and it would then compile on every
 /// execution.
-pub(crate) const PLANNER: [(&str, &str); 7] = [
+pub(crate) const PLANNER_SETTINGS: [(&str, &str); 7] = [
     ("plan_cache_mode", "force_generic_plan"),
     ("enable_seqscan", "off"),
     ("enable_bitmapscan", "off"),
@@ -64,22 +64,22 @@ impl Server {
 
     /// A connection outside the pool, for a writer.
     pub(super) async fn connect(&self) -> Result<PgConnection, Fault> {
-        let mut connection = self.connect_plain().await?;
-        within(self.connect_timeout, "connecting", configure(&mut connection)).await?;
+        let mut connection = self.connect_unconfigured().await?;
+        with_timeout(self.connect_timeout, "connecting", configure(&mut connection)).await?;
         Ok(connection)
     }
 
     /// A connection without the timeouts and planner settings.
-    pub(crate) async fn connect_plain(&self) -> Result<PgConnection, Fault> {
+    pub(crate) async fn connect_unconfigured(&self) -> Result<PgConnection, Fault> {
         let options: Arc<PgConnectOptions> = self.pool.connect_options();
-        within(self.connect_timeout, "connecting", options.connect()).await
+        with_timeout(self.connect_timeout, "connecting", options.connect()).await
     }
 
     /// Checks that the database is usable, and applies the missing migrations. An advisory lock serialises concurrent callers, and
     /// closing the connection releases it. If no migration is missing, the role needs no right to change the schema.
     pub(super) async fn migrate(&self) -> Result<(), Fault> {
-        let (mut connection, mut second) = (self.connect_plain().await?, self.connect_plain().await?);
-        if within(OPERATION_TIMEOUT, "a query", share_backends(&mut connection, &mut second)).await? {
+        let (mut connection, mut second) = (self.connect_unconfigured().await?, self.connect_unconfigured().await?);
+        if with_timeout(OPERATION_TIMEOUT, "a query", share_backends(&mut connection, &mut second)).await? {
             return Err(Fault::Unsuitable(
                 "the connection pooler is in transaction or statement mode, which loses session settings and prepared \
                  statements. Set pool_mode = session in PgBouncer, or connect directly"
@@ -99,7 +99,7 @@ impl Server {
         }
         // Disable the timeouts: a migration may take long, and so may waiting for another node's migration.
         connection.execute("SET statement_timeout = 0; SET lock_timeout = 0").await?;
-        match forgiving(&MIGRATIONS).run_direct(None, &mut connection, false).await.map_err(Fault::from) {
+        match ignoring_unknown_migrations(&MIGRATIONS).run_direct(None, &mut connection, false).await.map_err(Fault::from) {
             Err(Fault::Refused(reason)) => Err(Fault::Unsuitable(format!(
                 "its schema is missing or out of date, and this role may not change it ({reason}). Run `vesta migrate` as the \
                  role that owns the schema"
@@ -111,7 +111,7 @@ impl Server {
 
 /// Applies the session settings. They are statements and not start-up parameters, because PgBouncer refuses or drops those.
 async fn configure(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
-    let settings = TIMEOUTS.iter().chain(&PLANNER).map(|(name, value)| format!("SET {name} = '{value}';"));
+    let settings = TIMEOUTS.iter().chain(&PLANNER_SETTINGS).map(|(name, value)| format!("SET {name} = '{value}';"));
     connection.execute(sqlx::AssertSqlSafe(settings.collect::<String>())).await.map(drop)
 }
 

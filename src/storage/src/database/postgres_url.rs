@@ -12,7 +12,7 @@ use url::Url;
 use crate::fault::OpenError;
 
 /// The parameters that sqlx understands. It logs all others with their values, and a value may be a secret.
-const SUPPORTED: &[&str] = &[
+const SUPPORTED_PARAMETERS: &[&str] = &[
     "application_name",
     "dbname",
     "host",
@@ -30,7 +30,7 @@ const SUPPORTED: &[&str] = &[
     "user",
 ];
 /// The spellings of the parameter that names the CA file.
-const ROOT_CERTIFICATE: &[&str] = &["sslrootcert", "ssl-root-cert", "ssl-ca"];
+const ROOT_CERTIFICATE_PARAMETERS: &[&str] = &["sslrootcert", "ssl-root-cert", "ssl-ca"];
 
 /// Parses `url`. `password` takes precedence over a password in the URL.
 pub(super) fn parse(url: &str, password: Option<&str>) -> Result<PgConnectOptions, OpenError> {
@@ -42,9 +42,9 @@ pub(super) fn parse(url: &str, password: Option<&str>) -> Result<PgConnectOption
     let mut root = std::env::var("PGSSLROOTCERT").ok();
     let mut supported = Vec::new();
     for (name, value) in url.query_pairs().into_owned() {
-        if ROOT_CERTIFICATE.contains(&name.as_str()) {
+        if ROOT_CERTIFICATE_PARAMETERS.contains(&name.as_str()) {
             root = Some(value);
-        } else if SUPPORTED.contains(&name.as_str()) || name.starts_with("options[") {
+        } else if SUPPORTED_PARAMETERS.contains(&name.as_str()) || name.starts_with("options[") {
             supported.push((name, value));
         } else {
             tracing::warn!(parameter = name, "ignoring an unsupported parameter of the database URL");
@@ -60,10 +60,10 @@ pub(super) fn parse(url: &str, password: Option<&str>) -> Result<PgConnectOption
     // PgBouncer refuses the start-up parameter `extra_float_digits`, and no column is a float.
     let options = options.application_name("vesta").extra_float_digits(None);
     let options = password.into_iter().fold(options, PgConnectOptions::password);
-    with_trust(options, root.as_deref().filter(|root| !root.is_empty()))
+    with_trusted_roots(options, root.as_deref().filter(|root| !root.is_empty()))
 }
 
-fn with_trust(options: PgConnectOptions, root: Option<&str>) -> Result<PgConnectOptions, OpenError> {
+fn with_trusted_roots(options: PgConnectOptions, root: Option<&str>) -> Result<PgConnectOptions, OpenError> {
     match (options.get_ssl_mode(), root) {
         (PgSslMode::VerifyFull | PgSslMode::Prefer, Some("system")) => {
             Ok(options.ssl_mode(PgSslMode::VerifyFull).ssl_root_cert_from_pem(system_roots()))

@@ -6,14 +6,14 @@ use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{AccessChange, Change};
 use vesta_xmpp::sasl::Hash;
 
-use crate::place::{LEADER, Place, account};
+use crate::support::{LEADER, TestDatabase, account};
 
 fn put(key: impl Into<String>) -> Change {
     Change::DataPut { key: key.into(), value: "<identity/>".into() }
 }
 
-pub async fn a_verifier_comes_with_its_generation_unless_another_provider_owns_the_account(place: &Place) {
-    let store = place.open().await;
+pub async fn a_verifier_comes_with_its_generation_unless_another_provider_owns_the_account(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@m.example").await;
     let mut generation = store.access(&romeo).await.expect("read").expect("an account").generation;
     for (provider, owner) in
@@ -30,8 +30,8 @@ pub async fn a_verifier_comes_with_its_generation_unless_another_provider_owns_t
     }
 }
 
-pub async fn grants_are_found_by_their_grantee_page_by_page(place: &Place) {
-    let store = place.open().await;
+pub async fn grants_are_found_by_their_grantee_page_by_page(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@m.example").await;
     let contact = |subscription| Change::RosterPut {
         version: 1,

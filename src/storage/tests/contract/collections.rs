@@ -3,10 +3,10 @@
 use vesta_engine::Store;
 use vesta_engine::store::{ALL_POSITIONS, Change};
 
-use crate::place::{LEADER, Place, account};
+use crate::support::{LEADER, TestDatabase, account};
 
-pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(place: &Place) {
-    let store = place.open().await;
+pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(database: &TestDatabase) {
+    let store = database.open().await;
     let (romeo, juliet) = (account(&store, "romeo@m.example").await, account(&store, "juliet@m.example").await);
     let put = |collection: &str, key: &str, position, value: &'static str| Change::ItemPut {
         collection: collection.into(),
@@ -49,8 +49,8 @@ pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(place: &P
     store.close().await;
 }
 
-pub async fn values_are_found_by_prefix_and_counted_by_host(place: &Place) {
-    let store = place.open().await;
+pub async fn values_are_found_by_prefix_and_counted_by_host(database: &TestDatabase) {
+    let store = database.open().await;
     for name in ["a@m.example", "b@m.example", "a@other.example"] {
         let changes = ["m", "m:é", "m:Z", "m;", "M:a"].map(|key| Change::DataPut { key: key.into(), value: "".into() });
         let owner = account(&store, name).await;

@@ -8,7 +8,7 @@ use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
 use vesta_storage::{PostgresOptions, SqlStore};
 
-use crate::place::{LEADER, account};
+use crate::support::{LEADER, account};
 
 /// A PostgreSQL server for this test alone, run by the script `tests/postgres`.
 struct Server {
@@ -18,7 +18,7 @@ struct Server {
 impl Server {
     /// Starts or restarts the server, and returns its URL.
     fn start(&self) -> String {
-        self.script("start")
+        self.run_script("start")
     }
 
     /// Sends SIGKILL to the postmaster. Its child processes then exit by themselves.
@@ -29,7 +29,7 @@ impl Server {
         assert!(status.success());
     }
 
-    fn script(&self, verb: &str) -> String {
+    fn run_script(&self, verb: &str) -> String {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/postgres");
         let output = Command::new(script).arg(verb).env("VESTA_POSTGRES_DIR", &self.directory).output();
         let output = output.expect("tests/postgres runs");
@@ -40,7 +40,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        self.script("stop");
+        self.run_script("stop");
     }
 }
 
@@ -48,8 +48,8 @@ impl Drop for Server {
 async fn killed_postgres_loses_no_acked_writes_and_the_store_reconnects() {
     let directory = std::env::temp_dir().join(format!("vesta-postgres-killed-{}", std::process::id()));
     let server = Server { directory };
-    let soon = Duration::from_millis(300);
-    let options = PostgresOptions { connect_timeout: soon, patience: soon, ..PostgresOptions::default() };
+    let short_timeout = Duration::from_millis(300);
+    let options = PostgresOptions { connect_timeout: short_timeout, patience: short_timeout, ..PostgresOptions::default() };
     let store = SqlStore::open_postgres(&server.start(), options).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
     let put = |number: u32| vec![Change::DataPut { key: format!("k{number}"), value: "v".into() }];

@@ -3,73 +3,73 @@
 //! `VESTA_TEST_POSTGRES` holds the URL of the PostgreSQL server (`tests/postgres start` starts one), and each test gets its own schema
 //! there. Without the variable, the PostgreSQL tests fail.
 
-mod absence;
+mod outage;
 mod access;
 mod collections;
 mod kill;
-mod log;
-mod place;
-mod promises;
+mod message_store;
+mod support;
+mod persistence;
 mod writes;
 
-use place::Place;
+use support::TestDatabase;
 
 /// Generates one test per database for each contract function.
-macro_rules! promises {
+macro_rules! contract_tests {
     ($($module:ident::$promise:ident,)*) => {
         mod sqlite {
             $(#[tokio::test] async fn $promise() {
-                let place = super::Place::sqlite();
-                super::$module::$promise(&place).await;
+                let support = super::TestDatabase::sqlite();
+                super::$module::$promise(&support).await;
             })*
         }
         mod postgres {
             $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)] async fn $promise() {
-                let place = super::Place::postgres().await;
-                super::$module::$promise(&place).await;
-                place.remove().await;
+                let support = super::TestDatabase::postgres().await;
+                super::$module::$promise(&support).await;
+                support.remove().await;
             })*
         }
     };
 }
 
-promises! {
-    promises::an_account_is_made_once_and_has_its_verifiers,
-    promises::unknown_accounts_have_nothing,
-    promises::verifiers_are_replaced_as_a_whole,
-    promises::a_removal_stays_pending_across_a_restart_until_it_is_finished,
-    promises::concurrent_verifier_reads_each_get_their_own_result,
-    promises::corrupt_verifier_fails_only_its_own_account,
-    promises::a_removed_account_leaves_nothing_behind,
-    promises::accounts_are_listed_by_host_in_the_order_of_their_jids,
-    promises::stored_roster_round_trips_unchanged,
-    promises::roster_version_never_decreases,
-    promises::module_data_is_stored_by_account_and_key,
-    promises::module_data_is_listed_by_account_and_by_host,
-    promises::generations_only_grow,
-    promises::a_secret_of_the_deployment_is_made_once,
-    promises::everything_is_there_after_a_restart,
-    promises::stores_can_be_opened_concurrently,
-    promises::the_durability_is_told,
+contract_tests! {
+    persistence::an_account_is_made_once_and_has_its_verifiers,
+    persistence::unknown_accounts_have_nothing,
+    persistence::verifiers_are_replaced_as_a_whole,
+    persistence::a_removal_stays_pending_across_a_restart_until_it_is_finished,
+    persistence::concurrent_verifier_reads_each_get_their_own_result,
+    persistence::corrupt_verifier_fails_only_its_own_account,
+    persistence::a_removed_account_leaves_nothing_behind,
+    persistence::accounts_are_listed_by_host_in_the_order_of_their_jids,
+    persistence::stored_roster_round_trips_unchanged,
+    persistence::roster_version_never_decreases,
+    persistence::module_data_is_stored_by_account_and_key,
+    persistence::module_data_is_listed_by_account_and_by_host,
+    persistence::generations_only_grow,
+    persistence::a_secret_of_the_deployment_is_made_once,
+    persistence::everything_is_there_after_a_restart,
+    persistence::stores_can_be_opened_concurrently,
+    persistence::the_durability_is_told,
     access::a_verifier_comes_with_its_generation_unless_another_provider_owns_the_account,
     access::grants_are_found_by_their_grantee_page_by_page,
     collections::items_are_ordered_replaced_by_key_and_removed_by_position,
     collections::values_are_found_by_prefix_and_counted_by_host,
-    log::stored_message_round_trips_unchanged,
-    log::stored_message_is_replaced_in_place,
-    log::new_leader_reads_last_id_offline_state_and_newest_deduplication_keys,
-    log::reading_message_store_state_fences_the_older_leader,
-    log::offline_messages_stay_pending_until_marked_delivered,
-    log::bulk_lookup_finds_the_accounts_with_offline_messages,
-    log::last_id_is_kept_after_its_message_is_deleted,
-    log::message_store_changes_apply_in_order,
-    log::appending_an_existing_id_leaves_the_message_unchanged,
-    log::storing_a_message_for_a_missing_account_fails,
-    log::message_query_applies_all_filters_together,
-    log::messages_of_a_removed_account_are_unreadable_and_get_pruned,
-    log::expired_messages_are_pruned_in_batches_unless_undelivered,
-    log::migration_moves_legacy_offline_messages_into_the_message_store,
-    log::legacy_account_gets_a_message_store_when_its_state_is_read,
+    message_store::stored_message_round_trips_unchanged,
+    message_store::stored_message_is_replaced_in_place,
+    message_store::new_leader_reads_last_id_offline_state_and_newest_deduplication_keys,
+    message_store::reading_message_store_state_fences_the_older_leader,
+    message_store::offline_messages_stay_pending_until_marked_delivered,
+    message_store::bulk_lookup_finds_the_accounts_with_offline_messages,
+    message_store::last_id_is_kept_after_its_message_is_deleted,
+    message_store::message_store_changes_apply_in_order,
+    message_store::appending_an_existing_id_leaves_the_message_unchanged,
+    message_store::storing_a_message_for_a_missing_account_fails,
+    message_store::message_query_applies_all_filters_together,
+    message_store::messages_of_a_removed_account_are_unreadable_and_get_pruned,
+    message_store::expired_messages_are_pruned_in_batches_unless_undelivered,
+    message_store::migration_moves_legacy_offline_messages_into_the_message_store,
+    message_store::legacy_account_gets_a_message_store_when_its_state_is_read,
     writes::changes_in_one_write_are_atomic,
     writes::repeating_a_write_is_idempotent,
     writes::an_older_leader_is_fenced_off,

@@ -7,40 +7,40 @@ use tokio::task::JoinSet;
 use vesta_engine::store::Change;
 use vesta_engine::{Fence, Store, StoreError};
 
-use crate::log::{ARCHIVED, NONE, WAITING, entry, id, numbers, passing};
-use crate::place::{LEADER, Place, account, jid, leader};
+use crate::message_store::{ARCHIVED, NONE, OFFLINE, entry, id, query_entry_numbers, offline_only};
+use crate::support::{LEADER, TestDatabase, account, jid, leader};
 
 fn put(key: &str, value: &str) -> Vec<Change> {
     vec![Change::DataPut { key: key.into(), value: value.to_owned().into() }]
 }
 
-fn log(number: u64) -> Change {
+fn store_message(number: u64) -> Change {
     Change::Log(entry(number, "juliet@capulet.example/balcony"))
 }
 
-pub async fn changes_in_one_write_are_atomic(place: &Place) {
-    let store = place.open().await;
+pub async fn changes_in_one_write_are_atomic(database: &TestDatabase) {
+    let store = database.open().await;
     let nobody = jid("nobody@montague.example");
-    let changes = vec![Change::LogSettle { from: id(1), up_to: id(1) }, log(2)];
+    let changes = vec![Change::LogSettle { from: id(1), up_to: id(1) }, store_message(2)];
     let outcome = store.write(LEADER, &nobody, changes).await;
     assert!(matches!(outcome, Err(StoreError::Broken(_))), "data needs an account: {outcome:?}");
-    assert_eq!(numbers(&store, &nobody, &ARCHIVED).await, NONE);
+    assert_eq!(query_entry_numbers(&store, &nobody, &ARCHIVED).await, NONE);
     store.close().await;
 }
 
-pub async fn repeating_a_write_is_idempotent(place: &Place) {
-    let store = place.open().await;
+pub async fn repeating_a_write_is_idempotent(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    let push = |number| Change::Log(passing(number));
+    let push = |number| Change::Log(offline_only(number));
     let changes = || vec![push(1), push(2), Change::LogSettle { from: id(1), up_to: id(1) }];
     assert_eq!(store.write(LEADER, &romeo, changes()).await, Ok(()));
     assert_eq!(store.write(LEADER, &romeo, changes()).await, Ok(()));
-    assert_eq!(numbers(&store, &romeo, &WAITING).await, [2]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [2]);
     store.close().await;
 }
 
-pub async fn an_older_leader_is_fenced_off(place: &Place) {
-    let (old, new) = (place.open().await, place.open().await);
+pub async fn an_older_leader_is_fenced_off(database: &TestDatabase) {
+    let (old, new) = (database.open().await, database.open().await);
     let romeo = account(&old, "romeo@montague.example").await;
     assert_eq!(new.write(leader(1, 2), &romeo, put("by", "new")).await, Ok(()));
     assert_eq!(old.write(leader(1, 1), &romeo, put("by", "old")).await, Err(StoreError::Fenced));
@@ -51,8 +51,8 @@ pub async fn an_older_leader_is_fenced_off(place: &Place) {
     new.close().await;
 }
 
-pub async fn newer_generation_outranks_any_term_of_an_older_one(place: &Place) {
-    let store = place.open().await;
+pub async fn newer_generation_outranks_any_term_of_an_older_one(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     assert_eq!(store.write(leader(1, 9), &romeo, put("a", "1")).await, Ok(()));
     assert_eq!(store.write(leader(2, 1), &romeo, put("a", "2")).await, Ok(()));
@@ -61,8 +61,8 @@ pub async fn newer_generation_outranks_any_term_of_an_older_one(place: &Place) {
     store.close().await;
 }
 
-pub async fn a_fence_holds_for_its_shard_alone(place: &Place) {
-    let store = place.open().await;
+pub async fn fence_applies_only_to_its_shard(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     assert_eq!(store.write(leader(5, 5), &romeo, put("a", "1")).await, Ok(()));
     let elsewhere = Fence { shard: 2, generation: 1, term: 1 };
@@ -70,22 +70,22 @@ pub async fn a_fence_holds_for_its_shard_alone(place: &Place) {
     store.close().await;
 }
 
-pub async fn concurrent_writes_all_apply_in_order(place: &Place) {
-    let store = Arc::new(place.open().await);
+pub async fn concurrent_writes_all_apply_in_order(database: &TestDatabase) {
+    let store = Arc::new(database.open().await);
     let mut writers = JoinSet::new();
     for number in 0..20 {
         let romeo = account(&store, &format!("romeo{number}@montague.example")).await;
         let store = store.clone();
         writers.spawn(async move {
             let fence = Fence { shard: number, generation: 1, term: 1 };
-            let writes = (1..=50).map(|number| store.write(fence, &romeo, vec![log(number)]));
-            for outcome in futures(writes).await {
+            let writes = (1..=50).map(|number| store.write(fence, &romeo, vec![store_message(number)]));
+            for outcome in join_in_order(writes).await {
                 assert_eq!(outcome, Ok(()));
             }
             for value in 1..=20 {
                 assert_eq!(store.write(fence, &romeo, put("last", &value.to_string())).await, Ok(()));
             }
-            assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, (1..=50).collect::<Vec<_>>());
+            assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, (1..=50).collect::<Vec<_>>());
             assert_eq!(store.data(&romeo, "last").await, Ok(Some("20".into())));
         });
     }
@@ -93,8 +93,8 @@ pub async fn concurrent_writes_all_apply_in_order(place: &Place) {
     store.close().await;
 }
 
-pub async fn refused_write_does_not_fail_the_rest_of_its_batch(place: &Place) {
-    let store = place.open().await;
+pub async fn refused_write_does_not_fail_the_rest_of_its_batch(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let nobody = jid("nobody@montague.example");
     let other_shard = Fence { shard: 2, generation: 1, term: 1 };
@@ -111,30 +111,30 @@ pub async fn refused_write_does_not_fail_the_rest_of_its_batch(place: &Place) {
 }
 
 /// The error shows that the write was left out of the batch, rather than refused by the database in a transaction of its own.
-pub async fn writes_for_a_removed_account_are_refused_within_their_batch(place: &Place) {
-    let store = place.open().await;
+pub async fn writes_for_a_removed_account_are_refused_within_their_batch(database: &TestDatabase) {
+    let store = database.open().await;
     let (romeo, tybalt) =
         (account(&store, "romeo@montague.example").await, account(&store, "tybalt@capulet.example").await);
     assert_eq!(store.begin_removal(LEADER, &tybalt).await, Ok(true));
-    let (told, mut outcomes) = unbounded_channel();
+    let (sender, mut outcomes) = unbounded_channel();
     for number in 1..=600 {
-        let (told, is_removed) = (told.clone(), number % 100 != 0);
-        let done = Box::new(move |outcome| told.send((is_removed, outcome)).expect("the test listens"));
-        store.submit(LEADER, if is_removed { &tybalt } else { &romeo }, vec![log(number)], done);
+        let (sender, is_removed) = (sender.clone(), number % 100 != 0);
+        let done = Box::new(move |outcome| sender.send((is_removed, outcome)).expect("the test listens"));
+        store.submit(LEADER, if is_removed { &tybalt } else { &romeo }, vec![store_message(number)], done);
     }
-    drop(told);
+    drop(sender);
     let refusal = Err(StoreError::Broken(format!("the account {tybalt} does not exist")));
     while let Some((is_removed, outcome)) = outcomes.recv().await {
         assert_eq!(outcome, if is_removed { refusal.clone() } else { Ok(()) });
     }
-    assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [100, 200, 300, 400, 500, 600]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [100, 200, 300, 400, 500, 600]);
     store.close().await;
 }
 
-pub async fn a_refused_row_is_isolated_from_the_other_writes_of_its_shard(place: &Place) {
-    let store = place.open().await;
+pub async fn a_refused_row_is_isolated_from_the_other_writes_of_its_shard(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    place.execute("CREATE UNIQUE INDEX refuses_equal_values ON account_data (value)").await;
+    database.execute("CREATE UNIQUE INDEX refuses_equal_values ON account_data (value)").await;
     let (first, second, refused, third) = tokio::join!(
         store.write(LEADER, &romeo, put("a", "1")),
         store.write(LEADER, &romeo, put("b", "2")),
@@ -148,22 +148,22 @@ pub async fn a_refused_row_is_isolated_from_the_other_writes_of_its_shard(place:
 }
 
 /// Duplicates occur when a write is retried after the acknowledgement of its commit was lost.
-pub async fn duplicate_message_does_not_fail_the_rest_of_its_batch(place: &Place) {
-    let store = place.open().await;
+pub async fn duplicate_message_does_not_fail_the_rest_of_its_batch(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    assert_eq!(store.write(LEADER, &romeo, vec![log(1)]).await, Ok(()));
+    assert_eq!(store.write(LEADER, &romeo, vec![store_message(1)]).await, Ok(()));
     let outcomes = tokio::join!(
-        store.write(LEADER, &romeo, vec![log(1)]),
-        store.write(LEADER, &romeo, vec![log(2)]),
-        store.write(LEADER, &romeo, vec![log(3)]),
+        store.write(LEADER, &romeo, vec![store_message(1)]),
+        store.write(LEADER, &romeo, vec![store_message(2)]),
+        store.write(LEADER, &romeo, vec![store_message(3)]),
     );
     assert_eq!(outcomes, (Ok(()), Ok(()), Ok(())));
-    assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [1, 2, 3]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [1, 2, 3]);
     store.close().await;
 }
 
-pub async fn fenced_write_does_not_fail_the_rest_of_its_batch(place: &Place) {
-    let store = place.open().await;
+pub async fn fenced_write_does_not_fail_the_rest_of_its_batch(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     assert_eq!(store.write(leader(1, 5), &romeo, Vec::new()).await, Ok(()));
     let (first, fenced, second) = tokio::join!(
@@ -176,67 +176,67 @@ pub async fn fenced_write_does_not_fail_the_rest_of_its_batch(place: &Place) {
     store.close().await;
 }
 
-pub async fn a_closed_store_writes_no_more(place: &Place) {
-    let store = place.open().await;
+pub async fn closed_store_rejects_writes(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     store.close().await;
     let outcome = store.write(LEADER, &romeo, put("a", "1")).await;
     assert!(matches!(outcome, Err(StoreError::Unavailable(_))), "{outcome:?}");
 }
 
-pub async fn submitted_writes_apply_and_complete_in_order(place: &Place) {
-    let store = place.open().await;
+pub async fn submitted_writes_apply_and_complete_in_order(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let nobody = jid("nobody@montague.example");
-    let (told, mut outcomes) = unbounded_channel();
+    let (sender, mut outcomes) = unbounded_channel();
     let submit = |fence, account, number, changes| {
-        let told = told.clone();
-        let done = move |outcome| told.send((number, outcome)).expect("receiver is open");
+        let sender = sender.clone();
+        let done = move |outcome| sender.send((number, outcome)).expect("receiver is open");
         store.submit(fence, account, changes, Box::new(done));
     };
     for number in 1..=100 {
-        submit(LEADER, &romeo, number, [vec![log(number)], put("last", &number.to_string())].concat());
+        submit(LEADER, &romeo, number, [vec![store_message(number)], put("last", &number.to_string())].concat());
         // Interleaved failing writes, and writes of another shard, do not affect this account.
-        submit(LEADER, &nobody, 1000 + number, vec![log(number)]);
+        submit(LEADER, &nobody, 1000 + number, vec![store_message(number)]);
         submit(Fence { shard: 2, ..LEADER }, &romeo, 2000 + number, Vec::new());
     }
-    let (mut well, mut failed) = (Vec::new(), 0);
+    let (mut succeeded, mut failed) = (Vec::new(), 0);
     for _ in 0..300 {
         match outcomes.recv().await.expect("one for each") {
-            (number @ 1..=100, Ok(())) => well.push(number),
+            (number @ 1..=100, Ok(())) => succeeded.push(number),
             (1001..=1100, Err(StoreError::Broken(_))) => failed += 1,
             (2001..=2100, Ok(())) => {}
             other => panic!("{other:?}"),
         }
     }
-    assert_eq!((well, failed), ((1..=100).collect(), 100));
+    assert_eq!((succeeded, failed), ((1..=100).collect(), 100));
     assert_eq!(store.data(&romeo, "last").await, Ok(Some("100".into())));
-    assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, (1..=100).collect::<Vec<_>>());
+    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, (1..=100).collect::<Vec<_>>());
     store.close().await;
 }
 
-pub async fn closing_the_store_calls_back_every_pending_write(place: &Place) {
-    let store = place.open().await;
+pub async fn closing_the_store_calls_back_every_pending_write(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    let (told, mut outcomes) = unbounded_channel();
+    let (sender, mut outcomes) = unbounded_channel();
     for number in 1..=100 {
-        let told = told.clone();
-        let done = move |outcome: Result<(), StoreError>| told.send(outcome).expect("receiver is open");
-        store.submit(LEADER, &romeo, vec![log(number)], Box::new(done));
+        let sender = sender.clone();
+        let done = move |outcome: Result<(), StoreError>| sender.send(outcome).expect("receiver is open");
+        store.submit(LEADER, &romeo, vec![store_message(number)], Box::new(done));
     }
     store.close().await;
-    drop(told);
-    let mut kept = 0;
+    drop(sender);
+    let mut written = 0;
     while let Some(outcome) = outcomes.recv().await {
         assert_eq!(outcome, Ok(()), "writes submitted before closing are committed");
-        kept += 1;
+        written += 1;
     }
-    assert_eq!(kept, 100);
+    assert_eq!(written, 100);
 }
 
 /// Runs the futures concurrently. The first poll is in iteration order, which fixes the order in which the writes are queued.
-async fn futures<T>(futures: impl Iterator<Item = impl Future<Output = T>>) -> Vec<T> {
-    let mut waiting: Vec<_> = futures.map(|future| (Box::pin(future), None)).collect();
+async fn join_in_order<T>(join_in_order: impl Iterator<Item = impl Future<Output = T>>) -> Vec<T> {
+    let mut waiting: Vec<_> = join_in_order.map(|future| (Box::pin(future), None)).collect();
     std::future::poll_fn(|context| {
         for (future, outcome) in &mut waiting {
             if outcome.is_none()

@@ -13,60 +13,60 @@ use crate::database::{Row, Value};
 use crate::reader::Reader;
 
 /// The number of accounts that one statement examines.
-const ACCOUNTS: i64 = 256;
+const ACCOUNTS_PER_STATEMENT: i64 = 256;
 
 /// The progress of the pruning passes.
 #[derive(Default)]
 pub(crate) struct Pruner {
     /// The last account that the pass has reached, for each host with a pass in progress.
-    reached: Mutex<HashMap<String, String>>,
+    cursors: Mutex<HashMap<String, String>>,
 }
 
 impl Pruner {
     /// Deletes at most `limit` entries and returns the count. A count below `limit` means that none are left.
-    pub(crate) async fn step(&self, reader: &Reader, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
+    pub(crate) async fn prune_batch(&self, reader: &Reader, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
         let limit = u64::from(limit);
-        let taken = forsaken(reader, limit).await?;
-        Ok(taken + self.aged(reader, host, before, limit - taken).await?)
+        let deleted = prune_removed_accounts(reader, limit).await?;
+        Ok(deleted + self.prune_expired(reader, host, before, limit - deleted).await?)
     }
 
-    async fn aged(&self, reader: &Reader, host: &str, before: StoredId, limit: u64) -> Result<u64, StoreError> {
-        let mut reached = self.reached.lock().get(host).cloned().unwrap_or_default();
-        let mut taken = 0;
-        while taken < limit {
-            let accounts = accounts(reader, host, &reached, before).await?;
-            let last_page = accounts.len() < ACCOUNTS as usize;
+    async fn prune_expired(&self, reader: &Reader, host: &str, before: StoredId, limit: u64) -> Result<u64, StoreError> {
+        let mut cursor = self.cursors.lock().get(host).cloned().unwrap_or_default();
+        let mut deleted = 0;
+        while deleted < limit {
+            let accounts = next_accounts(reader, host, &cursor, before).await?;
+            let last_page = accounts.len() < ACCOUNTS_PER_STATEMENT as usize;
             for row in accounts {
                 if row.get("aged")? {
-                    taken += take(reader, row.number("number")?, before, limit - taken).await?;
-                    if taken == limit {
+                    deleted += delete_expired(reader, row.number("number")?, before, limit - deleted).await?;
+                    if deleted == limit {
                         break;
                     }
                 }
-                reached = row.get("account")?;
+                cursor = row.get("account")?;
             }
-            if last_page && taken < limit {
-                self.reached.lock().remove(host);
-                return Ok(taken);
+            if last_page && deleted < limit {
+                self.cursors.lock().remove(host);
+                return Ok(deleted);
             }
         }
-        self.reached.lock().insert(host.to_owned(), reached);
-        Ok(taken)
+        self.cursors.lock().insert(host.to_owned(), cursor);
+        Ok(deleted)
     }
 }
 
 /// The next accounts of a host, each with whether it has expired entries.
-async fn accounts(reader: &Reader, host: &str, after: &str, before: StoredId) -> Result<Vec<Row>, StoreError> {
+async fn next_accounts(reader: &Reader, host: &str, after: &str, before: StoredId) -> Result<Vec<Row>, StoreError> {
     let sql = "SELECT a.account, CAST(COALESCE(l.number, 0) AS BIGINT) AS number, \
                EXISTS (SELECT 1 FROM log_entries e WHERE e.owner = l.number AND e.id < $3 AND NOT e.waiting) AS aged \
                FROM (SELECT account FROM accounts WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $4) a \
                LEFT JOIN logs l ON l.account = a.account ORDER BY a.account";
-    let values = [Value::Text(host), Value::Text(after), Value::number(before.0), Value::Integer(ACCOUNTS)];
+    let values = [Value::Text(host), Value::Text(after), Value::number(before.0), Value::Integer(ACCOUNTS_PER_STATEMENT)];
     reader.rows(sql, &values).await
 }
 
 /// Deletes up to `limit` of an account's oldest expired entries.
-async fn take(reader: &Reader, number: u64, before: StoredId, limit: u64) -> Result<u64, StoreError> {
+async fn delete_expired(reader: &Reader, number: u64, before: StoredId, limit: u64) -> Result<u64, StoreError> {
     let number = Value::number(number);
     // The newest entry may be deleted, so record its id to prevent reuse. The update is harmless if the deletion does not follow.
     let sql = "UPDATE logs SET last_id = (SELECT MAX(id) FROM log_entries WHERE owner = $1) WHERE number = $1 \
@@ -76,45 +76,45 @@ async fn take(reader: &Reader, number: u64, before: StoredId, limit: u64) -> Res
     // kept.
     let sql = "DELETE FROM log_entries WHERE owner = $1 AND NOT waiting AND id <= (SELECT MAX(id) FROM (SELECT id \
                FROM log_entries WHERE owner = $1 AND id < $2 AND NOT waiting ORDER BY id LIMIT $3) AS oldest) RETURNING id";
-    let taken = reader.rows(sql, &[number, Value::number(before.0), Value::number(limit)]).await?;
-    unindex(reader, number, &taken).await?;
-    Ok(taken.len() as u64)
+    let deleted = reader.rows(sql, &[number, Value::number(before.0), Value::number(limit)]).await?;
+    unindex(reader, number, &deleted).await?;
+    Ok(deleted.len() as u64)
 }
 
 /// Removes deleted entries, and any older ones, from the search index.
-async fn unindex(reader: &Reader, number: Value<'_>, taken: &[Row]) -> Result<(), StoreError> {
-    if let Some(last) = taken.iter().filter_map(|row| row.number("id").ok()).max() {
+async fn unindex(reader: &Reader, number: Value<'_>, deleted: &[Row]) -> Result<(), StoreError> {
+    if let Some(last) = deleted.iter().filter_map(|row| row.number("id").ok()).max() {
         reader.rows("DELETE FROM search_entries WHERE owner = $1 AND id <= $2", &[number, Value::number(last)]).await?;
     }
     Ok(())
 }
 
 /// Removes an emptied message store from the search index. An interrupted or concurrent pruning step may have left index entries.
-async fn unindex_all(reader: &Reader, number: Value<'_>, step: u64) -> Result<(), StoreError> {
+async fn unindex_all(reader: &Reader, number: Value<'_>, batch_size: u64) -> Result<(), StoreError> {
     let sql = "DELETE FROM search_entries WHERE owner = $1 AND id IN \
                (SELECT id FROM search_entries WHERE owner = $1 ORDER BY id LIMIT $2) RETURNING id";
-    while reader.rows(sql, &[number, Value::number(step)]).await?.len() as u64 == step {}
+    while reader.rows(sql, &[number, Value::number(batch_size)]).await?.len() as u64 == batch_size {}
     Ok(())
 }
 
 /// Deletes entries from the message stores of removed accounts.
-async fn forsaken(reader: &Reader, limit: u64) -> Result<u64, StoreError> {
-    let mut taken = 0;
-    while taken < limit {
+async fn prune_removed_accounts(reader: &Reader, limit: u64) -> Result<u64, StoreError> {
+    let mut deleted = 0;
+    while deleted < limit {
         let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account IS NULL ORDER BY number LIMIT 1";
         let Some(row) = reader.row(sql, &[]).await? else { break };
         let number = Value::number(row.number("number")?);
         let sql = "DELETE FROM log_entries WHERE owner = $1 AND id <= (SELECT MAX(id) FROM (SELECT id \
                    FROM log_entries WHERE owner = $1 ORDER BY id LIMIT $2) AS oldest) RETURNING id";
-        let asked = limit - taken;
-        let found = reader.rows(sql, &[number, Value::number(asked)]).await?;
+        let remaining = limit - deleted;
+        let found = reader.rows(sql, &[number, Value::number(remaining)]).await?;
         unindex(reader, number, &found).await?;
         let found = found.len() as u64;
-        taken += found;
-        if found < asked {
+        deleted += found;
+        if found < remaining {
             unindex_all(reader, number, limit).await?;
             reader.rows("DELETE FROM logs WHERE number = $1 AND account IS NULL", &[number]).await?;
         }
     }
-    Ok(taken)
+    Ok(deleted)
 }

@@ -14,14 +14,14 @@ use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Secret};
 
 /// An empty database for one test.
-pub enum Place {
+pub enum TestDatabase {
     Sqlite(tempfile::TempDir),
     Postgres { server: String, schema: String },
 }
 
-impl Place {
+impl TestDatabase {
     pub fn sqlite() -> Self {
-        Place::Sqlite(tempfile::tempdir().expect("a temporary directory"))
+        TestDatabase::Sqlite(tempfile::tempdir().expect("a temporary directory"))
     }
 
     pub async fn postgres() -> Self {
@@ -30,21 +30,21 @@ impl Place {
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let schema = format!("test_{}_{number}", std::process::id());
         run(&server, format!("DROP SCHEMA IF EXISTS {schema} CASCADE; CREATE SCHEMA {schema}")).await;
-        Place::Postgres { server, schema }
+        TestDatabase::Postgres { server, schema }
     }
 
     /// The URL of the test's own schema on the PostgreSQL server.
     pub fn url(&self) -> String {
         match self {
-            Place::Sqlite(_) => unreachable!("only a PostgreSQL database has a URL"),
-            Place::Postgres { server, schema } => format!("{server}?options=-csearch_path%3D{schema}"),
+            TestDatabase::Sqlite(_) => unreachable!("only a PostgreSQL database has a URL"),
+            TestDatabase::Postgres { server, schema } => format!("{server}?options=-csearch_path%3D{schema}"),
         }
     }
 
     pub async fn open(&self) -> SqlStore {
         match self {
-            Place::Sqlite(directory) => SqlStore::open_sqlite(&directory.path().join("vesta.sqlite")).await,
-            Place::Postgres { .. } => SqlStore::open_postgres(&self.url(), PostgresOptions::default()).await,
+            TestDatabase::Sqlite(directory) => SqlStore::open_sqlite(&directory.path().join("vesta.sqlite")).await,
+            TestDatabase::Postgres { .. } => SqlStore::open_postgres(&self.url(), PostgresOptions::default()).await,
         }
         .expect("the store opens")
     }
@@ -52,13 +52,13 @@ impl Place {
     /// Runs a statement directly on the database, bypassing the store.
     pub async fn execute(&self, sql: &'static str) {
         match self {
-            Place::Sqlite(directory) => {
+            TestDatabase::Sqlite(directory) => {
                 let options = SqliteConnectOptions::new().filename(directory.path().join("vesta.sqlite"));
                 let mut connection = SqliteConnection::connect_with(&options).await.expect("the file opens");
                 connection.execute(sqlx::raw_sql(sql)).await.expect("the statement is right");
                 connection.close().await.expect("the connection closes");
             }
-            Place::Postgres { server, schema } => run(server, format!("SET search_path = {schema}; {sql}")).await,
+            TestDatabase::Postgres { server, schema } => run(server, format!("SET search_path = {schema}; {sql}")).await,
         }
     }
 
@@ -69,7 +69,7 @@ impl Place {
             ..Migrator::DEFAULT
         };
         match self {
-            Place::Sqlite(directory) => {
+            TestDatabase::Sqlite(directory) => {
                 let options =
                     SqliteConnectOptions::new().filename(directory.path().join("vesta.sqlite")).create_if_missing(true);
                 let mut connection = SqliteConnection::connect_with(&options).await.expect("the file opens");
@@ -77,7 +77,7 @@ impl Place {
                 migrations.run_direct(None, &mut connection, false).await.expect("the migrations are right");
                 connection.close().await.expect("the connection closes");
             }
-            Place::Postgres { .. } => {
+            TestDatabase::Postgres { .. } => {
                 let mut connection = PgConnection::connect(&self.url()).await.expect("the server answers");
                 let migrations = up_to(sqlx::migrate!("migrations/postgres"));
                 migrations.run_direct(None, &mut connection, false).await.expect("the migrations are right");
@@ -87,7 +87,7 @@ impl Place {
     }
 
     pub async fn remove(self) {
-        if let Place::Postgres { server, schema } = self {
+        if let TestDatabase::Postgres { server, schema } = self {
             run(&server, format!("DROP SCHEMA {schema} CASCADE")).await;
         }
     }
@@ -113,25 +113,25 @@ pub const LEADER: Fence = Fence { shard: 1, generation: 1, term: 1 };
 
 pub const NOW: Timestamp = Timestamp(1_767_225_600_000);
 
-pub fn credentials(hashes: &[Hash], mark: u8) -> Credentials {
+pub fn credentials(hashes: &[Hash], seed: u8) -> Credentials {
     let verifier = |hash: Hash| {
         let key = |byte: u8| Secret::new(vec![byte; hash.output_len()]);
         Verifier {
-            salt: vec![mark; 16],
-            iterations: 10_000 + u32::from(mark),
-            stored_key: key(mark),
-            server_key: key(!mark),
-            alternatives: (0..mark % 3).map(|byte| Keys { stored_key: key(byte), server_key: key(!byte) }).collect(),
+            salt: vec![seed; 16],
+            iterations: 10_000 + u32::from(seed),
+            stored_key: key(seed),
+            server_key: key(!seed),
+            alternatives: (0..seed % 3).map(|byte| Keys { stored_key: key(byte), server_key: key(!byte) }).collect(),
         }
     };
     Credentials { verifiers: hashes.iter().map(|hash| (*hash, verifier(*hash))).collect() }
 }
 
 /// A verifier in comparable form: hash, salt, iterations, and all keys.
-type Shown = (Hash, Vec<u8>, u32, Vec<Vec<u8>>);
+type ComparableVerifier = (Hash, Vec<u8>, u32, Vec<Vec<u8>>);
 
 /// Converts credentials to a comparable form.
-pub fn shown(credentials: &Credentials) -> Vec<Shown> {
+pub fn comparable(credentials: &Credentials) -> Vec<ComparableVerifier> {
     let parts = |(hash, verifier): (&Hash, &Verifier)| {
         let alternatives = verifier.alternatives.iter().flat_map(|keys| [&keys.stored_key, &keys.server_key]);
         let keys = [&verifier.stored_key, &verifier.server_key].into_iter().chain(alternatives);
@@ -141,7 +141,7 @@ pub fn shown(credentials: &Credentials) -> Vec<Shown> {
 }
 
 /// Reads all stored verifiers of an account.
-pub async fn kept(store: &SqlStore, account: &BareJid) -> Credentials {
+pub async fn stored_credentials(store: &SqlStore, account: &BareJid) -> Credentials {
     use vesta_engine::Store;
     let mut verifiers = BTreeMap::new();
     for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {

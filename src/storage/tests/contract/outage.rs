@@ -11,45 +11,45 @@ use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
 use vesta_storage::{OpenError, PostgresOptions, SqlStore};
 
-use crate::place::{LEADER, Place, account};
+use crate::support::{LEADER, TestDatabase, account};
 
 /// A TCP relay to the database server. While it is stopped, its port refuses connections.
 struct Relay {
     port: u16,
     target: String,
-    up: Option<(CancellationToken, JoinSet<()>)>,
+    running: Option<(CancellationToken, JoinSet<()>)>,
 }
 
 impl Relay {
     /// Creates a relay to the database server, initially stopped. Also returns the database URL through the relay.
-    async fn before(place: &Place) -> (Self, String) {
-        let url = place.url();
+    async fn in_front_of(database: &TestDatabase) -> (Self, String) {
+        let url = database.url();
         let address = url.split(['@', '/']).nth(3).expect("user@host:port").to_owned();
         let port = TcpListener::bind("127.0.0.1:0").await.and_then(|it| it.local_addr()).expect("a port").port();
-        let through = url.replace(&address, &format!("127.0.0.1:{port}"));
-        (Self { port, target: address, up: None }, through)
+        let relay_url = url.replace(&address, &format!("127.0.0.1:{port}"));
+        (Self { port, target: address, running: None }, relay_url)
     }
 
-    async fn up(&mut self) {
+    async fn start(&mut self) {
         let listener = TcpListener::bind(("127.0.0.1", self.port)).await.expect("the port is free");
         let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
         let (target, stopped) = (self.target.clone(), stop.clone());
         tasks.spawn(async move {
             let mut relayed = JoinSet::new();
-            while let Some(Ok((mut near, _))) = stopped.run_until_cancelled(listener.accept()).await {
+            while let Some(Ok((mut client, _))) = stopped.run_until_cancelled(listener.accept()).await {
                 let target = target.clone();
                 relayed.spawn(async move {
-                    if let Ok(mut far) = TcpStream::connect(target).await {
-                        let _ = copy_bidirectional(&mut near, &mut far).await;
+                    if let Ok(mut server) = TcpStream::connect(target).await {
+                        let _ = copy_bidirectional(&mut client, &mut server).await;
                     }
                 });
             }
         });
-        self.up = Some((stop, tasks));
+        self.running = Some((stop, tasks));
     }
 
-    async fn down(&mut self) {
-        if let Some((stop, tasks)) = self.up.take() {
+    async fn stop(&mut self) {
+        if let Some((stop, tasks)) = self.running.take() {
             stop.cancel();
             tasks.join_all().await;
         }
@@ -67,7 +67,7 @@ fn short_timeout() -> PostgresOptions {
 }
 
 /// Pings until the database answers. Only the test runner's timeout bounds the wait.
-async fn until_back(store: &SqlStore) {
+async fn wait_until_available(store: &SqlStore) {
     while store.ping().await.is_err() {
         tokio::task::yield_now().await;
     }
@@ -75,117 +75,117 @@ async fn until_back(store: &SqlStore) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn store_opens_without_its_database_and_connects_later() {
-    let place = Place::postgres().await;
-    let (mut relay, url) = Relay::before(&place).await;
+    let database = TestDatabase::postgres().await;
+    let (mut relay, url) = Relay::in_front_of(&database).await;
     let store = SqlStore::open_postgres(&url, short_timeout()).await.expect("opens despite the outage");
     assert!(matches!(store.ping().await, Err(StoreError::Unavailable(_))));
     assert!(matches!(
-        store.write(LEADER, &crate::place::jid("a@b"), Vec::new()).await,
+        store.write(LEADER, &crate::support::jid("a@b"), Vec::new()).await,
         Err(StoreError::Unavailable(_))
     ));
-    relay.up().await;
-    until_back(&store).await;
+    relay.start().await;
+    wait_until_available(&store).await;
     account(&store, "romeo@montague.example").await;
     store.close().await;
-    relay.down().await;
-    place.remove().await;
+    relay.stop().await;
+    database.remove().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn operations_fail_as_unavailable_during_an_outage_and_then_recover() {
-    let place = Place::postgres().await;
-    let (mut relay, url) = Relay::before(&place).await;
-    relay.up().await;
+    let database = TestDatabase::postgres().await;
+    let (mut relay, url) = Relay::in_front_of(&database).await;
+    relay.start().await;
     let store = SqlStore::open_postgres(&url, short_timeout()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
     let put = |value: &'static str| vec![Change::DataPut { key: "k".into(), value: value.into() }];
     assert_eq!(store.write(LEADER, &romeo, put("before")).await, Ok(()));
 
-    relay.down().await;
+    relay.stop().await;
     assert!(matches!(store.write(LEADER, &romeo, put("lost")).await, Err(StoreError::Unavailable(_))));
     assert!(matches!(store.data(&romeo, "k").await, Err(StoreError::Unavailable(_))));
     assert!(matches!(store.ping().await, Err(StoreError::Unavailable(_))));
     assert!(store.is_away());
 
-    relay.up().await;
-    until_back(&store).await;
+    relay.start().await;
+    wait_until_available(&store).await;
     assert!(!store.is_away());
     assert_eq!(store.data(&romeo, "k").await, Ok(Some("before".into())));
     assert_eq!(store.write(LEADER, &romeo, put("after")).await, Ok(()));
     assert_eq!(store.data(&romeo, "k").await, Ok(Some("after".into())));
     store.close().await;
-    relay.down().await;
-    place.remove().await;
+    relay.stop().await;
+    database.remove().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn writes_succeed_across_a_short_outage() {
-    let place = Place::postgres().await;
-    let (mut relay, url) = Relay::before(&place).await;
-    relay.up().await;
+    let database = TestDatabase::postgres().await;
+    let (mut relay, url) = Relay::in_front_of(&database).await;
+    relay.start().await;
     let store = SqlStore::open_postgres(&url, short_timeout()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
     // Cut the writer's connection. The next write notices and reconnects.
-    relay.down().await;
-    relay.up().await;
+    relay.stop().await;
+    relay.start().await;
     let change = Change::DataPut { key: "k".into(), value: "v".into() };
     assert_eq!(store.write(LEADER, &romeo, vec![change]).await, Ok(()));
     store.close().await;
-    relay.down().await;
-    place.remove().await;
+    relay.stop().await;
+    database.remove().await;
 }
 
 /// F11: requests survive a failover of a few seconds.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_made_during_an_outage_complete_after_recovery() {
-    let place = Place::postgres().await;
-    let (mut relay, url) = Relay::before(&place).await;
-    relay.up().await;
+    let database = TestDatabase::postgres().await;
+    let (mut relay, url) = Relay::in_front_of(&database).await;
+    relay.start().await;
     let store = SqlStore::open_postgres(&url, long_timeout()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
-    relay.down().await;
+    relay.stop().await;
     let change = Change::DataPut { key: "k".into(), value: "v".into() };
-    let absence = async {
+    let outage = async {
         // Each ping waits the full connect timeout.
         for _ in 0..10 {
             assert!(matches!(store.ping().await, Err(StoreError::Unavailable(_))), "a ping does not wait");
         }
-        relay.up().await;
+        relay.start().await;
     };
-    let (written, read, ()) = tokio::join!(store.write(LEADER, &romeo, vec![change]), store.roster(&romeo), absence);
+    let (written, read, ()) = tokio::join!(store.write(LEADER, &romeo, vec![change]), store.roster(&romeo), outage);
     assert_eq!(written, Ok(()));
     assert!(read.is_ok(), "{read:?}");
     assert_eq!(store.data(&romeo, "k").await, Ok(Some("v".into())));
     store.close().await;
-    relay.down().await;
-    place.remove().await;
+    relay.stop().await;
+    database.remove().await;
 }
 
 /// F12: after a fail-over, the address may lead to a standby that is not yet the primary and has not applied everything that it received.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn read_only_standby_is_treated_as_unavailable() {
-    let place = Place::postgres().await;
+    let database = TestDatabase::postgres().await;
     let role = "DO $$ BEGIN CREATE ROLE follower SUPERUSER LOGIN; \
                 EXCEPTION WHEN duplicate_object THEN ALTER ROLE follower RESET ALL; END $$";
-    place.execute(role).await;
-    let (mut relay, url) = Relay::before(&place).await;
-    relay.up().await;
+    database.execute(role).await;
+    let (mut relay, url) = Relay::in_front_of(&database).await;
+    relay.start().await;
     let store = SqlStore::open_postgres(&url.replace("vesta@", "follower@"), short_timeout()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
 
-    place.execute("ALTER ROLE follower SET default_transaction_read_only = on").await;
-    relay.down().await;
-    relay.up().await;
+    database.execute("ALTER ROLE follower SET default_transaction_read_only = on").await;
+    relay.stop().await;
+    relay.start().await;
     assert!(matches!(store.roster(&romeo).await, Err(StoreError::Unavailable(_))), "a standby's data may be stale");
     assert!(matches!(store.write(LEADER, &romeo, Vec::new()).await, Err(StoreError::Unavailable(_))));
 
-    place.execute("ALTER ROLE follower RESET default_transaction_read_only").await;
-    until_back(&store).await;
+    database.execute("ALTER ROLE follower RESET default_transaction_read_only").await;
+    wait_until_available(&store).await;
     assert!(store.roster(&romeo).await.is_ok());
     assert_eq!(store.write(LEADER, &romeo, Vec::new()).await, Ok(()));
     store.close().await;
-    relay.down().await;
-    place.remove().await;
+    relay.stop().await;
+    database.remove().await;
 }
 
 #[tokio::test]
@@ -206,13 +206,13 @@ async fn invalid_url_gives_a_readable_error() {
 
 #[tokio::test]
 async fn missing_database_gives_a_readable_error() {
-    let place = Place::postgres().await;
-    let url = place.url();
+    let database = TestDatabase::postgres().await;
+    let url = database.url();
     let wrong =
         format!("{}/no_such_database", url.split('?').next().and_then(|it| it.rsplit_once('/')).expect("a path").0);
     let error = SqlStore::open_postgres(&wrong, short_timeout()).await.err().expect("an error");
     assert!(matches!(&error, OpenError::Refused(reason) if reason.contains("no_such_database")), "{error}");
-    place.remove().await;
+    database.remove().await;
 }
 
 #[tokio::test]

@@ -7,26 +7,26 @@ use vesta_engine::store::{AccountRecord, Change, StoredRoster};
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::sasl::Hash;
 
-use crate::log::{WAITING, numbers, waiting};
-use crate::place::{LEADER, NOW, Place, account, credentials, jid, kept, leader, shown};
+use crate::message_store::{OFFLINE, query_entry_numbers, archived_offline};
+use crate::support::{LEADER, NOW, TestDatabase, account, credentials, jid, stored_credentials, leader, comparable};
 
-pub async fn an_account_is_made_once_and_has_its_verifiers(place: &Place) {
-    let store = place.open().await;
+pub async fn account_is_created_once_with_its_verifiers(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = jid("romeo@montague.example");
     let first = credentials(&[Hash::Sha1, Hash::Sha256, Hash::Sha512], 1);
     assert_eq!(store.create_account(LEADER, &romeo, &first, NOW).await, Ok(true));
     let second = credentials(&[Hash::Sha1], 2);
     assert_eq!(store.create_account(LEADER, &romeo, &second, NOW).await, Ok(false));
     assert_eq!(store.account_exists(&romeo).await, Ok(true));
-    assert_eq!(shown(&kept(&store, &romeo).await), shown(&first));
+    assert_eq!(comparable(&stored_credentials(&store, &romeo).await), comparable(&first));
     store.close().await;
 }
 
-pub async fn unknown_accounts_have_nothing(place: &Place) {
-    let store = place.open().await;
+pub async fn unknown_account_has_no_data(database: &TestDatabase) {
+    let store = database.open().await;
     let nobody = jid("nobody@montague.example");
     assert_eq!(store.account_exists(&nobody).await, Ok(false));
-    assert!(kept(&store, &nobody).await.verifiers.is_empty());
+    assert!(stored_credentials(&store, &nobody).await.verifiers.is_empty());
     assert_eq!(store.roster(&nobody).await, Ok(StoredRoster::default()));
     assert_eq!(store.data(&nobody, "vcard").await, Ok(None));
     assert_eq!(store.set_credentials(LEADER, &nobody, &credentials(&[Hash::Sha1], 1)).await, Ok(false));
@@ -34,8 +34,8 @@ pub async fn unknown_accounts_have_nothing(place: &Place) {
     store.close().await;
 }
 
-pub async fn a_removal_stays_pending_across_a_restart_until_it_is_finished(place: &Place) {
-    let store = place.open().await;
+pub async fn a_removal_stays_pending_across_a_restart_until_it_is_finished(database: &TestDatabase) {
+    let store = database.open().await;
     let (juliet, romeo) =
         (account(&store, "juliet@capulet.example").await, account(&store, "romeo@montague.example").await);
     for removed in [&romeo, &juliet] {
@@ -44,7 +44,7 @@ pub async fn a_removal_stays_pending_across_a_restart_until_it_is_finished(place
     assert_eq!(store.begin_removal(LEADER, &jid("nobody@montague.example")).await, Ok(false));
     store.close().await;
 
-    let store = place.open().await;
+    let store = database.open().await;
     assert_eq!(store.account_exists(&romeo).await, Ok(false));
     assert_eq!(store.pending_removals(None, 1).await, Ok(vec![juliet.clone()]));
     assert_eq!(store.pending_removals(Some(&juliet), 10).await, Ok(vec![romeo.clone()]));
@@ -56,36 +56,36 @@ pub async fn a_removal_stays_pending_across_a_restart_until_it_is_finished(place
     store.close().await;
 }
 
-pub async fn verifiers_are_replaced_as_a_whole(place: &Place) {
-    let store = place.open().await;
+pub async fn verifiers_are_replaced_as_a_whole(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = jid("romeo@montague.example");
     let old = credentials(&[Hash::Sha1, Hash::Sha256], 1);
     assert_eq!(store.create_account(LEADER, &romeo, &old, NOW).await, Ok(true));
     let new = credentials(&[Hash::Sha256, Hash::Sha512], 2);
     assert_eq!(store.set_credentials(LEADER, &romeo, &new).await, Ok(true));
-    assert_eq!(shown(&kept(&store, &romeo).await), shown(&new));
+    assert_eq!(comparable(&stored_credentials(&store, &romeo).await), comparable(&new));
     store.close().await;
 }
 
 /// Concurrent reads are batched into one statement. For any batch size, each read must get its own result.
-pub async fn concurrent_verifier_reads_each_get_their_own_result(place: &Place) {
-    let store = place.open().await;
+pub async fn concurrent_verifier_reads_each_get_their_own_result(database: &TestDatabase) {
+    let store = database.open().await;
     for number in 0..40_u8 {
         let own = credentials(&[Hash::Sha1, Hash::Sha256], number);
         let made = store.create_account(LEADER, &jid(&format!("account{number}@montague.example")), &own, NOW).await;
         assert_eq!(made, Ok(true));
     }
-    for at_once in [1, 2, 9, 45_u8] {
-        let reads = (0..at_once).map(|number| {
+    for concurrency in [1, 2, 9, 45_u8] {
+        let reads = (0..concurrency).map(|number| {
             let store = &store;
             // The last accounts do not exist, and each account is read twice.
             let account = jid(&format!("account{number}@montague.example"));
-            async move { (number, futures_util::join!(kept(store, &account), kept(store, &account))) }
+            async move { (number, futures_util::join!(stored_credentials(store, &account), stored_credentials(store, &account))) }
         });
         for (number, (once, again)) in futures_util::future::join_all(reads).await {
             let hashes: &[Hash] = if number < 40 { &[Hash::Sha1, Hash::Sha256] } else { &[] };
             for found in [once, again] {
-                assert_eq!(shown(&found), shown(&credentials(hashes, number)));
+                assert_eq!(comparable(&found), comparable(&credentials(hashes, number)));
             }
         }
         // Read the verifiers of several mechanisms concurrently.
@@ -98,23 +98,23 @@ pub async fn concurrent_verifier_reads_each_get_their_own_result(place: &Place) 
     store.close().await;
 }
 
-pub async fn corrupt_verifier_fails_only_its_own_account(place: &Place) {
-    let store = place.open().await;
+pub async fn corrupt_verifier_fails_only_its_own_account(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let juliet = account(&store, "juliet@capulet.example").await;
-    place.execute("UPDATE credentials SET iterations = -1 WHERE account = 'romeo@montague.example'").await;
+    database.execute("UPDATE credentials SET iterations = -1 WHERE account = 'romeo@montague.example'").await;
     let reads = (0..12).map(|_| async {
         futures_util::join!(store.verifier(&romeo, Hash::Sha256), store.verifier(&juliet, Hash::Sha256))
     });
-    for (broken, whole) in futures_util::future::join_all(reads).await {
+    for (broken, intact) in futures_util::future::join_all(reads).await {
         assert!(matches!(&broken, Err(StoreError::Broken(reason)) if reason.contains("iterations")), "{broken:?}");
-        assert!(whole.is_ok_and(|found| found.is_some()));
+        assert!(intact.is_ok_and(|found| found.is_some()));
     }
     store.close().await;
 }
 
-pub async fn a_removed_account_leaves_nothing_behind(place: &Place) {
-    let store = place.open().await;
+pub async fn a_removed_account_leaves_nothing_behind(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let item = RosterItem::new(jid("juliet@capulet.example"));
     let changes =
@@ -130,8 +130,8 @@ pub async fn a_removed_account_leaves_nothing_behind(place: &Place) {
     store.close().await;
 }
 
-pub async fn accounts_are_listed_by_host_in_the_order_of_their_jids(place: &Place) {
-    let store = place.open().await;
+pub async fn accounts_are_listed_by_host_in_the_order_of_their_jids(database: &TestDatabase) {
+    let store = database.open().await;
     // In byte order, which differs from dictionary order.
     let names = ["a-b@m.example", "a.b@m.example", "ab@m.example", "z@m.example", "ä@m.example"];
     for name in ["z@m.example", "ab@m.example", "other@c.example", "ä@m.example", "a.b@m.example", "a-b@m.example"] {
@@ -146,8 +146,8 @@ pub async fn accounts_are_listed_by_host_in_the_order_of_their_jids(place: &Plac
     store.close().await;
 }
 
-pub async fn stored_roster_round_trips_unchanged(place: &Place) {
-    let store = place.open().await;
+pub async fn stored_roster_round_trips_unchanged(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let full = RosterItem {
         contact: "juliet@capulet.example/Balcony 1".parse().expect("a JID"),
@@ -179,20 +179,20 @@ pub async fn stored_roster_round_trips_unchanged(place: &Place) {
     store.close().await;
 }
 
-pub async fn roster_version_never_decreases(place: &Place) {
-    let store = place.open().await;
+pub async fn roster_version_never_decreases(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let contact = jid("nurse@capulet.example");
-    for (put, kept) in [(5, 5), (3, 5), (6, 6)] {
+    for (put, expected) in [(5, 5), (3, 5), (6, 6)] {
         let change = Change::RosterRemove { version: put, contact: contact.clone().into() };
         assert_eq!(store.write(LEADER, &romeo, vec![change]).await, Ok(()));
-        assert_eq!(store.roster(&romeo).await.map(|roster| roster.version), Ok(kept));
+        assert_eq!(store.roster(&romeo).await.map(|roster| roster.version), Ok(expected));
     }
     store.close().await;
 }
 
-pub async fn module_data_is_stored_by_account_and_key(place: &Place) {
-    let store = place.open().await;
+pub async fn module_data_is_stored_by_account_and_key(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let juliet = account(&store, "juliet@capulet.example").await;
     let put = |key: &str, value: &'static [u8]| Change::DataPut { key: key.into(), value: value.into() };
@@ -207,8 +207,8 @@ pub async fn module_data_is_stored_by_account_and_key(place: &Place) {
     store.close().await;
 }
 
-pub async fn module_data_is_listed_by_account_and_by_host(place: &Place) {
-    let store = place.open().await;
+pub async fn module_data_is_listed_by_account_and_by_host(database: &TestDatabase) {
+    let store = database.open().await;
     let put = |key: &str, value: &'static str| Change::DataPut { key: key.into(), value: value.into() };
     for (name, value) in
         [("c@rooms.example", "3"), ("a@rooms.example", "1"), ("b@rooms.example", "2"), ("a@m.example", "x")]
@@ -228,22 +228,22 @@ pub async fn module_data_is_listed_by_account_and_by_host(place: &Place) {
     store.close().await;
 }
 
-pub async fn generations_only_grow(place: &Place) {
-    let (one, other) = (place.open().await, place.open().await);
-    let mut given = BTreeSet::new();
+pub async fn generations_increase_monotonically(database: &TestDatabase) {
+    let (one, other) = (database.open().await, database.open().await);
+    let mut issued = BTreeSet::new();
     for _ in 0..5 {
         let (first, second) = tokio::join!(one.next_generation(), other.next_generation());
-        let last = given.last().copied().unwrap_or(0);
+        let last = issued.last().copied().unwrap_or(0);
         for number in [first.expect("a number"), second.expect("a number")] {
-            assert!(number > last && given.insert(number), "{number} was given before");
+            assert!(number > last && issued.insert(number), "{number} was given before");
         }
     }
     one.close().await;
     other.close().await;
 }
 
-pub async fn a_secret_of_the_deployment_is_made_once(place: &Place) {
-    let (one, other) = (place.open().await, place.open().await);
+pub async fn deployment_secret_is_created_once(database: &TestDatabase) {
+    let (one, other) = (database.open().await, database.open().await);
     let first = one.deployment_secret("salts", [1; 32]).await.expect("a secret");
     let second = other.deployment_secret("salts", [2; 32]).await.expect("a secret");
     let third = other.deployment_secret("tokens", [3; 32]).await.expect("a secret");
@@ -252,38 +252,38 @@ pub async fn a_secret_of_the_deployment_is_made_once(place: &Place) {
     other.close().await;
 }
 
-pub async fn everything_is_there_after_a_restart(place: &Place) {
-    let store = place.open().await;
+pub async fn data_and_fences_survive_a_restart(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    assert_eq!(store.write(leader(2, 1), &romeo, vec![Change::Log(waiting(1))]).await, Ok(()));
+    assert_eq!(store.write(leader(2, 1), &romeo, vec![Change::Log(archived_offline(1))]).await, Ok(()));
     let generation = store.next_generation().await.expect("a number");
     store.close().await;
 
-    let store = place.open().await;
+    let store = database.open().await;
     assert_eq!(store.ping().await, Ok(()));
-    assert_eq!(numbers(&store, &romeo, &WAITING).await, [1]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [1]);
     assert!(store.write(leader(1, 9), &romeo, Vec::new()).await.is_err(), "the fence survives too");
     assert!(store.next_generation().await.expect("a number") > generation);
     store.close().await;
 }
 
-pub async fn stores_can_be_opened_concurrently(place: &Place) {
-    if let Place::Sqlite(_) = place {
+pub async fn stores_can_be_opened_concurrently(database: &TestDatabase) {
+    if let TestDatabase::Sqlite(_) = database {
         // Only one process opens an SQLite file. A cluster's nodes share a PostgreSQL server.
         return;
     }
-    let (a, b, c, d) = tokio::join!(place.open(), place.open(), place.open(), place.open());
+    let (a, b, c, d) = tokio::join!(database.open(), database.open(), database.open(), database.open());
     for store in [a, b, c, d] {
         assert_eq!(store.ping().await, Ok(()));
         store.close().await;
     }
 }
 
-pub async fn the_durability_is_told(place: &Place) {
-    let store = place.open().await;
+pub async fn durability_is_reported(database: &TestDatabase) {
+    let store = database.open().await;
     let durability = store.durability_note().await.expect("the database reports its settings");
     assert!(!durability.note.is_empty());
-    if let Place::Sqlite(_) = place {
+    if let TestDatabase::Sqlite(_) = database {
         assert!(durability.crash && !durability.failover);
     }
     store.close().await;

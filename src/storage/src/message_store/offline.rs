@@ -9,29 +9,29 @@ use crate::database::Value;
 use crate::reader::Reader;
 
 /// The numbers of accounts that a statement can take. Unused parameters repeat the last account, so that few statements are prepared.
-const SIZES: [usize; 2] = [1, 64];
+const BATCH_SIZES: [usize; 2] = [1, 64];
 
-static STATEMENTS: LazyLock<[String; 2]> = LazyLock::new(|| SIZES.map(statement));
+static STATEMENTS: LazyLock<[String; 2]> = LazyLock::new(|| BATCH_SIZES.map(statement));
 
 /// Builds a statement that looks up each account's first offline message separately, to avoid scanning the far more numerous ones of other
 /// accounts.
 fn statement(accounts: usize) -> String {
-    let places: Vec<_> = (1..=accounts).map(|place| format!("${place}")).collect();
+    let placeholders: Vec<_> = (1..=accounts).map(|number| format!("${number}")).collect();
     format!(
         "SELECT l.account FROM logs l WHERE l.account IN ({}) AND \
          (SELECT e.id FROM log_entries e WHERE e.owner = l.number AND e.waiting ORDER BY e.id LIMIT 1) IS NOT NULL",
-        places.join(", ")
+        placeholders.join(", ")
     )
 }
 
 /// The subset of `accounts` that have offline messages.
-pub(crate) async fn among(reader: &Reader, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError> {
+pub(crate) async fn accounts_with_messages(reader: &Reader, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError> {
     let mut found = Vec::new();
-    for accounts in accounts.chunks(SIZES[SIZES.len() - 1]) {
-        let size = SIZES.iter().position(|size| *size >= accounts.len()).unwrap_or(SIZES.len() - 1);
+    for accounts in accounts.chunks(BATCH_SIZES[BATCH_SIZES.len() - 1]) {
+        let size = BATCH_SIZES.iter().position(|size| *size >= accounts.len()).unwrap_or(BATCH_SIZES.len() - 1);
         let last = &accounts[accounts.len() - 1];
-        let asked = accounts.iter().chain(std::iter::repeat(last)).take(SIZES[size]);
-        let values: Vec<_> = asked.map(|account| Value::Text(account.as_str())).collect();
+        let padded = accounts.iter().chain(std::iter::repeat(last)).take(BATCH_SIZES[size]);
+        let values: Vec<_> = padded.map(|account| Value::Text(account.as_str())).collect();
         let rows = reader.rows(&STATEMENTS[size], &values).await?;
         let owners = rows.iter().map(|row| row.get::<String>("account")).collect::<Result<Vec<_>, _>>()?;
         found.extend(accounts.iter().filter(|account| owners.iter().any(|it| it == account.as_str())).cloned());

@@ -13,18 +13,18 @@ use crate::fault::Fault;
 use crate::reader::Reader;
 
 /// The numbers of ids that a statement can take. Unused parameters are padded with [`NO_ID`], so that few statements are prepared.
-const ID_SIZES: [usize; 3] = [1, 8, 32];
+const ID_BATCH_SIZES: [usize; 3] = [1, 8, 32];
 /// An id that matches no entry.
 const NO_ID: Value<'static> = Value::Integer(-1);
 
 /// The shape of a query. Each shape has its own statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Form {
+struct QueryShape {
     view: View,
     peer: Option<PeerKind>,
     /// An index into [`ID_BATCH_SIZES`].
     ids: Option<usize>,
-    answer: Answer,
+    selection: Selection,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,20 +34,20 @@ enum PeerKind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Answer {
-    First,
-    Last,
+enum Selection {
+    FirstPage,
+    LastPage,
     Count,
 }
 
-static STATEMENTS: LazyLock<Vec<(Form, String)>> = LazyLock::new(|| {
+static STATEMENTS: LazyLock<Vec<(QueryShape, String)>> = LazyLock::new(|| {
     let mut statements = Vec::new();
     for view in [View::Archived, View::Waiting] {
         for peer in [None, Some(PeerKind::Bare), Some(PeerKind::Full)] {
             for ids in [None, Some(0), Some(1), Some(2)] {
-                for answer in [Answer::First, Answer::Last, Answer::Count] {
-                    let form = Form { view, peer, ids, answer };
-                    statements.push((form, form.statement()));
+                for selection in [Selection::FirstPage, Selection::LastPage, Selection::Count] {
+                    let shape = QueryShape { view, peer, ids, selection };
+                    statements.push((shape, shape.statement()));
                 }
             }
         }
@@ -55,28 +55,28 @@ static STATEMENTS: LazyLock<Vec<(Form, String)>> = LazyLock::new(|| {
     statements
 });
 
-impl Form {
+impl QueryShape {
     /// Builds the SQL. The parameters are, in order: the account; after, before and (except for a count) the limit, unless there are ids;
     /// the peer's hash and JID; the ids. Each id is looked up separately, because the planners scan the account's whole store when given a
     /// list.
     fn statement(self) -> String {
-        let mut sql = match self.answer {
-            Answer::Count => "SELECT COUNT(*) AS count FROM log_entries".to_owned(),
-            Answer::First | Answer::Last => "SELECT id, archived, stanza FROM log_entries".to_owned(),
+        let mut sql = match self.selection {
+            Selection::Count => "SELECT COUNT(*) AS count FROM log_entries".to_owned(),
+            Selection::FirstPage | Selection::LastPage => "SELECT id, archived, stanza FROM log_entries".to_owned(),
         };
         sql += " WHERE owner = (SELECT number FROM logs WHERE account = $1)";
         sql += match self.view {
             View::Archived => " AND archived",
             View::Waiting => " AND waiting",
         };
-        let mut place = 2;
+        let mut parameter = 2;
         if self.ids.is_none() {
             sql += " AND id > $2 AND id < $3";
-            place = if self.answer == Answer::Count { 4 } else { 5 };
+            parameter = if self.selection == Selection::Count { 4 } else { 5 };
         }
         if let Some(kind) = self.peer {
-            let (hash, jid) = (place, place + 1);
-            place += 2;
+            let (hash, jid) = (parameter, parameter + 1);
+            parameter += 2;
             // Offline messages are few and ids are exact, so the peer index is the wrong one for both. The unary plus disables it.
             let sign = if self.view == View::Waiting || self.ids.is_some() { "+" } else { "" };
             sql += &format!(" AND {sign}peer_hash = ${hash}");
@@ -87,32 +87,32 @@ impl Form {
                 }
             };
         }
-        match (self.ids, self.answer) {
+        match (self.ids, self.selection) {
             (Some(size), _) => {
-                let each = (place..).take(ID_SIZES[size]).map(|place| format!("{sql} AND id = ${place}"));
+                let each = (parameter..).take(ID_BATCH_SIZES[size]).map(|parameter| format!("{sql} AND id = ${parameter}"));
                 sql = each.collect::<Vec<_>>().join(" UNION ALL ");
             }
-            (None, Answer::First) => sql += " ORDER BY id LIMIT $4",
-            (None, Answer::Last) => sql += " ORDER BY id DESC LIMIT $4",
-            (None, Answer::Count) => {}
+            (None, Selection::FirstPage) => sql += " ORDER BY id LIMIT $4",
+            (None, Selection::LastPage) => sql += " ORDER BY id DESC LIMIT $4",
+            (None, Selection::Count) => {}
         }
         sql
     }
 
-    fn prepared(self) -> Result<&'static str, Fault> {
-        let found = STATEMENTS.iter().find(|(form, _)| *form == self);
+    fn cached_statement(self) -> Result<&'static str, Fault> {
+        let found = STATEMENTS.iter().find(|(shape, _)| *shape == self);
         found.map(|(_, sql)| sql.as_str()).ok_or_else(|| Fault::Broken(format!("no statement for {self:?}")))
     }
 }
 
 /// A query on one account's message store.
-pub(crate) struct Question<'a> {
+pub(crate) struct MessageQuery<'a> {
     reader: &'a Reader,
     account: &'a BareJid,
     query: &'a StoredQuery,
 }
 
-impl<'a> Question<'a> {
+impl<'a> MessageQuery<'a> {
     pub(crate) fn new(reader: &'a Reader, account: &'a BareJid, query: &'a StoredQuery) -> Self {
         Self { reader, account, query }
     }
@@ -120,13 +120,13 @@ impl<'a> Question<'a> {
     /// The matching entries, in id order.
     pub(crate) async fn page(&self) -> Result<Vec<StoredMessage>, StoreError> {
         let limit = self.query.limit as usize;
-        let answer = if self.query.backwards { Answer::Last } else { Answer::First };
+        let selection = if self.query.backwards { Selection::LastPage } else { Selection::FirstPage };
         let mut found = Vec::new();
         for ids in self.id_chunks() {
             if found.len() >= limit {
                 break;
             }
-            let rows = self.ask(answer, ids.as_deref()).await?;
+            let rows = self.fetch_rows(selection, ids.as_deref()).await?;
             let mut messages = rows.iter().map(read_message).collect::<Result<Vec<_>, _>>()?;
             messages.sort_unstable_by_key(|message| message.id);
             if self.query.backwards {
@@ -145,7 +145,7 @@ impl<'a> Question<'a> {
     pub(crate) async fn count(&self) -> Result<u64, StoreError> {
         let mut count = 0;
         for ids in self.id_chunks() {
-            for row in self.ask(Answer::Count, ids.as_deref()).await? {
+            for row in self.fetch_rows(Selection::Count, ids.as_deref()).await? {
                 count += row.number("count")?;
             }
         }
@@ -163,21 +163,21 @@ impl<'a> Question<'a> {
         if *backwards {
             ids.reverse();
         }
-        ids.chunks(ID_SIZES[ID_SIZES.len() - 1]).map(|chunk| Some(chunk.to_vec())).collect()
+        ids.chunks(ID_BATCH_SIZES[ID_BATCH_SIZES.len() - 1]).map(|chunk| Some(chunk.to_vec())).collect()
     }
 
-    async fn ask(&self, answer: Answer, ids: Option<&[StoredId]>) -> Result<Vec<Row>, StoreError> {
+    async fn fetch_rows(&self, selection: Selection, ids: Option<&[StoredId]>) -> Result<Vec<Row>, StoreError> {
         let StoredQuery { view, peer, after, before, limit, .. } = self.query;
-        let size = ids.map(|ids| ID_SIZES.iter().position(|size| *size >= ids.len()).unwrap_or(ID_SIZES.len() - 1));
+        let size = ids.map(|ids| ID_BATCH_SIZES.iter().position(|size| *size >= ids.len()).unwrap_or(ID_BATCH_SIZES.len() - 1));
         let peer_kind = peer.as_ref().map(|peer| if peer.is_full() { PeerKind::Full } else { PeerKind::Bare });
-        let form = Form { view: *view, peer: peer_kind, ids: size, answer };
+        let shape = QueryShape { view: *view, peer: peer_kind, ids: size, selection };
         let mut values = vec![Value::Text(self.account.as_str())];
         if ids.is_none() {
             values.extend([
                 after.map_or(NO_ID, |StoredId(id)| Value::number(id)),
                 before.map_or(Value::Integer(i64::MAX), |StoredId(id)| Value::number(id)),
             ]);
-            if answer != Answer::Count {
+            if selection != Selection::Count {
                 values.push(Value::Integer((*limit).into()));
             }
         }
@@ -186,9 +186,9 @@ impl<'a> Question<'a> {
         }
         if let (Some(ids), Some(size)) = (ids, size) {
             let ids = ids.iter().map(|StoredId(id)| Value::number(*id));
-            values.extend(ids.chain(std::iter::repeat(NO_ID)).take(ID_SIZES[size]));
+            values.extend(ids.chain(std::iter::repeat(NO_ID)).take(ID_BATCH_SIZES[size]));
         }
-        self.reader.rows(form.prepared()?, &values).await
+        self.reader.rows(shape.cached_statement()?, &values).await
     }
 }
 
@@ -207,17 +207,17 @@ pub(super) enum PlannedIndex {
     Key,
     KeyById,
     Peer,
-    Waiting,
-    WaitingOfMany,
+    Offline,
+    OfflineBulkLookup,
 }
 
 /// All statements, each with the index that it is expected to use.
 #[cfg(test)]
 pub(super) fn planned_statements() -> impl Iterator<Item = (PlannedIndex, &'static str)> {
-    STATEMENTS.iter().map(|(form, sql)| {
-        let index = match (form.view, form.ids, form.peer) {
+    STATEMENTS.iter().map(|(shape, sql)| {
+        let index = match (shape.view, shape.ids, shape.peer) {
             (_, Some(_), _) => PlannedIndex::KeyById,
-            (View::Waiting, None, _) => PlannedIndex::Waiting,
+            (View::Waiting, None, _) => PlannedIndex::Offline,
             (View::Archived, None, Some(_)) => PlannedIndex::Peer,
             (View::Archived, None, None) => PlannedIndex::Key,
         };

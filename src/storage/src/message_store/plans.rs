@@ -4,19 +4,19 @@
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection, Row as _, SqliteConnection, raw_sql};
 
 use super::page::{PlannedIndex, planned_statements};
-use super::waiting;
+use super::offline;
 use crate::{PostgresOptions, SqlStore};
 
 /// Asserts that a plan uses the expected index, under its SQLite or PostgreSQL name, and has no forbidden step.
-fn assert_good(plan: &str, index: PlannedIndex, sql: &str) {
+fn assert_uses_index(plan: &str, index: PlannedIndex, sql: &str) {
     let wanted: &[&str] = match index {
         PlannedIndex::Key => &["sqlite_autoindex_log_entries_1 (owner=? AND id>? AND id<?)", "log_entries_pkey"],
         PlannedIndex::KeyById => &["(owner=? AND id=?)", "Index Cond: ((owner = $0) AND (id = "],
         PlannedIndex::Peer => {
             &["log_entries_by_peer (owner=? AND peer_hash=? AND id>? AND id<?)", "log_entries_by_peer on"]
         }
-        PlannedIndex::Waiting => &["log_entries_waiting (owner=? AND id>? AND id<?)", "log_entries_waiting on"],
-        PlannedIndex::WaitingOfMany => &["log_entries_waiting (owner=?)", "log_entries_waiting on"],
+        PlannedIndex::Offline => &["log_entries_waiting (owner=? AND id>? AND id<?)", "log_entries_waiting on"],
+        PlannedIndex::OfflineBulkLookup => &["log_entries_waiting (owner=?)", "log_entries_waiting on"],
     };
     assert!(wanted.iter().any(|wanted| plan.contains(wanted)), "{sql}\n{plan}");
     for bad in ["SCAN log_entries", "TEMP B-TREE", "Seq Scan", "Sort", "Bitmap"] {
@@ -24,8 +24,8 @@ fn assert_good(plan: &str, index: PlannedIndex, sql: &str) {
     }
 }
 
-fn questions() -> impl Iterator<Item = (PlannedIndex, &'static str)> {
-    planned_statements().chain(waiting::statements().map(|sql| (PlannedIndex::WaitingOfMany, sql)))
+fn statements_with_indexes() -> impl Iterator<Item = (PlannedIndex, &'static str)> {
+    planned_statements().chain(offline::statements().map(|sql| (PlannedIndex::OfflineBulkLookup, sql)))
 }
 
 #[tokio::test]
@@ -35,11 +35,11 @@ async fn queries_use_their_index_on_sqlite() {
     SqlStore::open_sqlite(&path).await.expect("opens").close().await;
     let url = format!("sqlite://{}", path.display());
     let mut connection = SqliteConnection::connect(&url).await.expect("the file opens");
-    for (index, sql) in questions() {
+    for (index, sql) in statements_with_indexes() {
         let explain = AssertSqlSafe(format!("EXPLAIN QUERY PLAN {sql}"));
         let rows = sqlx::query(explain).fetch_all(&mut connection).await.expect("a plan");
         let plan: Vec<_> = rows.iter().map(|row| row.get::<String, _>("detail")).collect();
-        assert_good(&plan.join("\n"), index, sql);
+        assert_uses_index(&plan.join("\n"), index, sql);
     }
 }
 
@@ -62,16 +62,16 @@ async fn queries_use_their_index_on_postgres() {
                 SELECT CASE WHEN n % 2 = 0 THEN 1 ELSE n % 500 END, n, n % 7, 'p', TRUE, FALSE, '' FROM generate_series(1, 10000) n; \
                 ANALYZE";
     let session: String =
-        crate::database::postgres::PLANNER.iter().map(|(name, value)| format!("SET {name} = '{value}'; ")).collect();
+        crate::database::postgres::PLANNER_SETTINGS.iter().map(|(name, value)| format!("SET {name} = '{value}'; ")).collect();
     run(&mut connection, format!("SET search_path = {schema}; {session} {fill}")).await;
-    for (index, sql) in questions() {
+    for (index, sql) in statements_with_indexes() {
         let parameters = sql.matches('$').map(|_| "NULL").collect::<Vec<_>>();
-        let highest = (1..=parameters.len()).rev().find(|place| sql.contains(&format!("${place}"))).unwrap_or(0);
+        let highest = (1..=parameters.len()).rev().find(|number| sql.contains(&format!("${number}"))).unwrap_or(0);
         run(&mut connection, format!("PREPARE question AS {sql}")).await;
         let rows =
             run(&mut connection, format!("EXPLAIN EXECUTE question ({})", parameters[..highest].join(", "))).await;
         let plan: Vec<_> = rows.iter().map(|row| row.get::<String, _>(0)).collect();
-        assert_good(&plan.join("\n"), index, sql);
+        assert_uses_index(&plan.join("\n"), index, sql);
         run(&mut connection, "DEALLOCATE question".to_owned()).await;
     }
     run(&mut connection, format!("DROP SCHEMA {schema} CASCADE")).await;

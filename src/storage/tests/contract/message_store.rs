@@ -6,7 +6,7 @@ use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_storage::SqlStore;
 use vesta_xmpp::BareJid;
 
-use crate::place::{LEADER, NOW, Place, account, jid, leader};
+use crate::support::{LEADER, NOW, TestDatabase, account, jid, leader};
 
 const JULIET: &str = "juliet@capulet.example/balcony";
 const NURSE: &str = "nurse@capulet.example/kitchen";
@@ -30,13 +30,13 @@ pub fn entry(number: u64, peer: &str) -> MessageEntry {
 }
 
 /// A message that is both archived and an offline message.
-pub fn waiting(number: u64) -> MessageEntry {
+pub fn archived_offline(number: u64) -> MessageEntry {
     MessageEntry { waiting: true, ..entry(number, JULIET) }
 }
 
 /// An offline message that is not archived.
-pub fn passing(number: u64) -> MessageEntry {
-    MessageEntry { archived: false, ..waiting(number) }
+pub fn offline_only(number: u64) -> MessageEntry {
+    MessageEntry { archived: false, ..archived_offline(number) }
 }
 
 pub async fn append(store: &SqlStore, account: &BareJid, entries: impl IntoIterator<Item = MessageEntry>) {
@@ -44,7 +44,7 @@ pub async fn append(store: &SqlStore, account: &BareJid, entries: impl IntoItera
     assert_eq!(store.write(LEADER, account, changes).await, Ok(()));
 }
 
-async fn settle(store: &SqlStore, account: &BareJid, up_to: StoredId) {
+async fn mark_delivered(store: &SqlStore, account: &BareJid, up_to: StoredId) {
     assert_eq!(store.write(LEADER, account, vec![Change::LogSettle { from: StoredId(0), up_to }]).await, Ok(()));
 }
 
@@ -58,13 +58,13 @@ pub const ARCHIVED: StoredQuery = StoredQuery {
     limit: 10_000,
     backwards: false,
 };
-pub const WAITING: StoredQuery = StoredQuery { view: View::Waiting, ..ARCHIVED };
+pub const OFFLINE: StoredQuery = StoredQuery { view: View::Waiting, ..ARCHIVED };
 
 /// An empty list of entry numbers.
 pub const NONE: [u64; 0] = [];
 
 /// Returns the numbers of the entries that `query` selects. Also asserts that `log_count` agrees with an unlimited page.
-pub async fn numbers(store: &SqlStore, account: &BareJid, query: &StoredQuery) -> Vec<u64> {
+pub async fn query_entry_numbers(store: &SqlStore, account: &BareJid, query: &StoredQuery) -> Vec<u64> {
     let found = store.log_page(account, query).await.expect("reads");
     let all = StoredQuery { limit: u32::MAX, ..query.clone() };
     let count = store.log_page(account, &all).await.expect("reads").len() as u64;
@@ -76,18 +76,18 @@ async fn state(store: &SqlStore, account: &BareJid) -> MessageStoreState {
     store.log_state(LEADER, account, 0).await.expect("reads")
 }
 
-pub async fn stored_message_round_trips_unchanged(place: &Place) {
-    let store = place.open().await;
+pub async fn stored_message_round_trips_unchanged(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, [entry(1, JULIET), passing(2)]).await;
-    let shown = |entry: MessageEntry| StoredMessage { id: entry.id, archived: entry.archived, stanza: entry.stanza };
-    assert_eq!(store.log_page(&romeo, &ARCHIVED).await, Ok(vec![shown(entry(1, JULIET))]));
-    assert_eq!(store.log_page(&romeo, &WAITING).await, Ok(vec![shown(passing(2))]));
+    append(&store, &romeo, [entry(1, JULIET), offline_only(2)]).await;
+    let to_stored = |entry: MessageEntry| StoredMessage { id: entry.id, archived: entry.archived, stanza: entry.stanza };
+    assert_eq!(store.log_page(&romeo, &ARCHIVED).await, Ok(vec![to_stored(entry(1, JULIET))]));
+    assert_eq!(store.log_page(&romeo, &OFFLINE).await, Ok(vec![to_stored(offline_only(2))]));
     store.close().await;
 }
 
-pub async fn stored_message_is_replaced_in_place(place: &Place) {
-    let store = place.open().await;
+pub async fn stored_message_is_replaced_in_place(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [entry(1, JULIET), entry(2, JULIET)]).await;
     let replace = |number| Change::LogReplace { id: id(number), stanza: "<message/>".into() };
@@ -98,64 +98,64 @@ pub async fn stored_message_is_replaced_in_place(place: &Place) {
     store.close().await;
 }
 
-pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_keys(place: &Place) {
-    let store = place.open().await;
+pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_keys(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     assert_eq!(store.log_state(LEADER, &romeo, 5).await, Ok(MessageStoreState::default()));
-    append(&store, &romeo, [entry(1, JULIET), waiting(2), passing(3)]).await;
-    let marks = |number| {
+    append(&store, &romeo, [entry(1, JULIET), archived_offline(2), offline_only(3)]).await;
+    let dedup_keys = |number| {
         let entry = entry(number, JULIET);
         (entry.id, entry.ingress, entry.origin)
     };
-    let two = MessageStoreState { last: id(3), waiting: 2, recent: vec![marks(3), marks(2)] };
+    let two = MessageStoreState { last: id(3), waiting: 2, recent: vec![dedup_keys(3), dedup_keys(2)] };
     assert_eq!(store.log_state(leader(1, 2), &romeo, 2).await, Ok(two));
     let none = MessageStoreState { last: id(3), waiting: 2, recent: Vec::new() };
     assert_eq!(store.log_state(leader(1, 2), &romeo, 0).await, Ok(none));
-    let all = MessageStoreState { last: id(3), waiting: 2, recent: vec![marks(3), marks(2), marks(1)] };
+    let all = MessageStoreState { last: id(3), waiting: 2, recent: vec![dedup_keys(3), dedup_keys(2), dedup_keys(1)] };
     assert_eq!(store.log_state(leader(1, 2), &romeo, 9).await, Ok(all));
     assert_eq!(store.log_state(leader(1, 2), &jid("nobody@montague.example"), 9).await, Ok(MessageStoreState::default()));
     store.close().await;
 }
 
-pub async fn reading_message_store_state_fences_the_older_leader(place: &Place) {
-    let (old, new) = (place.open().await, place.open().await);
+pub async fn reading_message_store_state_fences_the_older_leader(database: &TestDatabase) {
+    let (old, new) = (database.open().await, database.open().await);
     let romeo = account(&old, "romeo@montague.example").await;
     append(&old, &romeo, [entry(1, JULIET)]).await;
     assert_eq!(new.log_state(leader(1, 2), &romeo, 0).await.map(|state| state.last), Ok(id(1)));
     let late = old.write(LEADER, &romeo, vec![Change::Log(entry(2, JULIET))]).await;
     assert_eq!(late, Err(StoreError::Fenced));
     assert_eq!(old.log_state(LEADER, &romeo, 0).await, Err(StoreError::Fenced));
-    assert_eq!(numbers(&new, &romeo, &ARCHIVED).await, [1]);
+    assert_eq!(query_entry_numbers(&new, &romeo, &ARCHIVED).await, [1]);
     old.close().await;
     new.close().await;
 }
 
-pub async fn offline_messages_stay_pending_until_marked_delivered(place: &Place) {
-    let store = place.open().await;
+pub async fn offline_messages_stay_pending_until_marked_delivered(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, [passing(1), waiting(2), entry(3, JULIET), passing(4), waiting(5)]).await;
-    assert_eq!(numbers(&store, &romeo, &WAITING).await, [1, 2, 4, 5]);
-    settle(&store, &romeo, id(4)).await;
-    assert_eq!(numbers(&store, &romeo, &WAITING).await, [5]);
-    assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [2, 3, 5], "unarchived messages are deleted on delivery");
+    append(&store, &romeo, [offline_only(1), archived_offline(2), entry(3, JULIET), offline_only(4), archived_offline(5)]).await;
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [1, 2, 4, 5]);
+    mark_delivered(&store, &romeo, id(4)).await;
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [5]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [2, 3, 5], "unarchived messages are deleted on delivery");
     assert_eq!(state(&store, &romeo).await.waiting, 1);
 
     assert_eq!(store.write(LEADER, &romeo, vec![Change::LogWait(id(3)), Change::LogWait(id(99))]).await, Ok(()));
-    assert_eq!(numbers(&store, &romeo, &WAITING).await, [3, 5]);
-    settle(&store, &romeo, StoredId(u64::MAX)).await;
-    assert_eq!(numbers(&store, &romeo, &WAITING).await, NONE);
-    assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [2, 3, 5]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [3, 5]);
+    mark_delivered(&store, &romeo, StoredId(u64::MAX)).await;
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, NONE);
+    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [2, 3, 5]);
     store.close().await;
 }
 
-pub async fn bulk_lookup_finds_the_accounts_with_offline_messages(place: &Place) {
-    let store = place.open().await;
+pub async fn bulk_lookup_finds_the_accounts_with_offline_messages(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let benvolio = account(&store, "benvolio@montague.example").await;
     let nurse = account(&store, "nurse@capulet.example").await;
-    append(&store, &romeo, [entry(1, JULIET), waiting(2)]).await;
+    append(&store, &romeo, [entry(1, JULIET), archived_offline(2)]).await;
     append(&store, &benvolio, [entry(1, JULIET)]).await;
-    append(&store, &nurse, [passing(1)]).await;
+    append(&store, &nurse, [offline_only(1)]).await;
     assert_eq!(store.log_waits(&[]).await, Ok(Vec::new()));
     assert_eq!(store.log_waits(std::slice::from_ref(&benvolio)).await, Ok(Vec::new()));
     // More accounts than one statement queries.
@@ -165,11 +165,11 @@ pub async fn bulk_lookup_finds_the_accounts_with_offline_messages(place: &Place)
     store.close().await;
 }
 
-pub async fn last_id_is_kept_after_its_message_is_deleted(place: &Place) {
-    let store = place.open().await;
+pub async fn last_id_is_kept_after_its_message_is_deleted(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, [entry(1, JULIET), passing(2)]).await;
-    settle(&store, &romeo, id(2)).await;
+    append(&store, &romeo, [entry(1, JULIET), offline_only(2)]).await;
+    mark_delivered(&store, &romeo, id(2)).await;
     assert_eq!(state(&store, &romeo).await, MessageStoreState { last: id(2), ..MessageStoreState::default() });
     append(&store, &romeo, [entry(3, JULIET)]).await;
     assert_eq!(store.log_prune("montague.example", id(99), 10).await, Ok(2));
@@ -177,46 +177,46 @@ pub async fn last_id_is_kept_after_its_message_is_deleted(place: &Place) {
     store.close().await;
 }
 
-pub async fn message_store_changes_apply_in_order(place: &Place) {
-    let store = place.open().await;
+pub async fn message_store_changes_apply_in_order(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    let settle = |number| Change::LogSettle { from: id(number), up_to: id(number) };
+    let mark_delivered = |number| Change::LogSettle { from: id(number), up_to: id(number) };
     let changes = || {
-        let log = |entry| Change::Log(entry);
+        let store_message = |entry| Change::Log(entry);
         vec![
-            log(passing(1)),
-            settle(1),
-            log(passing(2)),
-            log(waiting(3)),
-            settle(2),
-            log(entry(4, JULIET)),
+            store_message(offline_only(1)),
+            mark_delivered(1),
+            store_message(offline_only(2)),
+            store_message(archived_offline(3)),
+            mark_delivered(2),
+            store_message(entry(4, JULIET)),
             Change::LogWait(id(4)),
         ]
     };
     // Write twice, because a commit with an unknown outcome is retried.
     for _ in 0..2 {
         assert_eq!(store.write(LEADER, &romeo, changes()).await, Ok(()));
-        assert_eq!(numbers(&store, &romeo, &WAITING).await, [3, 4]);
-        assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [3, 4]);
+        assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [3, 4]);
+        assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [3, 4]);
     }
     store.close().await;
 }
 
-pub async fn appending_an_existing_id_leaves_the_message_unchanged(place: &Place) {
-    let store = place.open().await;
+pub async fn appending_an_existing_id_leaves_the_message_unchanged(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, [waiting(1), entry(2, JULIET)]).await;
-    settle(&store, &romeo, id(1)).await;
-    let other = MessageEntry { stanza: "<message/>".into(), ..waiting(1) };
+    append(&store, &romeo, [archived_offline(1), entry(2, JULIET)]).await;
+    mark_delivered(&store, &romeo, id(1)).await;
+    let other = MessageEntry { stanza: "<message/>".into(), ..archived_offline(1) };
     append(&store, &romeo, [other, entry(3, JULIET)]).await;
-    assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [1, 2, 3]);
-    assert_eq!(numbers(&store, &romeo, &WAITING).await, NONE);
+    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [1, 2, 3]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, NONE);
     assert_eq!(store.log_page(&romeo, &ARCHIVED).await.expect("reads")[0].stanza, entry(1, JULIET).stanza);
     store.close().await;
 }
 
-pub async fn storing_a_message_for_a_missing_account_fails(place: &Place) {
-    let store = place.open().await;
+pub async fn storing_a_message_for_a_missing_account_fails(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let nobody = jid("nobody@montague.example");
     let (refused, written) = tokio::join!(
@@ -230,14 +230,14 @@ pub async fn storing_a_message_for_a_missing_account_fails(place: &Place) {
     store.close().await;
 }
 
-pub async fn message_query_applies_all_filters_together(place: &Place) {
-    let store = place.open().await;
+pub async fn message_query_applies_all_filters_together(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     let tybalt = account(&store, "tybalt@capulet.example").await;
     let peers =
         [JULIET, NURSE, "juliet@capulet.example", "juliet@capulet.example/balcony2", "juliet@capulet.example.net/x"];
     append(&store, &romeo, (1..=20).map(|number| entry(number, peers[number as usize % 5]))).await;
-    append(&store, &romeo, (21..=24).map(passing)).await;
+    append(&store, &romeo, (21..=24).map(offline_only)).await;
     append(&store, &tybalt, (1..=20).map(|number| entry(number, JULIET))).await;
 
     let of = |peer: &str| Some(peer.parse().expect("a JID"));
@@ -269,22 +269,22 @@ pub async fn message_query_applies_all_filters_together(place: &Place) {
         (StoredQuery { ids: some(&[]), ..ARCHIVED }, vec![]),
         (StoredQuery { ids: Some((0..400).map(id).collect()), limit: 19, ..ARCHIVED }, (1..=19).collect()),
         (StoredQuery { ids: Some((0..400).map(id).collect()), limit: 2, backwards: true, ..ARCHIVED }, vec![19, 20]),
-        (WAITING, vec![21, 22, 23, 24]),
-        (StoredQuery { peer: of(JULIET), after: Some(id(21)), limit: 2, ..WAITING }, vec![22, 23]),
-        (StoredQuery { ids: some(&[1, 24]), ..WAITING }, vec![24]),
+        (OFFLINE, vec![21, 22, 23, 24]),
+        (StoredQuery { peer: of(JULIET), after: Some(id(21)), limit: 2, ..OFFLINE }, vec![22, 23]),
+        (StoredQuery { ids: some(&[1, 24]), ..OFFLINE }, vec![24]),
     ];
     for (query, expected) in cases {
-        assert_eq!(numbers(&store, &romeo, &query).await, expected, "{query:?}");
+        assert_eq!(query_entry_numbers(&store, &romeo, &query).await, expected, "{query:?}");
     }
     store.close().await;
 }
 
-pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(place: &Place) {
-    let store = place.open().await;
+pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(database: &TestDatabase) {
+    let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, (1..=5).map(passing)).await;
+    append(&store, &romeo, (1..=5).map(offline_only)).await;
     assert_eq!(store.remove_account(LEADER, &romeo).await, Ok(true));
-    assert_eq!(numbers(&store, &romeo, &WAITING).await, NONE);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, NONE);
 
     // A new account with the same name starts empty, and pruning the old account's messages does not affect it.
     account(&store, "romeo@montague.example").await;
@@ -293,12 +293,12 @@ pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(place: 
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(3), "whatever the host and the age");
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(2));
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(0));
-    assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [1]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [1]);
     store.close().await;
 }
 
-pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(place: &Place) {
-    let store = place.open().await;
+pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(database: &TestDatabase) {
+    let store = database.open().await;
     let (mut accounts, mut left) = (Vec::new(), 0);
     // More accounts than one batch covers.
     for number in 0..300 {
@@ -306,7 +306,7 @@ pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(place: &P
     }
     let other = account(&store, "juliet@capulet.example").await;
     for owner in accounts.iter().step_by(50).chain([&accounts[299], &other]) {
-        append(&store, owner, [entry(1, JULIET), waiting(2), entry(3, JULIET), entry(4, JULIET), entry(9, JULIET)])
+        append(&store, owner, [entry(1, JULIET), archived_offline(2), entry(3, JULIET), entry(4, JULIET), entry(9, JULIET)])
             .await;
         left += 3;
     }
@@ -317,19 +317,19 @@ pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(place: &P
         left -= expected;
     }
     assert_eq!(store.log_prune("montague.example", id(9), 4).await, Ok(0));
-    assert_eq!(numbers(&store, &accounts[50], &ARCHIVED).await, [2, 9]);
-    assert_eq!(numbers(&store, &other, &ARCHIVED).await, [1, 2, 3, 4, 9], "another host has its own rules");
+    assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVED).await, [2, 9]);
+    assert_eq!(query_entry_numbers(&store, &other, &ARCHIVED).await, [1, 2, 3, 4, 9], "another host has its own rules");
 
-    settle(&store, &accounts[50], id(2)).await;
+    mark_delivered(&store, &accounts[50], id(2)).await;
     assert_eq!(store.log_prune("montague.example", id(10), 100).await, Ok(8));
-    assert_eq!(numbers(&store, &accounts[50], &ARCHIVED).await, NONE);
+    assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVED).await, NONE);
     store.close().await;
 }
 
 /// Tests a migration of tables that already hold data.
-pub async fn migration_moves_legacy_offline_messages_into_the_message_store(place: &Place) {
-    place.migrate_to(1).await;
-    place
+pub async fn migration_moves_legacy_offline_messages_into_the_message_store(database: &TestDatabase) {
+    database.migrate_to(1).await;
+    database
         .execute(
             "INSERT INTO accounts (account, domain, created_at, offline_last_id) VALUES \
              ('juliet@capulet.example', 'capulet.example', 1, 0), \
@@ -337,15 +337,15 @@ pub async fn migration_moves_legacy_offline_messages_into_the_message_store(plac
         )
         .await;
     // The hex literals are the stanzas 'one', 'two' and 'five'.
-    place
-        .execute(match place {
-            Place::Sqlite(_) => {
+    database
+        .execute(match database {
+            TestDatabase::Sqlite(_) => {
                 "INSERT INTO offline_messages (account, id, at, stanza) VALUES \
                  ('romeo@montague.example', 1, 1767225600005, x'6f6e65'), \
                  ('romeo@montague.example', 2, 1767225600003, x'74776f'), \
                  ('romeo@montague.example', 5, 1767225600009, x'66697665')"
             }
-            Place::Postgres { .. } => {
+            TestDatabase::Postgres { .. } => {
                 "INSERT INTO offline_messages (account, id, at, stanza) VALUES \
                  ('romeo@montague.example', 1, 1767225600005, '\\x6f6e65'), \
                  ('romeo@montague.example', 2, 1767225600003, '\\x74776f'), \
@@ -353,9 +353,9 @@ pub async fn migration_moves_legacy_offline_messages_into_the_message_store(plac
             }
         })
         .await;
-    let store = place.open().await;
+    let store = database.open().await;
     let romeo = jid("romeo@montague.example");
-    let found = store.log_page(&romeo, &WAITING).await.expect("reads");
+    let found = store.log_page(&romeo, &OFFLINE).await.expect("reads");
     let stanzas: Vec<_> = found.iter().map(|message| message.stanza.as_ref()).collect();
     assert_eq!(stanzas, [&b"one"[..], b"two", b"five"]);
     let times: Vec<_> = found.iter().map(|message| message.id.arrival_time().0 - NOW.0).collect();
@@ -368,14 +368,14 @@ pub async fn migration_moves_legacy_offline_messages_into_the_message_store(plac
 }
 
 /// Nodes of older versions create accounts without a message store.
-pub async fn legacy_account_gets_a_message_store_when_its_state_is_read(place: &Place) {
-    let store = place.open().await;
-    place
+pub async fn legacy_account_gets_a_message_store_when_its_state_is_read(database: &TestDatabase) {
+    let store = database.open().await;
+    database
         .execute("INSERT INTO accounts (account, domain, created_at) VALUES ('romeo@montague.example', 'montague.example', 1)")
         .await;
     let romeo = jid("romeo@montague.example");
     assert_eq!(state(&store, &romeo).await, MessageStoreState::default());
     append(&store, &romeo, [entry(1, JULIET)]).await;
-    assert_eq!(numbers(&store, &romeo, &ARCHIVED).await, [1]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [1]);
     store.close().await;
 }

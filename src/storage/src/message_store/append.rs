@@ -7,47 +7,47 @@ use vesta_engine::message_store::{MessageEntry, StoredId, MessageStoreState, Ded
 use vesta_xmpp::BareJid;
 
 use super::peer;
-use crate::database::{Bulk, Connection, Kind, Row, Value};
+use crate::database::{BulkStatement, Connection, ColumnType, Row, Value};
 use crate::fault::Fault;
 
 /// Inserts entries known to be new. Fails if one already exists.
-static APPEND: LazyLock<Bulk> = LazyLock::new(|| appending(""));
+static APPEND: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement(""));
 /// Inserts entries that may already exist. This costs more: PostgreSQL looks up each entry first, locks its slot, and writes an extra
 /// record for it.
-static APPEND_MISSING: LazyLock<Bulk> = LazyLock::new(|| appending("ON CONFLICT DO NOTHING"));
+static APPEND_MISSING: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement("ON CONFLICT DO NOTHING"));
 
 /// Builds the insert statement. A nonexistent account has no message store and thus no owner number, so the database rejects its rows.
-fn appending(on_conflict: &str) -> Bulk {
+fn insert_statement(on_conflict: &str) -> BulkStatement {
     let columns = [
-        ("account", Kind::Text),
-        ("id", Kind::Integer),
-        ("peer_hash", Kind::Integer),
-        ("peer", Kind::Text),
-        ("ingress", Kind::OptionalBytes),
-        ("origin", Kind::OptionalBytes),
-        ("archived", Kind::Boolean),
-        ("waiting", Kind::Boolean),
-        ("stanza", Kind::OptionalBytes),
+        ("account", ColumnType::Text),
+        ("id", ColumnType::Integer),
+        ("peer_hash", ColumnType::Integer),
+        ("peer", ColumnType::Text),
+        ("ingress", ColumnType::OptionalBytes),
+        ("origin", ColumnType::OptionalBytes),
+        ("archived", ColumnType::Boolean),
+        ("waiting", ColumnType::Boolean),
+        ("stanza", ColumnType::OptionalBytes),
     ];
     let statement = "INSERT INTO log_entries \
                      (owner, id, peer_hash, peer, ingress, origin, archived, waiting, stanza) \
                      SELECT (SELECT number FROM logs WHERE logs.account = rows.account), \
                      id, peer_hash, peer, ingress, origin, archived, waiting, stanza \
                      FROM rows WHERE account IS NOT NULL";
-    Bulk::new(&columns, &format!("{statement} {on_conflict}"))
+    BulkStatement::new(&columns, &format!("{statement} {on_conflict}"))
 }
 
 /// Unwritten entries of many accounts, batched into few statements.
-pub(crate) struct Pending<'a> {
+pub(crate) struct PendingEntries<'a> {
     entries: Vec<(&'a BareJid, &'a MessageEntry)>,
     /// Whether any of the entries may already be stored.
-    is_again: bool,
+    is_retry: bool,
 }
 
-impl<'a> Pending<'a> {
+impl<'a> PendingEntries<'a> {
     /// Creates an empty batch. Set `is_retry` if the entries may have been written before.
-    pub(crate) fn new(is_again: bool) -> Self {
-        Self { entries: Vec::new(), is_again }
+    pub(crate) fn new(is_retry: bool) -> Self {
+        Self { entries: Vec::new(), is_retry }
     }
 
     pub(crate) fn push(&mut self, account: &'a BareJid, entry: &'a MessageEntry) {
@@ -55,7 +55,7 @@ impl<'a> Pending<'a> {
     }
 
     /// Writes the whole batch if it has an entry of `account`, so that the next operation sees that entry.
-    pub(crate) async fn flush_of(&mut self, account: &BareJid, connection: &mut Connection) -> Result<(), Fault> {
+    pub(crate) async fn flush_if_contains(&mut self, account: &BareJid, connection: &mut Connection) -> Result<(), Fault> {
         match self.entries.iter().any(|(owner, _)| *owner == account) {
             true => self.flush(connection).await,
             false => Ok(()),
@@ -65,40 +65,40 @@ impl<'a> Pending<'a> {
     /// Writes the whole batch.
     pub(crate) async fn flush(&mut self, connection: &mut Connection) -> Result<(), Fault> {
         // Only unarchived entries can be submitted again (`Change::Log`).
-        let is_new = |(_, entry): &(&BareJid, &MessageEntry)| entry.archived && !self.is_again;
+        let is_new = |(_, entry): &(&BareJid, &MessageEntry)| entry.archived && !self.is_retry;
         let (new, others): (Vec<_>, Vec<_>) = std::mem::take(&mut self.entries).into_iter().partition(is_new);
         write(connection, &APPEND, &new).await?;
         write(connection, &APPEND_MISSING, &others).await?;
-        let count = |is: fn(&MessageEntry) -> bool| new.iter().chain(&others).filter(|(_, entry)| is(entry)).count();
-        crate::metrics::METRICS.messages(count(|entry| entry.archived), count(|entry| entry.waiting));
+        let count = |predicate: fn(&MessageEntry) -> bool| new.iter().chain(&others).filter(|(_, entry)| predicate(entry)).count();
+        crate::metrics::METRICS.record_messages(count(|entry| entry.archived), count(|entry| entry.waiting));
         Ok(())
     }
 }
 
 async fn write(
     connection: &mut Connection,
-    statement: &'static Bulk,
+    statement: &'static BulkStatement,
     entries: &[(&BareJid, &MessageEntry)],
 ) -> Result<(), Fault> {
     if entries.is_empty() {
         return Ok(());
     }
-    let marks: Vec<_> = entries.iter().map(|(_, entry)| [entry.ingress, entry.origin].map(mark_bytes)).collect();
+    let dedup_keys: Vec<_> = entries.iter().map(|(_, entry)| [entry.ingress, entry.origin].map(dedup_key_bytes)).collect();
     let mut values = Vec::with_capacity(entries.len() * 9);
-    for ((account, entry), [ingress, origin]) in entries.iter().zip(&marks) {
+    for ((account, entry), [ingress, origin]) in entries.iter().zip(&dedup_keys) {
         values.extend([
             Value::Jid(account),
             Value::number(entry.id.0),
             Value::Integer(peer::hash(&entry.peer)),
             Value::Jid(&entry.peer),
-            Value::OptionalBytes(ingress.as_ref().map(|mark| &mark[..])),
-            Value::OptionalBytes(origin.as_ref().map(|mark| &mark[..])),
+            Value::OptionalBytes(ingress.as_ref().map(|key| &key[..])),
+            Value::OptionalBytes(origin.as_ref().map(|key| &key[..])),
             Value::Boolean(entry.archived),
             Value::Boolean(entry.waiting),
             Value::Bytes(&entry.stanza),
         ]);
     }
-    connection.execute_for(statement, &values).await
+    connection.execute_bulk(statement, &values).await
 }
 
 /// Replaces an entry's stanza.
@@ -115,14 +115,14 @@ pub(crate) async fn replace(
 }
 
 /// Marks an entry as an offline message.
-pub(crate) async fn wait(connection: &mut Connection, account: &BareJid, id: StoredId) -> Result<(), Fault> {
+pub(crate) async fn mark_offline(connection: &mut Connection, account: &BareJid, id: StoredId) -> Result<(), Fault> {
     let sql = "UPDATE log_entries SET waiting = TRUE \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
     connection.execute(sql, &[Value::Text(account.as_str()), Value::number(id.0)]).await.map(drop)
 }
 
 /// Marks the offline messages from `from` to `up_to` inclusive as delivered: deletes the unarchived ones and clears the flag on the rest.
-pub(crate) async fn settle(
+pub(crate) async fn mark_delivered(
     connection: &mut Connection,
     account: &BareJid,
     from: StoredId,
@@ -143,13 +143,13 @@ pub(crate) async fn settle(
 }
 
 /// Creates an account's message store. Accounts created by a node of an older version have none yet.
-pub(crate) async fn begin(connection: &mut Connection, account: &BareJid) -> Result<(), Fault> {
+pub(crate) async fn create_store(connection: &mut Connection, account: &BareJid) -> Result<(), Fault> {
     let sql = "INSERT INTO logs (account) SELECT account FROM accounts WHERE account = $1 ON CONFLICT DO NOTHING";
     connection.execute(sql, &[Value::Text(account.as_str())]).await.map(drop)
 }
 
 /// Loads the state of an account's message store. The state is empty if the account does not exist.
-pub(crate) async fn state(connection: &mut Connection, account: &BareJid, recent: u32) -> Result<MessageStoreState, Fault> {
+pub(crate) async fn load_state(connection: &mut Connection, account: &BareJid, recent: u32) -> Result<MessageStoreState, Fault> {
     let sql = "SELECT l.last_id, e.id, e.ingress, e.origin, (SELECT COUNT(*) FROM log_entries \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting) AS waiting \
                FROM logs l LEFT JOIN (SELECT id, ingress, origin FROM log_entries \
@@ -159,13 +159,13 @@ pub(crate) async fn state(connection: &mut Connection, account: &BareJid, recent
     let values = [Value::Text(account.as_str()), Value::Integer(recent.max(1).into())];
     let rows = connection.rows(sql, &values).await?;
     let Some(first) = rows.first() else {
-        begin(connection, account).await?;
+        create_store(connection, account).await?;
         return Ok(MessageStoreState::default());
     };
     let mut state =
         MessageStoreState { last: StoredId(first.number("last_id")?), waiting: first.number("waiting")?, recent: Vec::new() };
     for row in &rows {
-        state.recent.extend(read_marks(row)?);
+        state.recent.extend(read_dedup_keys(row)?);
     }
     state.recent.sort_unstable_by_key(|(id, ..)| std::cmp::Reverse(*id));
     state.last = state.recent.first().map_or(state.last, |(newest, ..)| state.last.max(*newest));
@@ -174,23 +174,23 @@ pub(crate) async fn state(connection: &mut Connection, account: &BareJid, recent
 }
 
 /// An entry's id and deduplication keys, as in [`LogState::recent`].
-type Marks = (StoredId, Option<DedupHash>, Option<DedupHash>);
+type EntryDedupKeys = (StoredId, Option<DedupHash>, Option<DedupHash>);
 
 /// Returns `None` for the single row that an empty message store yields.
-fn read_marks(row: &Row) -> Result<Option<Marks>, Fault> {
+fn read_dedup_keys(row: &Row) -> Result<Option<EntryDedupKeys>, Fault> {
     if row.get::<Option<i64>>("id")?.is_none() {
         return Ok(None);
     }
-    Ok(Some((StoredId(row.number("id")?), read_mark(row, "ingress")?, read_mark(row, "origin")?)))
+    Ok(Some((StoredId(row.number("id")?), read_dedup_key(row, "ingress")?, read_dedup_key(row, "origin")?)))
 }
 
-fn mark_bytes(mark: Option<DedupHash>) -> Option<[u8; 16]> {
-    mark.map(|DedupHash(mark)| mark.to_be_bytes())
+fn dedup_key_bytes(key: Option<DedupHash>) -> Option<[u8; 16]> {
+    key.map(|DedupHash(key)| key.to_be_bytes())
 }
 
-fn read_mark(row: &Row, column: &'static str) -> Result<Option<DedupHash>, Fault> {
+fn read_dedup_key(row: &Row, column: &'static str) -> Result<Option<DedupHash>, Fault> {
     let Some(bytes) = row.get::<Option<Vec<u8>>>(column)? else { return Ok(None) };
     let length = bytes.len();
-    let mark = bytes.try_into().map_err(|_| Fault::Broken(format!("the column {column} holds {length} bytes")))?;
-    Ok(Some(DedupHash(u128::from_be_bytes(mark))))
+    let key = bytes.try_into().map_err(|_| Fault::Broken(format!("the column {column} holds {length} bytes")))?;
+    Ok(Some(DedupHash(u128::from_be_bytes(key))))
 }

@@ -7,4 +7,4 @@ pub(crate) mod peer;
 #[cfg(test)]
 mod plans;
 pub(crate) mod prune;
-pub(crate) mod waiting;
+pub(crate) mod offline;
