@@ -15,10 +15,10 @@ use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
 
 use crate::clock;
-use crate::meta::state::{MetaCommand, MetaOutcome, Placement, RouterEntry, Standing};
+use crate::meta::state::{MetaCommand, MetaOutcome, Placement, RouterEntry, MemberStatus};
 use crate::raft::{Group, Machine, ProposeError};
 use crate::router::Router;
-use crate::routing::commands::{LEADER_TIMEOUT, LOOK_EVERY, unavailable};
+use crate::routing::commands::{LEADER_TIMEOUT, LEADER_POLL_INTERVAL, unavailable};
 use crate::shard::state::term_of;
 use crate::start::Acceptor;
 use crate::{cluster, meta};
@@ -30,11 +30,11 @@ pub struct RouterAdministration {
     /// The router that is administered.
     pub router: Arc<Router>,
     /// Returns a human-readable description of the store and its guarantees.
-    pub database_note: Arc<dyn Fn() -> String + Send + Sync>,
+    pub database_description: Arc<dyn Fn() -> String + Send + Sync>,
 }
 
 impl Router {
-    fn sessions_here(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {
+    fn local_sessions(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {
         let limit = limit.min(ROWS_MAX) as usize;
         let mut rows = Vec::new();
         for leading in self.led_shards() {
@@ -53,7 +53,7 @@ impl Router {
     }
 
     /// Executes a cluster command if this node leads `meta`.
-    async fn order_here(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
+    async fn run_local_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
         let meta = self.meta().ok_or(AdministrationError::NoLeader)?;
         let command = match command {
             ClusterCommand::Decommission { router } => {
@@ -156,14 +156,14 @@ impl Administration for RouterAdministration {
     #[instrument(name = "administration", skip_all, fields(rpc.method = "list sessions"))]
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Result<Vec<SessionRecord>, AdministrationError> {
         let limit = limit.min(ROWS_MAX);
-        let mut rows = self.router.sessions_here(host, limit);
-        for other in self.router.others() {
-            let left = limit - rows.len() as u32;
+        let mut rows = self.router.local_sessions(host, limit);
+        for other in self.router.other_routers() {
+            let remaining = limit - rows.len() as u32;
             // An unreachable router is skipped: a router that is down leads no shard.
-            if left > 0
-                && let Ok(more) = self.router.dialers.cluster.sessions(&other.address, host, left).await
+            if remaining > 0
+                && let Ok(more) = self.router.dialers.cluster.sessions(&other.address, host, remaining).await
             {
-                rows.extend(more.into_iter().take(left as usize));
+                rows.extend(more.into_iter().take(remaining as usize));
             }
         }
         rows.sort_by(|a, b| a.jid.cmp(&b.jid));
@@ -177,10 +177,10 @@ impl Administration for RouterAdministration {
             return Err(unavailable("this router is in no cluster yet: it waits for the others"));
         };
         let state = meta.read(|machine| machine.0.clone());
-        let routers = join_all(state.entries().map(async |RouterEntry { info, zone, standing, .. }| {
-            let (reachable, problem) = match standing {
-                Standing::Replaced => (false, Some("replaced by a router with the same name and a new disk".into())),
-                _ if info.node == own => (true, router.problem()),
+        let routers = join_all(state.entries().map(async |RouterEntry { info, zone, status, .. }| {
+            let (reachable, problem) = match status {
+                MemberStatus::Replaced => (false, Some("replaced by a router with the same name and a new disk".into())),
+                _ if info.node == own => (true, router.not_ready_reason()),
                 _ => router.check_peer(info).await,
             };
             RouterStatus {
@@ -188,7 +188,7 @@ impl Administration for RouterAdministration {
                 name: info.name.to_string(),
                 address: info.address.to_string(),
                 reachable,
-                is_leaving: !state.stays(info.node),
+                is_leaving: !state.is_staying(info.node),
                 zone: zone.to_string(),
                 problem,
             }
@@ -197,17 +197,17 @@ impl Administration for RouterAdministration {
         let mut groups = vec![Router::group_status(meta, None, None)];
         groups.extend(state.placements().map(|(shard, placement)| router.shard_status(shard, placement)));
         let is_lost = |node| routers.iter().any(|router| router.node == node && !router.reachable);
-        let situation = cluster::placer::situation(router, &state, is_lost);
+        let situation = cluster::placer::planner_input(router, &state, is_lost);
         Ok(ClusterStatus {
             cluster: format!("{:016x}", cluster.0),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             routers,
             managers: router.manager_status(),
             groups,
-            database: DatabaseStatus { reachable: router.store.ping().await.is_ok(), description: (self.database_note)() },
-            unsettled_shards: meta::plan::unsettled(&situation),
+            database: DatabaseStatus { reachable: router.store.ping().await.is_ok(), description: (self.database_description)() },
+            unsettled_shards: meta::plan::count_unsettled_shards(&situation),
             max_routers: state.size(),
-            feature_level: state.level(),
+            feature_level: state.feature_level(),
         })
     }
 
@@ -218,12 +218,12 @@ impl Administration for RouterAdministration {
             let leader = router.meta().and_then(|meta| meta.status().leader).filter(|node| *node != router.node());
             let outcome = match leader.and_then(|node| router.router(node)) {
                 Some(leader) => router.dialers.cluster.run_cluster_command(&leader.address, command.clone()).await,
-                None => Ok(router.order_here(command.clone()).await),
+                None => Ok(router.run_local_cluster_command(command.clone()).await),
             };
             match outcome {
                 // An unreachable leader may have just died. Commands are idempotent, so a retry is safe.
                 Err(_) | Ok(Err(AdministrationError::NoLeader)) if clock::instant() < deadline => {
-                    tokio::time::sleep(LOOK_EVERY).await;
+                    tokio::time::sleep(LEADER_POLL_INTERVAL).await;
                 }
                 Err(error) => return Err(unavailable(error.to_string())),
                 Ok(Err(AdministrationError::NoLeader)) => {
@@ -252,7 +252,7 @@ impl ClusterAcceptor for Acceptor {
     }
 
     async fn change_shard(&self, change: ShardChange) -> Result<Outcome, AdministrationError> {
-        cluster::shards::change(&self.0, change).await
+        cluster::shards::change_shard(&self.0, change).await
     }
 
     async fn hand_over(&self, sessions: SessionHandOver) -> Result<Outcome, AdministrationError> {
@@ -260,11 +260,11 @@ impl ClusterAcceptor for Acceptor {
     }
 
     async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
-        self.0.order_here(command).await
+        self.0.run_local_cluster_command(command).await
     }
 
     async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
-        self.0.administer_here(command).await
+        self.0.administer_locally(command).await
     }
 
     async fn call(&self, request: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
@@ -272,6 +272,6 @@ impl ClusterAcceptor for Acceptor {
     }
 
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {
-        self.0.sessions_here(host, limit)
+        self.0.local_sessions(host, limit)
     }
 }

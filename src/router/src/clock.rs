@@ -22,7 +22,7 @@ pub fn random<const N: usize>() -> [u8; N] {
 }
 
 /// A random duration between `shortest` and `longest`.
-pub fn between(shortest: Duration, longest: Duration) -> Duration {
+pub fn random_duration(shortest: Duration, longest: Duration) -> Duration {
     let share = f64::from(u32::from_le_bytes(random())) / f64::from(u32::MAX);
     shortest + longest.saturating_sub(shortest).mul_f64(share)
 }
@@ -62,18 +62,18 @@ mod rim {
     use std::time::{Duration, Instant};
 
     /// The simulated wall clock's initial time, in seconds since 1970: a day in the year 2027.
-    static SHOWS: AtomicU64 = AtomicU64::new(1_800_000_000);
+    static START_SECONDS: AtomicU64 = AtomicU64::new(1_800_000_000);
 
     /// The simulated wall clock, which advances with the timers.
     pub(super) fn since_1970() -> Duration {
-        static BEGUN: LazyLock<Instant> = LazyLock::new(crate::clock::instant);
-        Duration::from_secs(SHOWS.load(Ordering::Relaxed)) + crate::clock::instant().saturating_duration_since(*BEGUN)
+        static STARTED_AT: LazyLock<Instant> = LazyLock::new(crate::clock::instant);
+        Duration::from_secs(START_SECONDS.load(Ordering::Relaxed)) + crate::clock::instant().saturating_duration_since(*STARTED_AT)
     }
 
     /// Moves the wall clock forward, or backward if `seconds` is negative.
     pub(crate) fn jump(seconds: i64) {
         // Only one thread at a time moves the clock, so the update need not be atomic.
-        SHOWS.store(SHOWS.load(Ordering::Relaxed).saturating_add_signed(seconds), Ordering::Relaxed);
+        START_SECONDS.store(START_SECONDS.load(Ordering::Relaxed).saturating_add_signed(seconds), Ordering::Relaxed);
     }
 
     pub(super) fn fill(bytes: &mut [u8]) {

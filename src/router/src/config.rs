@@ -18,25 +18,25 @@ pub struct RouterConfig {
     /// The number of shards of a new cluster. Ignored after bootstrap.
     pub shards: u32,
     /// Where Raft keeps its log.
-    pub log: LogPlace,
+    pub log: LogLocation,
     /// How long a connection manager may be disconnected before its sessions end.
     pub manager_grace: Duration,
     /// How long a session with [`Slot::HIBERNATES`](vesta_engine::Slot::HIBERNATES) may stay detached.
     pub hibernation_timeout: Duration,
     /// How long a shard may be without a leader before quorum recovery starts.
-    pub reopen_after: Duration,
+    pub quorum_recovery_after: Duration,
 }
 
 impl RouterConfig {
     /// Whether this process is the whole cluster.
-    pub fn is_alone(&self) -> bool {
+    pub fn is_single_node(&self) -> bool {
         self.join.is_empty()
     }
 }
 
 /// Where Raft keeps its log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LogPlace {
+pub enum LogLocation {
     /// In memory: for a cluster of one process, whose sessions end with it anyway.
     Memory,
     /// In this directory, fsynced.

@@ -14,41 +14,41 @@ use vesta_xmpp::BareJid;
 use crate::router::Router;
 
 /// How often to check for new leaderships.
-const EVERY: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Entities per batch. Each removal costs several queries.
-const STEP: u32 = 100;
+const BATCH_SIZE: u32 = 100;
 /// The pause between batches.
-const REST: Duration = Duration::from_millis(200);
+const BATCH_PAUSE: Duration = Duration::from_millis(200);
 
 /// Runs the check once for each new shard leadership, until shutdown.
 pub async fn run(router: Arc<Router>) {
-    router.founded().await;
-    let mut tick = tokio::time::interval(EVERY);
+    router.wait_until_bootstrapped().await;
+    let mut tick = tokio::time::interval(CHECK_INTERVAL);
     // The leaderships that have already been checked.
-    let mut done: BTreeMap<ShardId, Term> = BTreeMap::new();
+    let mut checked: BTreeMap<ShardId, Term> = BTreeMap::new();
     loop {
         tick.tick().await;
-        let led = router.led_shards().into_iter().map(|leading| (leading.shard, leading.state.term()));
-        let new: BTreeMap<_, _> = led.filter(|(shard, term)| done.get(shard) != Some(term)).collect();
+        let led = router.led_shards().into_iter().map(|leader| (leader.shard, leader.state.term()));
+        let new: BTreeMap<_, _> = led.filter(|(shard, term)| checked.get(shard) != Some(term)).collect();
         if new.is_empty() {
             continue;
         }
-        match look(&router, &new).await {
-            Ok(()) => done.extend(new),
+        match probe_empty_entities(&router, &new).await {
+            Ok(()) => checked.extend(new),
             Err(error) => tracing::warn!(%error, "cannot delete empty temporary entities; will retry"),
         }
     }
 }
 
 /// Probes these shards' temporary entities that have no records, so that they remove themselves.
-async fn look(router: &Arc<Router>, shards: &BTreeMap<ShardId, Term>) -> Result<(), StoreError> {
+async fn probe_empty_entities(router: &Arc<Router>, shards: &BTreeMap<ShardId, Term>) -> Result<(), StoreError> {
     for domain in router.engine().routes().domains(DomainKind::Service) {
         let mut after: Option<BareJid> = None;
         loop {
-            let found = router.store.data_by_account(domain, UNTIL_EMPTY, after.as_ref(), STEP).await?;
-            let is_last = found.len() < STEP as usize;
-            for (entity, _) in found {
-                if is_left(router, shards, &entity) {
+            let page = router.store.data_by_account(domain, UNTIL_EMPTY, after.as_ref(), BATCH_SIZE).await?;
+            let is_last = page.len() < BATCH_SIZE as usize;
+            for (entity, _) in page {
+                if has_no_records(router, shards, &entity) {
                     router.probe(entity.to_domain(), entity.clone());
                 }
                 after = Some(entity);
@@ -56,15 +56,15 @@ async fn look(router: &Arc<Router>, shards: &BTreeMap<ShardId, Term>) -> Result<
             if is_last {
                 break;
             }
-            tokio::time::sleep(REST).await;
+            tokio::time::sleep(BATCH_PAUSE).await;
         }
     }
     Ok(())
 }
 
-fn is_left(router: &Router, shards: &BTreeMap<ShardId, Term>, entity: &BareJid) -> bool {
+fn has_no_records(router: &Router, shards: &BTreeMap<ShardId, Term>, entity: &BareJid) -> bool {
     let shard = shard_of(entity.as_str(), router.shards());
     // If this router no longer leads the shard, the next leader checks the entity.
-    let leading = router.leading(shard).filter(|_| shards.contains_key(&shard));
-    leading.is_some_and(|leading| !leading.state.read(|state| state.entities().contains(entity)))
+    let leader = router.active_shard_leader(shard).filter(|_| shards.contains_key(&shard));
+    leader.is_some_and(|leader| !leader.state.read(|state| state.entities().contains(entity)))
 }

@@ -41,8 +41,8 @@ mod tests;
 mod unreadable;
 pub mod views;
 
-pub use config::{LogPlace, RouterConfig};
+pub use config::{LogLocation, RouterConfig};
 pub use metrics::RouterMetrics;
 pub use router::Router;
-pub use routing::{Dialers, Parts, RouterCore};
+pub use routing::{Dialers, RouterParts, RouterCore};
 pub use start::Acceptor;

@@ -9,23 +9,23 @@ use vesta_xmpp::sasl::login::{Attempt, Verdict};
 use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
 
 use crate::metrics::queues;
-use crate::router::{ASKED_MAX, Router};
-use crate::routing::UNAVAILABLE;
+use crate::router::{SASL_PENDING_MAX, Router};
+use crate::routing::TEMPORARY_AUTH_FAILURE;
 use crate::routing::managers::ManagerHandle;
-use crate::shard::leader::{ShardLeader, ShardPorts, Work, contain, run_inline};
+use crate::shard::leader::{ShardLeader, ShardPorts, Work, catch_panic, run_inline};
 
 impl Router {
     /// Answers a SASL step. Runs concurrently with the account's other events, because key derivation takes milliseconds.
     pub fn authenticate(
         self: &Arc<Self>,
-        leading: Arc<ShardLeader>,
+        leader: Arc<ShardLeader>,
         manager: Arc<ManagerHandle>,
         request: RequestId,
         question: Question,
         trace: Trace,
     ) {
-        let Ok(asked) = self.asked.clone().try_acquire_owned() else {
-            self.metrics.authentication("overloaded");
+        let Ok(permit) = self.sasl_pending.clone().try_acquire_owned() else {
+            self.metrics.count_authentication("overloaded");
             queues::AUTHENTICATION.record_overflow();
             let answer = Answer::Denied(SaslCondition::TemporaryAuthFailure);
             return manager.send(ToManager::Answered { request, answer, generation: None });
@@ -33,11 +33,11 @@ impl Router {
         let (router, span, step) = (self.clone(), Span::child_of(trace), question.name());
         let work = Box::pin(async move {
             // The semaphore is never closed.
-            let _turn = router.asking.acquire().await;
-            let ports = ShardPorts::new(&leading);
-            let answer = contain("a step of SASL", router.engine().authenticate_stream(question, &ports)).await;
+            let _running_permit = router.sasl_running.acquire().await;
+            let ports = ShardPorts::new(&leader);
+            let answer = catch_panic("a step of SASL", router.engine().authenticate_stream(question, &ports)).await;
             let (answer, generation) = answer.unwrap_or((Answer::Denied(SaslCondition::TemporaryAuthFailure), None));
-            router.metrics.authentication(match &answer {
+            router.metrics.count_authentication(match &answer {
                 Answer::Salt { .. } => "salt",
                 Answer::Accepted { .. } => "accepted",
                 Answer::Denied(condition) => condition.name(),
@@ -45,7 +45,7 @@ impl Router {
             let error = if let Answer::Denied(condition) = &answer { Some(condition.name()) } else { None };
             span.end("authenticate", error, &[("xmpp.sasl.step", Value::Text(step))]);
             manager.send(ToManager::Answered { request, answer, generation: generation.map(|it| it.0) });
-            drop(asked);
+            drop(permit);
         });
         if let Some(rest) = run_inline(work) {
             self.spawn(rest);
@@ -54,7 +54,7 @@ impl Router {
 
     /// The fill level of the queue of SASL steps, counting those that wait and those in progress.
     pub fn authentication_level(&self) -> QueueLevel {
-        QueueLevel::of(ASKED_MAX - self.asked.available_permits(), ASKED_MAX)
+        QueueLevel::of(SASL_PENDING_MAX - self.sasl_pending.available_permits(), SASL_PENDING_MAX)
     }
 
     /// Verifies a login attempt, then queues the admission step on the account's queue. Identity providers limit their own concurrency.
@@ -66,14 +66,14 @@ impl Router {
         attempt: Box<Attempt>,
         trace: Trace,
     ) {
-        let Ok(permit) = self.asked.clone().try_acquire_owned() else {
+        let Ok(permit) = self.sasl_pending.clone().try_acquire_owned() else {
             queues::AUTHENTICATION.record_overflow();
-            return self.send_verdict(&manager, request, UNAVAILABLE, None);
+            return self.send_verdict(&manager, request, TEMPORARY_AUTH_FAILURE, None);
         };
         let (router, span) = (self.clone(), Span::child_of(trace));
         let work = Box::pin(async move {
-            let verification = contain("a login", router.engine().verify(*attempt, &ShardPorts::new(&leader))).await;
-            let verification = verification.unwrap_or(Verification::Decided(UNAVAILABLE));
+            let verification = catch_panic("a login", router.engine().verify(*attempt, &ShardPorts::new(&leader))).await;
+            let verification = verification.unwrap_or(Verification::Decided(TEMPORARY_AUTH_FAILURE));
             let error = if let Verification::Decided(Verdict::Denied(condition)) = &verification {
                 Some(condition.name())
             } else {

@@ -15,11 +15,11 @@ use crate::shard::leader::Work;
 
 const INTERVAL: Duration = Duration::from_secs(10);
 /// Accounts per query.
-const PAGE: u32 = 100;
+const PAGE_SIZE: u32 = 100;
 
 /// Runs until the router stops.
 pub async fn run(router: Arc<Router>) {
-    router.founded().await;
+    router.wait_until_bootstrapped().await;
     loop {
         tokio::time::sleep(INTERVAL).await;
         // An unavailable database is reported elsewhere.
@@ -34,11 +34,11 @@ pub async fn run(router: Arc<Router>) {
 async fn finish_all(router: &Arc<Router>) -> Result<(), StoreError> {
     let mut after = None;
     loop {
-        let mut accounts = router.store.pending_removals(after.as_ref(), PAGE).await?;
+        let mut accounts = router.store.pending_removals(after.as_ref(), PAGE_SIZE).await?;
         for account in accounts.iter().filter(|account| router.engine().routes().is_host(account.domain())) {
             finish(router, account).await;
         }
-        if accounts.len() < PAGE as usize {
+        if accounts.len() < PAGE_SIZE as usize {
             return Ok(());
         }
         after = accounts.pop();
@@ -47,9 +47,9 @@ async fn finish_all(router: &Arc<Router>) -> Result<(), StoreError> {
 
 /// Completes one account's removal. If that fails, the removal stays pending for the next round, here or on the shard's next leader.
 async fn finish(router: &Arc<Router>, account: &BareJid) {
-    let Some(leading) = router.leading(shard_of(account.as_str(), router.shards())) else { return };
+    let Some(leader) = router.active_shard_leader(shard_of(account.as_str(), router.shards())) else { return };
     let (reply, outcome) = oneshot::channel();
-    if leading.submit(account, Work::Administer { command: AdminCommand::FinishRemoval, reply }).is_ok()
+    if leader.submit(account, Work::Administer { command: AdminCommand::FinishRemoval, reply }).is_ok()
         && let Ok(Err(error)) = outcome.await
     {
         tracing::warn!(%account, %error, "could not complete an account's removal; will retry");

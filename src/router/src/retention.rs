@@ -9,16 +9,16 @@ use vesta_wire::ids::shard_of;
 use crate::clock;
 use crate::router::Router;
 
-const EVERY: Duration = Duration::from_secs(60);
+const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
 /// Entries per batch.
-const STEP: u32 = 500;
+const BATCH_SIZE: u32 = 500;
 /// The pause between batches.
-const REST: Duration = Duration::from_millis(200);
+const BATCH_PAUSE: Duration = Duration::from_millis(200);
 
 /// Periodically prunes the archives of every host and service until shutdown.
 pub async fn run(router: Arc<Router>) {
-    router.founded().await;
-    let mut tick = tokio::time::interval(EVERY);
+    router.wait_until_bootstrapped().await;
+    let mut tick = tokio::time::interval(PRUNE_INTERVAL);
     loop {
         tick.tick().await;
         let routes = router.engine().routes().clone();
@@ -29,17 +29,17 @@ pub async fn run(router: Arc<Router>) {
 }
 
 async fn prune(router: &Router, domain: &str) {
-    let is_ours = || router.leading(shard_of(domain, router.shards())).is_some();
-    while is_ours() {
-        match router.engine().prune(domain, &*router.store, clock::now(), STEP).await {
-            Ok(taken) => {
-                router.metrics.pruned(taken);
-                if taken < u64::from(STEP) {
+    let is_leader = || router.active_shard_leader(shard_of(domain, router.shards())).is_some();
+    while is_leader() {
+        match router.engine().prune(domain, &*router.store, clock::now(), BATCH_SIZE).await {
+            Ok(deleted) => {
+                router.metrics.count_pruned(deleted);
+                if deleted < u64::from(BATCH_SIZE) {
                     return;
                 }
             }
             Err(error) => return tracing::warn!(domain, %error, "cannot prune the archives; will retry"),
         }
-        tokio::time::sleep(REST).await;
+        tokio::time::sleep(BATCH_PAUSE).await;
     }
 }

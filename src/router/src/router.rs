@@ -15,14 +15,14 @@ use crate::clock;
 use crate::meta::addresses::Announcements;
 use crate::raft::Group;
 pub use crate::routing::SHARDS_MAX;
-use crate::routing::{LocalLeader, Parts, RouterCore};
+use crate::routing::{LocalLeader, RouterParts, RouterCore};
 use crate::shard::leader::ShardLeader;
 use crate::shard::state::ShardMachine;
 
 /// The number of SASL requests that are processed concurrently. Further ones wait, up to [`SASL_PENDING_MAX`].
-const ASKED_AT_ONCE: usize = 256;
+const SASL_CONCURRENCY: usize = 256;
 /// The number of SASL requests that may wait. Further ones get `temporary-auth-failure`.
-pub(crate) const ASKED_MAX: usize = 8_192;
+pub(crate) const SASL_PENDING_MAX: usize = 8_192;
 /// A router that no peer has called for this long counts as unreachable.
 pub(crate) const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
 /// How long a stopping router waits for other routers to ack its forwarded stanzas.
@@ -33,26 +33,26 @@ pub struct Router {
     pub(crate) core: Arc<RouterCore>,
     /// The shards of which this node has a replica.
     replicas: RwLock<BTreeMap<u32, Group<ShardMachine>>>,
-    standing: Standing,
+    status: MembershipState,
     /// New addresses of other routers that `meta` has not committed yet.
     pub announcements: Announcements,
     /// The state from which [`Router::problem`] determines readiness.
     pub readiness: Readiness,
-    pub(crate) asked: Arc<Semaphore>,
-    pub(crate) asking: Semaphore,
+    pub(crate) sasl_pending: Arc<Semaphore>,
+    pub(crate) sasl_running: Semaphore,
 }
 
 /// The state of the router's membership in the cluster.
 #[derive(Default)]
-struct Standing {
+struct MembershipState {
     /// Whether this node knows that the cluster is bootstrapped.
-    founded: watch::Sender<bool>,
+    bootstrapped: watch::Sender<bool>,
     /// The unreachable routers, while this node leads `meta`.
     lost: RwLock<BTreeSet<NodeId>>,
     /// Whether this node is about to stop, and so should get no new leaderships.
-    stops: AtomicBool,
+    is_stopping: AtomicBool,
     /// Whether the cluster has removed this node.
-    left: AtomicBool,
+    is_removed: AtomicBool,
 }
 
 /// The state from which [`Router::problem`] determines whether the router is ready.
@@ -88,19 +88,19 @@ fn shard_leader(leader: Arc<dyn LocalLeader>) -> Option<Arc<ShardLeader>> {
 }
 
 impl Router {
-    pub(crate) fn without_tasks(parts: Parts) -> Self {
-        let (replicas, standing, announcements, readiness) = Default::default();
-        let (asked, asking) = (Arc::new(Semaphore::new(ASKED_MAX)), Semaphore::new(ASKED_AT_ONCE));
-        Self { core: RouterCore::new(parts), replicas, standing, announcements, readiness, asked, asking }
+    pub(crate) fn without_tasks(parts: RouterParts) -> Self {
+        let (replicas, status, announcements, readiness) = Default::default();
+        let (sasl_pending, sasl_running) = (Arc::new(Semaphore::new(SASL_PENDING_MAX)), Semaphore::new(SASL_CONCURRENCY));
+        Self { core: RouterCore::new(parts), replicas, status, announcements, readiness, sasl_pending, sasl_running }
     }
 
     /// Registers this node's replica of a shard.
-    pub fn hold(&self, shard: ShardId, group: Group<ShardMachine>) {
+    pub fn register_replica(&self, shard: ShardId, group: Group<ShardMachine>) {
         self.replicas.write().insert(shard.0, group);
     }
 
     /// Unregisters this node's replica of a shard. From then on the shard's leader announces itself to this node.
-    pub fn release(&self, shard: ShardId) {
+    pub fn unregister_replica(&self, shard: ShardId) {
         self.replicas.write().remove(&shard.0);
     }
 
@@ -110,17 +110,17 @@ impl Router {
     }
 
     /// Registers a shard's leadership, which may act at once, or removes it with `None`.
-    pub fn lead(&self, shard: ShardId, leading: Option<Arc<ShardLeader>>) {
-        self.set_local_leader(shard, leading.map(|it| it as _));
+    pub fn set_shard_leader(&self, shard: ShardId, leader: Option<Arc<ShardLeader>>) {
+        self.set_local_leader(shard, leader.map(|it| it as _));
     }
 
     /// The leadership of a shard, if this node leads it.
-    pub fn leading(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
+    pub fn active_shard_leader(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
         shard_leader(self.local_leader(shard, true)?)
     }
 
     /// The leadership of a shard, even while it is suspended or ending.
-    pub fn holding(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
+    pub fn any_shard_leader(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
         shard_leader(self.local_leader(shard, false)?)
     }
 
@@ -130,14 +130,14 @@ impl Router {
     }
 
     /// Every leadership of this node, including suspended ones.
-    pub fn held_shards(&self) -> Vec<Arc<ShardLeader>> {
+    pub fn all_shard_leaders(&self) -> Vec<Arc<ShardLeader>> {
         self.local_leaders(false).into_iter().filter_map(shard_leader).collect()
     }
 
     /// Forgets an unreachable router as the leader of shards without a local replica, so that another router is asked.
     pub fn forget_leader(&self, node: NodeId) {
-        let held = BTreeSet::from_iter(self.replicas.read().keys().copied());
-        self.forget_leader_of(node, |shard| !held.contains(&shard.0));
+        let replicated = BTreeSet::from_iter(self.replicas.read().keys().copied());
+        self.forget_leader_of(node, |shard| !replicated.contains(&shard.0));
     }
 
     /// This router's identity. Waits until the disk has been read. Otherwise a starting router would look like a new one, and a
@@ -147,58 +147,58 @@ impl Router {
         Identity {
             name: self.config.name.clone(),
             member,
-            is_stopping: self.standing.stops.load(Ordering::Relaxed),
-            problem: self.problem(),
+            is_stopping: self.status.is_stopping.load(Ordering::Relaxed),
+            problem: self.not_ready_reason(),
         }
     }
 
     /// Records that this node is about to stop.
-    pub fn set_stops(&self) {
-        self.standing.stops.store(true, Ordering::Relaxed);
+    pub fn set_stopping(&self) {
+        self.status.is_stopping.store(true, Ordering::Relaxed);
     }
 
     /// Shuts this node down because the cluster has removed it.
-    pub fn leave(&self) {
-        self.standing.left.store(true, Ordering::Relaxed);
+    pub fn stop_as_removed(&self) {
+        self.status.is_removed.store(true, Ordering::Relaxed);
         self.cancel.cancel();
     }
 
     /// Whether the cluster has removed this node.
-    pub fn has_left(&self) -> bool {
-        self.standing.left.load(Ordering::Relaxed)
+    pub fn is_removed(&self) -> bool {
+        self.status.is_removed.load(Ordering::Relaxed)
     }
 
     /// Records the routers that don't answer this node, the leader of `meta`.
     pub fn set_lost(&self, lost: BTreeSet<NodeId>) {
-        *self.standing.lost.write() = lost;
+        *self.status.lost.write() = lost;
     }
 
     /// Whether a router has long been unreachable from this node, the leader of `meta`.
     pub fn is_lost(&self, node: NodeId) -> bool {
-        self.standing.lost.read().contains(&node)
+        self.status.lost.read().contains(&node)
     }
 
     /// Whether this router is being decommissioned and still belongs to the cluster.
     pub fn is_leaving(&self) -> bool {
         let own = self.node();
-        self.meta().is_some_and(|meta| meta.read(|machine| machine.0.router(own).is_some() && !machine.0.stays(own)))
+        self.meta().is_some_and(|meta| meta.read(|machine| machine.0.router(own).is_some() && !machine.0.is_staying(own)))
     }
 
     /// Records that the cluster is bootstrapped, so its number of shards is known.
-    pub fn set_founded(&self) {
-        self.standing.founded.send_replace(true);
+    pub fn set_bootstrapped(&self) {
+        self.status.bootstrapped.send_replace(true);
     }
 
     /// Waits until the cluster is bootstrapped.
-    pub async fn founded(&self) {
+    pub async fn wait_until_bootstrapped(&self) {
         // The sender lives as long as the router.
-        let _ = self.standing.founded.subscribe().wait_for(|founded| *founded).await;
+        let _ = self.status.bootstrapped.subscribe().wait_for(|founded| *founded).await;
     }
 
     /// Stores the messages that wait for detached sessions as offline messages, if those sessions end with this process.
     pub async fn store_queued_messages(&self) {
         const TIMEOUT: Duration = Duration::from_secs(10);
-        let shards = if self.config.is_alone() { self.led_shards() } else { Vec::new() };
+        let shards = if self.config.is_single_node() { self.led_shards() } else { Vec::new() };
         let ended = futures_util::future::join_all(shards.iter().map(ShardLeader::end_detached_sessions));
         if tokio::time::timeout(TIMEOUT, ended).await.is_err() {
             tracing::warn!(
@@ -212,9 +212,9 @@ impl Router {
         // A stanza that remains after the timeout is either a client's, which its manager retransmits, or presence.
         let _ = tokio::time::timeout(STOP_TIMEOUT, self.lanes.drained()).await;
         self.cancel.cancel();
-        for leading in self.held_shards() {
-            leading.end().await;
-            self.lead(leading.shard, None);
+        for leader in self.all_shard_leaders() {
+            leader.end().await;
+            self.set_shard_leader(leader.shard, None);
         }
         self.tasks.close();
         self.tasks.wait().await;

@@ -14,11 +14,11 @@ use crate::router::Router;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 /// A replica that has had no contact with a leader for this long counts its shard as leaderless. An election takes less time.
-const LEADER_SILENCE: Duration = Duration::from_secs(3);
+const LEADERLESS_AFTER: Duration = Duration::from_secs(3);
 
 /// Runs until the router stops. Probing other routers may take long, and does not delay the local samples.
 pub async fn run(router: Arc<Router>) {
-    router.founded().await;
+    router.wait_until_bootstrapped().await;
     let local = async {
         loop {
             sample_queues(&router);
@@ -36,7 +36,7 @@ pub async fn run(router: Arc<Router>) {
 }
 
 fn sample_queues(router: &Router) {
-    let leaders = router.held_shards();
+    let leaders = router.all_shard_leaders();
     queues::ACCOUNT.report(leaders.iter().map(|leader| leader.queue_level()).collect());
     let (outboxes, buffers): (Vec<_>, Vec<_>) = leaders.iter().map(|leader| leader.delivery.levels()).unzip();
     queues::OUTBOX.report(outboxes.into_iter().collect());
@@ -49,14 +49,14 @@ fn sample_queues(router: &Router) {
 }
 
 fn sample_shards(router: &Router) {
-    let gauges = &router.metrics.sampled;
+    let gauges = &router.metrics.health_gauges;
     let (mut leaderless, mut lag, mut proposals) = (0, router.meta().map_or(0, apply_lag), QueueLevel::default());
     for shard in (0..router.shards()).map(ShardId) {
         let Some(group) = router.group(shard) else {
             leaderless += i64::from(router.leader(shard).node.is_none());
             continue;
         };
-        leaderless += i64::from(!group.leads_now() && !group.has_heard_leader_within(LEADER_SILENCE));
+        leaderless += i64::from(!group.is_leader_now() && !group.had_leader_contact_within(LEADERLESS_AFTER));
         lag = lag.max(apply_lag(&group));
         proposals = proposals.merge(group.proposal_level());
     }
@@ -69,7 +69,7 @@ fn sample_shards(router: &Router) {
     for service in router.engine().routes().domains(DomainKind::Service) {
         let counts: Vec<_> =
             router.led_shards().iter().map(|it| it.state.read(|state| state.entities().counts(service))).collect();
-        router.metrics.service(service, counts.iter().map(|it| it.0).sum(), counts.iter().map(|it| it.1).sum());
+        router.metrics.set_service_counts(service, counts.iter().map(|it| it.0).sum(), counts.iter().map(|it| it.1).sum());
     }
 }
 
@@ -80,13 +80,13 @@ fn apply_lag<M: Machine>(group: &Group<M>) -> u64 {
 
 async fn sample_members(router: &Router) {
     let Some(meta) = router.meta() else { return };
-    let others = router.others();
+    let others = router.other_routers();
     let probes = join_all(others.iter().map(async |peer| (peer.node, router.check_peer(peer).await.0))).await;
     let unreachable: Vec<NodeId> = probes.into_iter().filter(|(_, is_up)| !is_up).map(|(node, _)| node).collect();
-    let gauges = &router.metrics.sampled;
+    let gauges = &router.metrics.health_gauges;
     meta.read(|machine| {
         let state = &machine.0;
-        let (staying, leaving): (Vec<_>, Vec<_>) = state.routers().map(|it| it.node).partition(|it| state.stays(*it));
+        let (staying, leaving): (Vec<_>, Vec<_>) = state.routers().map(|it| it.node).partition(|it| state.is_staying(*it));
         let down = staying.iter().filter(|node| unreachable.contains(node)).count();
         gauges.set_members(staying.len() - down, down, leaving.len());
         gauges.desired_members.set(state.size().map_or(staying.len() as i64, i64::from));
@@ -100,9 +100,9 @@ async fn sample_members(router: &Router) {
 
 impl super::RouterMetrics {
     /// Publishes the number of a service's entities and of their records.
-    pub fn service(&self, domain: &str, entities: usize, records: usize) {
+    pub fn set_service_counts(&self, domain: &str, entities: usize, records: usize) {
         let label = [("service", domain.to_owned())];
-        self.sampled.entities.get_or_create(&label).set(entities as i64);
-        self.sampled.records.get_or_create(&label).set(records as i64);
+        self.health_gauges.entities.get_or_create(&label).set(entities as i64);
+        self.health_gauges.records.get_or_create(&label).set(records as i64);
     }
 }

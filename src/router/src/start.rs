@@ -6,11 +6,11 @@ use vesta_wire::link::{AttachAcceptor, ForwardAcceptor, OwnerLink, RouterLink};
 
 use crate::links::{attach, forward, owner};
 use crate::router::Router;
-use crate::routing::Parts;
+use crate::routing::RouterParts;
 
 impl Router {
     /// A router that is in no cluster yet. [`crate::cluster::join`] brings it into one.
-    pub fn new(parts: Parts) -> Arc<Self> {
+    pub fn new(parts: RouterParts) -> Arc<Self> {
         let router = Arc::new(Self::without_tasks(parts));
         router.spawn(forward::run(router.clone(), router.lanes.clone()));
         router.spawn(crate::sweep::run(router.clone()));

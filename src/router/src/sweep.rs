@@ -6,29 +6,29 @@ use std::time::Duration;
 use crate::clock;
 use crate::router::Router;
 
-const EVERY: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 /// Every tenth sweep looks at all sessions, which is expensive and rarely finds anything.
-const THOROUGHLY_EVERY: u64 = 10;
+const SWEEPS_PER_FULL_SCAN: u64 = 10;
 /// Sweeps the shards that this router leads periodically, until the router stops.
 pub async fn run(router: Arc<Router>) {
-    let mut tick = tokio::time::interval(EVERY);
+    let mut tick = tokio::time::interval(INTERVAL);
     for round in 0_u64.. {
         tick.tick().await;
         let now = clock::instant();
-        let is_thorough = round.is_multiple_of(THOROUGHLY_EVERY);
+        let is_full_scan = round.is_multiple_of(SWEEPS_PER_FULL_SCAN);
         let (mut sessions, mut detached, mut hibernating) = (0, 0, 0);
-        for leading in router.led_shards() {
-            sessions += leading.state.read(|state| state.len());
-            if is_thorough {
-                detached += leading.state.read(|state| state.all().filter(|it| it.detached().is_some()).count());
-                hibernating += leading.delivery.hibernating();
+        for leader in router.led_shards() {
+            sessions += leader.state.read(|state| state.len());
+            if is_full_scan {
+                detached += leader.state.read(|state| state.all().filter(|it| it.detached().is_some()).count());
+                hibernating += leader.delivery.hibernating();
             }
-            leading.failover.sweep(now, is_thorough);
-            leading.settle_departed();
+            leader.failover.sweep(now, is_full_scan);
+            leader.sweep_departed();
         }
         router.managers.forget_lost(now, router.config.manager_grace);
         router.metrics.sessions.set(sessions as i64);
-        if is_thorough {
+        if is_full_scan {
             router.metrics.detached.set(detached as i64);
             router.metrics.hibernating.set(hibernating as i64);
         }

@@ -29,7 +29,7 @@ impl Router {
     /// Visits the sessions of the shards that this router leads, or those of one account. Each shard is locked while it is visited.
     pub fn visit_sessions(&self, account: Option<&BareJid>, mut visit: impl FnMut(SessionView<'_>)) {
         let leaders = match account {
-            Some(account) => self.leading(shard_of(account.as_str(), self.shards())).into_iter().collect(),
+            Some(account) => self.active_shard_leader(shard_of(account.as_str(), self.shards())).into_iter().collect(),
             None => self.led_shards(),
         };
         for leader in leaders {
@@ -51,7 +51,7 @@ impl Router {
 
     /// Whether this router leads an address's shard.
     pub fn leads(&self, address: &BareJid) -> bool {
-        self.shards() > 0 && self.leading(shard_of(address.as_str(), self.shards())).is_some()
+        self.shards() > 0 && self.active_shard_leader(shard_of(address.as_str(), self.shards())).is_some()
     }
 
     /// The queues for other servers and components, in the shards that this router leads.
@@ -61,14 +61,14 @@ impl Router {
 
     /// Connects to a queue's peer now, if this router leads the queue and it has no stream.
     pub fn dial_peer(&self, queue: &BareJid) {
-        if let Some(leader) = self.leading(shard_of(queue.as_str(), self.shards())) {
+        if let Some(leader) = self.active_shard_leader(shard_of(queue.as_str(), self.shards())) {
             leader.federation().dial(queue);
         }
     }
 
     /// Sends a request to the [`Handler`](crate::inspection::Handler) of every other router, and returns the responses of those that answer.
     pub async fn call_peers(&self, request: Bytes) -> Vec<Bytes> {
-        let others = self.others();
+        let others = self.other_routers();
         let calls = others.iter().map(|other| self.dialers.cluster.call_peer(&other.address, request.clone()));
         let failed = |error: &_| tracing::debug!(%error, "a router did not answer an administrative request");
         join_all(calls).await.into_iter().filter_map(|response| response.inspect_err(failed).ok()).collect()

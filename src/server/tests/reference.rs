@@ -56,8 +56,8 @@ fn command_line_reference_is_current() {
 fn metric_rows(roles: Roles) -> BTreeSet<String> {
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
     let (_entered, sources, mut text) = (runtime.enter(), MetricSources::default(), String::new());
-    sources.router.durable("crash", true);
-    sources.router.service("any", 0, 0);
+    sources.router.set_durable("crash", true);
+    sources.router.set_service_counts("any", 0, 0);
     sources.router.module_event("any", "any", 0);
     vesta_plugins::metrics::add_samples("any");
     drop(vesta_bridges::Status::new("any", "irc", "any"));

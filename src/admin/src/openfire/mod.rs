@@ -30,7 +30,7 @@ const LIST_MAX: usize = 100_000;
 const CONCURRENCY: usize = 8;
 
 pub(crate) fn routes() -> Router<Arc<Admin>> {
-    let readiness = async |State(admin): State<Arc<Admin>>| match admin.router.problem() {
+    let readiness = async |State(admin): State<Arc<Admin>>| match admin.router.not_ready_reason() {
         None => StatusCode::OK,
         Some(_) => StatusCode::SERVICE_UNAVAILABLE,
     };

@@ -104,7 +104,7 @@ async fn route_outbox(admin: Arc<Admin>) {
     let (Some(mut outbox), Ok(default)) = (admin.hub.take_outbox(), Jid::parse(&admin.config.default_domain)) else {
         return;
     };
-    admin.router.founded().await;
+    admin.router.wait_until_bootstrapped().await;
     while let Some(mut stanza) = outbox.recv().await {
         let from = stanza.from.get_or_insert_with(|| default.clone());
         if admin.check_host(from.domain()).is_ok() {

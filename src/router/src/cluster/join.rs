@@ -21,24 +21,24 @@ use vesta_wire::cluster::{Admission, AdmitRequest, ClusterId};
 use vesta_wire::raft::GroupId;
 use vesta_xmpp::Secret;
 
-use super::located::Located;
+use super::current_address::CurrentAddressDialer;
 use super::{leaders, placer, readiness, shards};
 use crate::clock;
-use crate::meta::state::{FOUNDER, MetaCommand, MetaOutcome, RouterEntry, Standing};
+use crate::meta::state::{BOOTSTRAP_NODE, MetaCommand, MetaOutcome, RouterEntry, MemberStatus};
 use crate::meta::{MetaMachine, propose};
 use crate::raft::{OpenError, ProposeError, RaftHost};
 use crate::router::Router;
 
 /// Delay between admission attempts.
-const ASK_AGAIN: Duration = Duration::from_millis(500);
+const ADMISSION_RETRY_DELAY: Duration = Duration::from_millis(500);
 /// How long joining may take before the router reports likely causes.
-const LATE: Duration = Duration::from_secs(60);
+const SLOW_JOIN_THRESHOLD: Duration = Duration::from_secs(60);
 /// How often a router announces its address until `meta` has committed it.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(500);
 /// How often a router checks that it still hears from `meta`.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// A router that has had no contact with `meta` for this long asks whether it still belongs to the cluster.
-const UNHEARD: Duration = Duration::from_secs(15);
+const META_CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Why a router could not join a cluster.
 #[derive(Debug, thiserror::Error)]
@@ -67,7 +67,7 @@ pub enum JoinError {
     Refused(String),
     /// The disk belongs to a router that was removed from the cluster.
     #[error("this router (id {0}) has been removed from the cluster, so its Raft data is obsolete")]
-    LetGo(NodeId),
+    Removed(NodeId),
 }
 
 /// A node's cluster and its Raft id in that cluster.
@@ -78,25 +78,25 @@ type Member = (ClusterId, NodeId);
 /// # Errors
 /// See [`JoinError`]; all of them need an operator.
 pub async fn join(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> {
-    let recalled = recall(&router, &host)?;
-    if let Some((_, node)) = recalled
-        && host.recall(shards::LET_GO)?.is_some()
+    let stored_member = load_member(&router, &host)?;
+    if let Some((_, node)) = stored_member
+        && host.read_identity(shards::REMOVED_KEY)?.is_some()
     {
-        return Err(JoinError::LetGo(node));
+        return Err(JoinError::Removed(node));
     }
-    router.set_membership(recalled);
-    let disk = disk_number(&host).await?;
-    let ((cluster, node), is_noted) = match recalled {
-        Some(member) => (member, come_back(&router, disk, member).await?),
+    router.set_membership(stored_member);
+    let disk = load_or_create_disk_id(&host).await?;
+    let ((cluster, node), is_recorded) = match stored_member {
+        Some(member) => (member, rejoin(&router, disk, member).await?),
         None => {
-            let member = enter(&router, disk).await?;
-            remember(&router, &host, member).await?;
+            let member = bootstrap_or_join(&router, disk).await?;
+            save_member(&router, &host, member).await?;
             (member, true)
         }
     };
     router.set_membership(Some((cluster, node)));
-    let meta = host.open_group(GroupId::META, node, MetaMachine::default(), Located::new(&router)).await?;
-    if node == FOUNDER {
+    let meta = host.open_group(GroupId::META, node, MetaMachine::default(), CurrentAddressDialer::new(&router)).await?;
+    if node == BOOTSTRAP_NODE {
         let (name, address) = (router.config.name.as_str().into(), router.config.address.as_str().into());
         // Raft refuses this if the group is already initialized.
         if let Err(error) = meta.initialize(&[RouterInfo { node, name, address }]).await {
@@ -104,20 +104,20 @@ pub async fn join(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> 
         }
     }
     tracing::info!(%node, cluster = format!("{:016x}", cluster.0), "router joined the cluster");
-    router.enter(meta);
-    if !router.config.is_alone() {
-        router.spawn(stay(router.clone(), host.clone(), disk, is_noted));
+    router.set_meta_group(meta);
+    if !router.config.is_single_node() {
+        router.spawn(maintain_membership(router.clone(), host.clone(), disk, is_recorded));
         router.spawn(readiness::probe_leader(router.clone()));
     }
-    router.spawn(placer::keep(router.clone(), cluster, disk));
-    router.spawn(shards::keep(router.clone(), host));
-    router.spawn(leaders::keep(router.clone()));
+    router.spawn(placer::run(router.clone(), cluster, disk));
+    router.spawn(shards::run(router.clone(), host));
+    router.spawn(leaders::run(router.clone()));
     Ok(())
 }
 
 /// Reads the identity stored on disk: `cluster id, Raft id, name`.
-fn recall(router: &Router, host: &RaftHost) -> Result<Option<Member>, JoinError> {
-    let Some(bytes) = host.recall("member")? else { return Ok(None) };
+fn load_member(router: &Router, host: &RaftHost) -> Result<Option<Member>, JoinError> {
+    let Some(bytes) = host.read_identity("member")? else { return Ok(None) };
     let number = |at: usize| bytes.get(at..at + 8).and_then(|bytes| bytes.try_into().ok()).map(u64::from_be_bytes);
     let (Some(cluster), Some(node)) = (number(0), number(8)) else {
         return Err(JoinError::Unreadable(format!("{} bytes", bytes.len())));
@@ -134,34 +134,34 @@ fn recall(router: &Router, host: &RaftHost) -> Result<Option<Member>, JoinError>
 /// # Errors
 /// The disk cannot be read.
 pub fn stored_name(host: &RaftHost) -> Result<Option<String>, OpenError> {
-    Ok(host.recall("member")?.and_then(|bytes| Some(String::from_utf8_lossy(bytes.get(16..)?).into_owned())))
+    Ok(host.read_identity("member")?.and_then(|bytes| Some(String::from_utf8_lossy(bytes.get(16..)?).into_owned())))
 }
 
-async fn remember(router: &Router, host: &RaftHost, (cluster, node): Member) -> Result<(), JoinError> {
+async fn save_member(router: &Router, host: &RaftHost, (cluster, node): Member) -> Result<(), JoinError> {
     let mut bytes = Vec::new();
     bytes.extend_from_slice(&cluster.0.to_be_bytes());
     bytes.extend_from_slice(&node.0.to_be_bytes());
     bytes.extend_from_slice(router.config.name.as_bytes());
-    Ok(host.remember("member", bytes.into()).await?)
+    Ok(host.write_identity("member", bytes.into()).await?)
 }
 
 /// Returns this disk's id, chosen at random when the disk is empty. The id makes a repeated admission request idempotent.
-async fn disk_number(host: &RaftHost) -> Result<u64, JoinError> {
-    if let Some(bytes) = host.recall("disk")?
+async fn load_or_create_disk_id(host: &RaftHost) -> Result<u64, JoinError> {
+    if let Some(bytes) = host.read_identity("disk")?
         && let Ok(bytes) = bytes[..].try_into()
     {
         return Ok(u64::from_be_bytes(bytes));
     }
     let number: [u8; 8] = clock::random();
-    host.remember("disk", Bytes::copy_from_slice(&number)).await?;
+    host.write_identity("disk", Bytes::copy_from_slice(&number)).await?;
     Ok(u64::from_be_bytes(number))
 }
 
 /// Name of the bootstrap marker among the deployment's secrets. Without the marker, the next router that finds no cluster bootstraps one.
-pub const MARK: &str = "cluster";
+pub const BOOTSTRAP_MARKER: &str = "cluster";
 
 /// The bootstrap marker, which the router that bootstrapped the cluster wrote to the database.
-pub(crate) struct Mark {
+pub(crate) struct BootstrapMarker {
     /// The cluster's id.
     cluster: ClusterId,
     /// Disk id of the router that bootstrapped the cluster.
@@ -170,13 +170,13 @@ pub(crate) struct Mark {
     pub(crate) token: Secret,
 }
 
-impl Mark {
+impl BootstrapMarker {
     /// Reads the bootstrap marker. If there is none, writes this router's, which makes this router bootstrap the cluster.
-    pub(crate) async fn leave_or_read(store: &dyn Store, disk: u64) -> Result<Self, StoreError> {
+    pub(crate) async fn read_or_create(store: &dyn Store, disk: u64) -> Result<Self, StoreError> {
         let mut own: [u8; 32] = clock::random();
         own[8..16].copy_from_slice(&disk.to_be_bytes());
-        let mark = store.deployment_secret(MARK, own).await?;
-        let bytes = mark.expose();
+        let marker = store.deployment_secret(BOOTSTRAP_MARKER, own).await?;
+        let bytes = marker.expose();
         let number = |at: usize| bytes.get(at..at + 8).and_then(|bytes| bytes.try_into().ok()).map(u64::from_be_bytes);
         match (number(0), number(8), bytes.get(16..)) {
             (Some(cluster), Some(disk), Some(token)) => {
@@ -188,64 +188,64 @@ impl Mark {
 }
 
 /// Bootstraps a cluster or obtains admission to one, retrying until either succeeds.
-async fn enter(router: &Router, disk: u64) -> Result<Member, JoinError> {
-    if router.config.is_alone() {
-        return Ok((ClusterId(u64::from_be_bytes(clock::random())), FOUNDER));
+async fn bootstrap_or_join(router: &Router, disk: u64) -> Result<Member, JoinError> {
+    if router.config.is_single_node() {
+        return Ok((ClusterId(u64::from_be_bytes(clock::random())), BOOTSTRAP_NODE));
     }
-    let mut told = String::new();
-    let begun = clock::instant();
+    let mut last_reason = String::new();
+    let started = clock::instant();
     loop {
-        let is_late = clock::instant() - begun > LATE;
-        let reason = match try_to_enter(router, disk, is_late).await? {
-            Asked::Admitted(member) => return Ok(member),
-            Asked::Later(reason) => reason,
+        let is_late = clock::instant() - started > SLOW_JOIN_THRESHOLD;
+        let reason = match try_bootstrap_or_join(router, disk, is_late).await? {
+            AdmissionOutcome::Admitted(member) => return Ok(member),
+            AdmissionOutcome::RetryLater(reason) => reason,
         };
-        if told != reason {
+        if last_reason != reason {
             tracing::info!(%reason, "waiting to be admitted to the cluster");
-            told = reason;
+            last_reason = reason;
         }
-        tokio::time::sleep(ASK_AGAIN).await;
+        tokio::time::sleep(ADMISSION_RETRY_DELAY).await;
     }
 }
 
-async fn try_to_enter(router: &Router, disk: u64, is_late: bool) -> Result<Asked, JoinError> {
-    let addresses = find(router).await;
+async fn try_bootstrap_or_join(router: &Router, disk: u64, is_late: bool) -> Result<AdmissionOutcome, JoinError> {
+    let addresses = resolve_routers(router).await;
     let identities = join_all(addresses.iter().map(|address| router.dialers.cluster.identify(address))).await;
-    let there: Vec<_> = identities.into_iter().flatten().collect();
-    let is_found = there.iter().any(|identity| identity.member.is_some());
-    let can_be_found = there.iter().any(|identity| identity.name == router.config.name);
-    if !is_found && !can_be_found {
+    let reachable: Vec<_> = identities.into_iter().flatten().collect();
+    let has_member = reachable.iter().any(|identity| identity.member.is_some());
+    let is_discoverable = reachable.iter().any(|identity| identity.name == router.config.name);
+    if !has_member && !is_discoverable {
         let reason = "cluster.join leads to no router that is in a cluster, and not to this one, which could found it";
-        return Ok(Asked::Later(reason.into()));
+        return Ok(AdmissionOutcome::RetryLater(reason.into()));
     }
-    let mark = match Mark::leave_or_read(&*router.store, disk).await {
-        Ok(mark) => mark,
-        Err(error) => return Ok(Asked::Later(format!("the database does not answer: {error}"))),
+    let marker = match BootstrapMarker::read_or_create(&*router.store, disk).await {
+        Ok(marker) => marker,
+        Err(error) => return Ok(AdmissionOutcome::RetryLater(format!("the database does not answer: {error}"))),
     };
     // After the cluster was bootstrapped again, surviving routers still report the old cluster id and do not count.
-    let is_founded = there.iter().any(|identity| identity.member.is_some_and(|(cluster, _)| cluster == mark.cluster));
-    if mark.disk == disk && !is_founded {
-        return Ok(Asked::Admitted((mark.cluster, FOUNDER)));
+    let is_bootstrapped = reachable.iter().any(|identity| identity.member.is_some_and(|(cluster, _)| cluster == marker.cluster));
+    if marker.disk == disk && !is_bootstrapped {
+        return Ok(AdmissionOutcome::Admitted((marker.cluster, BOOTSTRAP_NODE)));
     }
-    match ask_all(router, &addresses, disk, &mark.token, None).await {
-        Ok(Asked::Later(_)) if !is_founded && is_late => {
+    match request_admission_from_all(router, &addresses, disk, &marker.token, None).await {
+        Ok(AdmissionOutcome::RetryLater(_)) if !is_bootstrapped && is_late => {
             let reason = "the database belongs to a cluster whose routers do not answer. If all their disks are lost, set \
                           cluster.auto_recover = true (in the Helm chart: routers.autoRecover)";
-            Ok(Asked::Later(reason.into()))
+            Ok(AdmissionOutcome::RetryLater(reason.into()))
         }
         answer => answer,
     }
 }
 
 /// Whether `cluster.join` leads to a router that belongs to a cluster.
-pub async fn finds_member(router: &Router) -> bool {
-    let addresses = find(router).await;
+pub async fn can_reach_member(router: &Router) -> bool {
+    let addresses = resolve_routers(router).await;
     let identities = join_all(addresses.iter().map(|address| router.dialers.cluster.identify(address))).await;
     identities.into_iter().flatten().any(|identity| identity.member.is_some())
 }
 
 /// Resolves the configured names to router addresses.
-async fn find(router: &Router) -> Vec<String> {
+async fn resolve_routers(router: &Router) -> Vec<String> {
     let found = join_all(router.config.join.iter().map(|name| router.dialers.cluster.resolve(name))).await;
     let mut addresses: Vec<String> = found.into_iter().flatten().flatten().collect();
     addresses.sort();
@@ -255,17 +255,17 @@ async fn find(router: &Router) -> Vec<String> {
 
 /// Announces the current address of a router that has Raft data, and learns whether it was removed in the meantime. Returns whether the
 /// cluster recorded the announcement. If no router answers, start-up continues, because all routers may be starting at the same time.
-async fn come_back(router: &Arc<Router>, disk: u64, member: Member) -> Result<bool, JoinError> {
-    if router.config.is_alone() {
+async fn rejoin(router: &Arc<Router>, disk: u64, member: Member) -> Result<bool, JoinError> {
+    if router.config.is_single_node() {
         return Ok(true);
     }
-    match ask_all(router, &find(router).await, disk, &Secret::new([]), Some(member)).await {
-        Ok(Asked::Admitted(_)) => Ok(true),
-        Ok(Asked::Later(_)) => Ok(false),
+    match request_admission_from_all(router, &resolve_routers(router).await, disk, &Secret::new([]), Some(member)).await {
+        Ok(AdmissionOutcome::Admitted(_)) => Ok(true),
+        Ok(AdmissionOutcome::RetryLater(_)) => Ok(false),
         // A peer belongs to another cluster. If that cluster uses this router's database, it has replaced the cluster recorded on this
         // disk.
-        Err(JoinError::Refused(reason)) => match Mark::leave_or_read(&*router.store, disk).await {
-            Ok(mark) if mark.cluster != member.0 => Err(JoinError::LetGo(member.1)),
+        Err(JoinError::Refused(reason)) => match BootstrapMarker::read_or_create(&*router.store, disk).await {
+            Ok(marker) if marker.cluster != member.0 => Err(JoinError::Removed(member.1)),
             _ => Err(JoinError::Refused(reason)),
         },
         Err(error) => Err(error),
@@ -274,25 +274,25 @@ async fn come_back(router: &Arc<Router>, disk: u64, member: Member) -> Result<bo
 
 /// Announces this router's address until the cluster has recorded it, and again whenever `meta` has been silent for a while. Otherwise a
 /// router that was removed while unreachable would never learn of its removal.
-async fn stay(router: Arc<Router>, host: RaftHost, disk: u64, mut is_noted: bool) {
+async fn maintain_membership(router: Arc<Router>, host: RaftHost, disk: u64, mut is_recorded: bool) {
     loop {
-        tokio::time::sleep(if is_noted { CHECK_INTERVAL } else { ANNOUNCE_INTERVAL }).await;
+        tokio::time::sleep(if is_recorded { CHECK_INTERVAL } else { ANNOUNCE_INTERVAL }).await;
         let (Some(member), Some(meta)) = (router.member(), router.meta()) else { continue };
-        if is_noted && (meta.leads_now() || meta.has_heard_leader_within(UNHEARD)) {
+        if is_recorded && (meta.is_leader_now() || meta.had_leader_contact_within(META_CONTACT_TIMEOUT)) {
             continue;
         }
         // DNS may be cached, and `meta` may be out of date. Either can have a peer's current address.
-        let mut addresses = find(&router).await;
-        let known = router.others().into_iter().chain(meta.membership().members);
+        let mut addresses = resolve_routers(&router).await;
+        let known = router.other_routers().into_iter().chain(meta.membership().members);
         addresses.extend(known.map(|peer| router.announcements.apply(peer).address.to_string()));
         addresses.sort();
         addresses.dedup();
-        match ask_all(&router, &addresses, disk, &Secret::new([]), Some(member)).await {
-            Ok(Asked::Later(reason)) => {
+        match request_admission_from_all(&router, &addresses, disk, &Secret::new([]), Some(member)).await {
+            Ok(AdmissionOutcome::RetryLater(reason)) => {
                 tracing::debug!(%reason, "the cluster has not recorded this router's address and version yet")
             }
-            Ok(Asked::Admitted(_)) => is_noted = true,
-            Err(JoinError::LetGo(_)) => return shards::leave(&router, &host).await,
+            Ok(AdmissionOutcome::Admitted(_)) => is_recorded = true,
+            Err(JoinError::Removed(_)) => return shards::exit_after_removal(&router, &host).await,
             Err(error) => {
                 tracing::error!(%error, "cannot take part in the cluster; exiting");
                 return router.cancel.cancel();
@@ -301,19 +301,19 @@ async fn stay(router: Arc<Router>, host: RaftHost, disk: u64, mut is_noted: bool
     }
 }
 
-enum Asked {
+enum AdmissionOutcome {
     Admitted(Member),
-    Later(String),
+    RetryLater(String),
 }
 
 /// Requests admission from all these addresses concurrently, following redirects.
-async fn ask_all(
+async fn request_admission_from_all(
     router: &Router,
     addresses: &[String],
     disk_id: u64,
     token: &Secret,
     member: Option<Member>,
-) -> Result<Asked, JoinError> {
+) -> Result<AdmissionOutcome, JoinError> {
     let request = AdmitRequest {
         name: router.config.name.clone(),
         address: router.config.address.clone(),
@@ -323,12 +323,12 @@ async fn ask_all(
         member,
         version: VERSION,
     };
-    let mut answer = Asked::Later("none of the routers that cluster.join names is in the cluster".into());
+    let mut answer = AdmissionOutcome::RetryLater("none of the routers that cluster.join names is in the cluster".into());
     // Handle responses in order of arrival, because a request to a stale address ends only with a timeout.
-    let mut answers: FuturesUnordered<_> = addresses.iter().map(|address| ask(router, &request, address)).collect();
-    while let Some(asked) = answers.next().await {
-        match asked? {
-            Some(Asked::Admitted(member)) => return Ok(Asked::Admitted(member)),
+    let mut answers: FuturesUnordered<_> = addresses.iter().map(|address| request_admission(router, &request, address)).collect();
+    while let Some(outcome) = answers.next().await {
+        match outcome? {
+            Some(AdmissionOutcome::Admitted(member)) => return Ok(AdmissionOutcome::Admitted(member)),
             Some(later) => answer = later,
             None => {}
         }
@@ -337,18 +337,18 @@ async fn ask_all(
 }
 
 /// Requests admission from one router, following redirects. Returns `None` if no router gave a usable answer.
-async fn ask(router: &Router, request: &AdmitRequest, first: &str) -> Result<Option<Asked>, JoinError> {
+async fn request_admission(router: &Router, request: &AdmitRequest, first: &str) -> Result<Option<AdmissionOutcome>, JoinError> {
     /// Maximum number of routers that one attempt contacts.
-    const HOPS: usize = 4;
+    const HOPS_MAX: usize = 4;
     let mut address = first.to_owned();
-    for _ in 0..HOPS {
+    for _ in 0..HOPS_MAX {
         match router.dialers.cluster.admit(&address, request.clone()).await {
-            Ok(Admission::Admitted { cluster, node }) => return Ok(Some(Asked::Admitted((cluster, node)))),
+            Ok(Admission::Admitted { cluster, node }) => return Ok(Some(AdmissionOutcome::Admitted((cluster, node)))),
             Ok(Admission::Redirect(Some(next))) => address = next,
             Ok(Admission::Redirect(None)) => return Ok(None),
-            Ok(Admission::RetryLater(reason)) => return Ok(Some(Asked::Later(reason))),
+            Ok(Admission::RetryLater(reason)) => return Ok(Some(AdmissionOutcome::RetryLater(reason))),
             Ok(Admission::Refused(reason)) => return Err(JoinError::Refused(reason)),
-            Ok(Admission::Removed) => return Err(JoinError::LetGo(request.member.map_or(NodeId(0), |(_, node)| node))),
+            Ok(Admission::Removed) => return Err(JoinError::Removed(request.member.map_or(NodeId(0), |(_, node)| node))),
             Err(error) => {
                 tracing::debug!(%error, "admission request failed");
                 return Ok(None);
@@ -373,21 +373,21 @@ impl Router {
                 let reason = format!("its disk is of the cluster {:016x}, this one is {:016x}", theirs.0, cluster.0);
                 return Admission::Refused(reason);
             }
-            if meta.read(|machine| machine.0.has_let_go(node)) {
+            if meta.read(|machine| machine.0.was_removed(node)) {
                 return Admission::Removed;
             }
             // An existing member presents no token. Its disk id identifies it.
             let is_its_disk = |entry: &RouterEntry| entry.info.node == node && entry.disk == request.disk_id;
             if !meta.read(|machine| machine.0.entries().any(is_its_disk)) {
-                return match meta.leads_now() {
+                return match meta.is_leader_now() {
                     true => Admission::Refused(format!("node {node} of this cluster has another disk")),
                     // The leader may have newer state.
-                    false => Admission::Redirect(self.leader_of_meta()),
+                    false => Admission::Redirect(self.meta_leader_address()),
                 };
             }
         } else {
-            match Mark::leave_or_read(&*self.store, 0).await {
-                Ok(mark) if mark.token.matches(request.token.expose()) => {}
+            match BootstrapMarker::read_or_create(&*self.store, 0).await {
+                Ok(marker) if marker.token.matches(request.token.expose()) => {}
                 Ok(_) => return Admission::Refused("it uses another database than the cluster".into()),
                 Err(error) => return Admission::RetryLater(format!("the cluster's database does not answer: {error}")),
             }
@@ -401,16 +401,16 @@ impl Router {
             info,
             disk: request.disk_id,
             zone: request.zone.into(),
-            standing: Standing::Stays,
+            status: MemberStatus::Staying,
             version: request.version,
         };
-        let mut admit = MetaCommand::Admit { entry: entry.clone(), instead_of: None };
+        let mut admit = MetaCommand::Admit { entry: entry.clone(), replaces_node: None };
         let mut outcome = propose(meta, &admit).await;
         if let Ok(MetaOutcome::NameTaken(node)) = outcome
             && self.is_lost(node)
         {
             tracing::info!(name = request.name, lost = %node, "a router has lost its Raft data and rejoins as a new member");
-            admit = MetaCommand::Admit { entry, instead_of: Some(node) };
+            admit = MetaCommand::Admit { entry, replaces_node: Some(node) };
             outcome = propose(meta, &admit).await;
         }
         match outcome {
@@ -427,12 +427,12 @@ impl Router {
                 request.version
             )),
             Ok(MetaOutcome::Refused | MetaOutcome::Done) | Err(ProposeError::Undecided) => Admission::Redirect(None),
-            Err(ProposeError::NotLeader(_)) => Admission::Redirect(self.leader_of_meta()),
+            Err(ProposeError::NotLeader(_)) => Admission::Redirect(self.meta_leader_address()),
         }
     }
 
     /// The address of the leader of `meta`, if that is another router.
-    pub(super) fn leader_of_meta(&self) -> Option<String> {
+    pub(super) fn meta_leader_address(&self) -> Option<String> {
         let leader = self.meta()?.leadership().borrow().leader.filter(|leader| *leader != self.node())?;
         self.router(leader).map(|leader| self.announcements.apply(leader).address.to_string())
     }

@@ -12,48 +12,48 @@ use vesta_wire::attach::{Leader, RouterInfo};
 use crate::router::Router;
 
 /// How long leader changes are batched, because elections change many shards at once.
-const GATHER: Duration = Duration::from_millis(50);
+const BATCH_DELAY: Duration = Duration::from_millis(50);
 /// Delay before retrying a failed notification, and before asking for an unknown leader.
-const TELL_AGAIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Exchanges shard leaders with the other routers until shutdown.
-pub async fn keep(router: Arc<Router>) {
-    if router.config.is_alone() {
+pub async fn run(router: Arc<Router>) {
+    if router.config.is_single_node() {
         return;
     }
     let mut changes = router.leaders_changed();
     let mut known = None;
     loop {
         changes.borrow_and_update();
-        let (own, others) = (own_leaders(&router), router.others());
+        let (own, others) = (own_leaders(&router), router.other_routers());
         if known.as_ref() != Some(&(own.clone(), others.clone())) {
-            known = tell(&router, &own, &others).await.then_some((own, others));
+            known = exchange_leaders(&router, &own, &others).await.then_some((own, others));
         }
         tokio::select! {
             changed = changes.changed() => if changed.is_err() { return },
-            () = tokio::time::sleep(TELL_AGAIN), if known.is_none() || misses_a_leader(&router) => known = None,
+            () = tokio::time::sleep(RETRY_DELAY), if known.is_none() || has_unknown_leader(&router) => known = None,
         }
-        tokio::time::sleep(GATHER).await;
+        tokio::time::sleep(BATCH_DELAY).await;
     }
 }
 
 /// Whether the leader of a shard without a local replica is unknown. This router must then ask, because a leader that was only unreachable
 /// does not announce itself again.
-fn misses_a_leader(router: &Router) -> bool {
+fn has_unknown_leader(router: &Router) -> bool {
     router.leaders().iter().any(|leader| leader.node.is_none() && router.group(leader.shard).is_none())
 }
 
 /// Sends this router's leaderships to the other routers and learns theirs. Returns whether all of them answered.
-async fn tell(router: &Router, own: &[Leader], others: &[RouterInfo]) -> bool {
-    let told = join_all(others.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.to_vec()))).await;
-    let mut all = true;
-    for theirs in told {
+async fn exchange_leaders(router: &Router, own: &[Leader], others: &[RouterInfo]) -> bool {
+    let replies = join_all(others.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.to_vec()))).await;
+    let mut all_answered = true;
+    for theirs in replies {
         match theirs {
             Ok(leaders) => leaders.into_iter().for_each(|leader| router.learn_leader(leader)),
-            Err(_) => all = false,
+            Err(_) => all_answered = false,
         }
     }
-    all
+    all_answered
 }
 
 /// The shards that this router leads.
@@ -62,8 +62,8 @@ pub fn own_leaders(router: &Router) -> Vec<Leader> {
 }
 
 /// The shards that have a leader now, as reported by the leaders themselves.
-pub async fn led_by_all(router: &Arc<Router>, routers: &[RouterInfo]) -> HashSet<ShardId> {
+pub async fn shards_with_leader(router: &Arc<Router>, routers: &[RouterInfo]) -> HashSet<ShardId> {
     let own = own_leaders(router);
-    let told = join_all(routers.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.clone()))).await;
-    told.into_iter().flatten().flatten().chain(own).map(|leader| leader.shard).collect()
+    let replies = join_all(routers.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.clone()))).await;
+    replies.into_iter().flatten().flatten().chain(own).map(|leader| leader.shard).collect()
 }

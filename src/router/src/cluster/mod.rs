@@ -14,7 +14,7 @@
 
 pub mod join;
 pub mod leaders;
-mod located;
+mod current_address;
 pub mod placer;
 pub mod readiness;
 pub mod shards;

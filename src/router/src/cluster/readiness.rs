@@ -17,7 +17,7 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 /// Calls the leader of `meta` regularly, so that the leader knows that it is reachable. A follower learns the same from heartbeats.
 pub async fn probe_leader(router: Arc<Router>) {
     loop {
-        if let Some(leader) = router.leader_of_meta() {
+        if let Some(leader) = router.meta_leader_address() {
             // Only the call's arrival matters. A leader that receives no calls reports itself as not ready.
             let _ = router.dialers.cluster.identify(&leader).await;
         }
@@ -27,14 +27,14 @@ pub async fn probe_leader(router: Arc<Router>) {
 
 impl Router {
     /// Why this router is not ready, or `None` if it is.
-    pub fn problem(&self) -> Option<String> {
+    pub fn not_ready_reason(&self) -> Option<String> {
         let Some(meta) = self.meta() else { return Some("waiting to join the cluster".into()) };
         let address = &self.config.address;
-        if meta.leads_now() {
+        if meta.is_leader_now() {
             if meta.status().voters.len() > 1 && !self.readiness.was_probed_recently() {
                 return Some(format!("no other router has reached this one at {address}"));
             }
-        } else if !(meta.has_caught_up() && meta.has_heard_leader_within(UNREACHABLE_AFTER)) {
+        } else if !(meta.has_caught_up() && meta.had_leader_contact_within(UNREACHABLE_AFTER)) {
             return Some(format!(
                 "no leader has reached this router at {address}: it is unreachable, or the cluster has no quorum"
             ));

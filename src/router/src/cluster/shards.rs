@@ -15,7 +15,7 @@ use vesta_wire::attach::{Leader, RouterInfo};
 use vesta_wire::cluster::ShardChange;
 use vesta_wire::{NodeId, ShardId, Term};
 
-use super::located::Located;
+use super::current_address::CurrentAddressDialer;
 use crate::links::attach;
 use crate::meta::MetaMachine;
 use crate::meta::state::{MetaState, Placement};
@@ -27,15 +27,15 @@ use crate::shard::leader::ShardLeader;
 use crate::shard::state::{ShardMachine, ShardState, term_of};
 
 /// Key under which a removed router records its removal on disk.
-pub(super) const LET_GO: &str = "let-go";
+pub(super) const REMOVED_KEY: &str = "let-go";
 
 /// How long a leadership transfer waits for connection managers to ack outstanding deliveries.
 const DELIVERY_ACK_TIMEOUT: Duration = Duration::from_millis(250);
 /// Delay before proposing a group's initial state again.
-const TRY_AGAIN: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Keeps the local replicas in line with the placement until shutdown.
-pub async fn keep(router: Arc<Router>, host: RaftHost) {
+pub async fn run(router: Arc<Router>, host: RaftHost) {
     let Some(meta) = router.meta().cloned() else { return };
     let mut applied = meta.applied();
     let mut open = BTreeMap::<ShardId, Placement>::new();
@@ -43,38 +43,38 @@ pub async fn keep(router: Arc<Router>, host: RaftHost) {
     loop {
         applied.borrow_and_update();
         if router.shards() > 0 {
-            router.set_founded();
+            router.set_bootstrapped();
         }
         let own = router.node();
-        let (wanted, present, is_let_go) = meta.read(|machine| {
-            (held_by(&machine.0, own), machine.0.routers().cloned().collect::<Vec<_>>(), machine.0.has_let_go(own))
+        let (wanted, present, is_removed) = meta.read(|machine| {
+            (placements_on(&machine.0, own), machine.0.routers().cloned().collect::<Vec<_>>(), machine.0.was_removed(own))
         });
-        if is_let_go {
-            return leave(&router, &host).await;
+        if is_removed {
+            return exit_after_removal(&router, &host).await;
         }
         let closing = open.extract_if(.., |shard, open| wanted.get(shard).is_none_or(|it| it.group != open.group));
-        let mut left = BTreeMap::new();
+        let mut surviving = BTreeMap::new();
         for (shard, placement) in closing.collect::<Vec<_>>() {
             tracing::info!(%shard, node = %own, "closed a shard replica");
             let replica = router.group(shard);
-            router.release(shard);
+            router.unregister_replica(shard);
             // The replica's data stays on disk, so it still has its votes if it is opened again (D1).
             host.close_group(placement.group).await;
             if let Some(replica) = replica.filter(|_| wanted.get(&shard).is_some_and(|it| it.voters == [own])) {
-                left.extend(quorum_recovery::left_in(&replica).map(|left| (shard, left)));
+                surviving.extend(quorum_recovery::state_from_replica(&replica).map(|surviving| (shard, surviving)));
             }
         }
         for (shard, placement) in wanted {
-            let Entry::Vacant(place) = open.entry(shard) else { continue };
-            let left = left.remove(&shard).or_else(|| left_before(&host, own, &placement));
-            if !open_shard(&router, &host, shard, &placement, left).await {
+            let Entry::Vacant(vacant) = open.entry(shard) else { continue };
+            let surviving = surviving.remove(&shard).or_else(|| load_surviving_state(&host, own, &placement));
+            if !open_shard(&router, &host, shard, &placement, surviving).await {
                 return;
             }
-            place.insert(placement);
+            vacant.insert(placement);
         }
         router.announcements.forget_committed(&present);
         if std::mem::replace(&mut routers, present) != routers {
-            attach::tell_routers(&router);
+            attach::send_router_list(&router);
         }
         if applied.changed().await.is_err() {
             return;
@@ -83,25 +83,25 @@ pub async fn keep(router: Arc<Router>, host: RaftHost) {
 }
 
 /// Records on disk that the cluster has removed this router, and shuts it down.
-pub(super) async fn leave(router: &Router, host: &RaftHost) {
+pub(super) async fn exit_after_removal(router: &Router, host: &RaftHost) {
     tracing::info!("this router has been removed from the cluster; exiting");
     // The next start reads this record, even if no other router is reachable.
-    if let Err(error) = host.remember(LET_GO, Bytes::from_static(&[1])).await {
+    if let Err(error) = host.write_identity(REMOVED_KEY, Bytes::from_static(&[1])).await {
         tracing::error!(%error, "cannot record this router's removal on disk; delete its Raft directory before restarting it");
     }
-    router.leave();
+    router.stop_as_removed();
 }
 
-fn held_by(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, Placement> {
+fn placements_on(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, Placement> {
     let held = state.placements().filter(|(_, placement)| placement.holders().any(|holder| holder == node));
     held.map(|(shard, placement)| (shard, placement.clone())).collect()
 }
 
 /// Reads from disk the surviving state of a shard that this router must recover. An earlier process may have exited during quorum
 /// recovery, or recovery may have been started again.
-fn left_before(host: &RaftHost, own: NodeId, placement: &Placement) -> Option<ShardState> {
-    let mut newest_first = placement.before.iter().rev().filter(|_| placement.voters == [own]);
-    newest_first.find_map(|before| quorum_recovery::left_on_disk(host, *before))
+fn load_surviving_state(host: &RaftHost, own: NodeId, placement: &Placement) -> Option<ShardState> {
+    let mut newest_first = placement.earlier_groups.iter().rev().filter(|_| placement.voters == [own]);
+    newest_first.find_map(|before| quorum_recovery::state_from_disk(host, *before))
 }
 
 /// Opens one replica. Returns `false` if that fails, in which case the router exits. `surviving` is this node's state from the shard's
@@ -111,9 +111,9 @@ async fn open_shard(
     host: &RaftHost,
     shard: ShardId,
     placement: &Placement,
-    left: Option<ShardState>,
+    surviving: Option<ShardState>,
 ) -> bool {
-    let opened = host.open_group(placement.group, router.node(), ShardMachine::default(), Located::new(router)).await;
+    let opened = host.open_group(placement.group, router.node(), ShardMachine::default(), CurrentAddressDialer::new(router)).await;
     let group = match opened {
         Ok(group) => group,
         Err(error) => {
@@ -122,8 +122,8 @@ async fn open_shard(
             return false;
         }
     };
-    router.hold(shard, group.clone());
-    router.spawn(follow(router.clone(), shard, placement.generation, group.clone(), left));
+    router.register_replica(shard, group.clone());
+    router.spawn(track_leadership(router.clone(), shard, placement.generation, group.clone(), surviving));
     // A group starts with one voter. This has no effect on an initialized group.
     if let ([only], Some(own)) = (&placement.voters[..], router.router(router.node()))
         && *only == own.node
@@ -135,87 +135,87 @@ async fn open_shard(
 }
 
 /// Tracks a shard's leader, and runs the shard while this node is the leader.
-async fn follow(
+async fn track_leadership(
     router: Arc<Router>,
     shard: ShardId,
     generation: u64,
     group: Group<ShardMachine>,
-    mut left: Option<ShardState>,
+    mut surviving: Option<ShardState>,
 ) {
     let mut leadership = group.leadership();
     // Trace span from the election until this node acts as leader, while it applies the entries of earlier leaders.
     let mut taking_over = Span::none();
     loop {
         let now = *leadership.borrow_and_update();
-        let is_elected = now.leader == Some(router.node()) && router.holding(shard).is_none();
+        let is_elected = now.leader == Some(router.node()) && router.any_shard_leader(shard).is_none();
         if is_elected && taking_over.is_none() {
             taking_over = info_span!("take over a shard", vesta.shard = shard.0, raft.term = now.term.0);
         }
         if now.leading
-            && let Some(all) = &left
+            && let Some(state) = &surviving
         {
-            if quorum_recovery::inherit(shard, &group, all).await {
-                left = None;
+            if quorum_recovery::restore_state(shard, &group, state).await {
+                surviving = None;
             } else {
                 // Also returns when the replica is closed.
-                let _ = tokio::time::timeout(TRY_AGAIN, leadership.changed()).await;
+                let _ = tokio::time::timeout(RETRY_DELAY, leadership.changed()).await;
             }
             continue;
         }
-        match router.holding(shard) {
-            Some(led) if led.state.fence.term != now.term.0 => {
-                tracing::info!(%shard, term = led.state.fence.term, "shard leadership ended");
-                tell(&router, shard, generation, Leadership { leading: false, ..now });
-                end(&router, &led).await;
+        match router.any_shard_leader(shard) {
+            Some(leader) if leader.state.fence.term != now.term.0 => {
+                tracing::info!(%shard, term = leader.state.fence.term, "shard leadership ended");
+                publish_leader(&router, shard, generation, Leadership { leading: false, ..now });
+                end_leadership(&router, &leader).await;
                 // Check again, because this node may lead in the new term.
                 continue;
             }
-            Some(led) => set_acting(&router, &led, now.leading),
+            Some(leader) => set_active(&router, &leader, now.leading),
             None if now.leading => {
                 taking_over.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
                 router.metrics.leaderships.inc();
                 let fence = Fence { shard: shard.0, generation, term: now.term.0 };
-                router.lead(shard, Some(ShardLeader::begin(router.core.clone(), fence, group.clone())));
+                router.set_shard_leader(shard, Some(ShardLeader::begin(router.core.clone(), fence, group.clone())));
             }
             None => {}
         }
         if now.leading || !is_elected {
             taking_over = Span::none();
         }
-        tell(&router, shard, generation, now);
+        publish_leader(&router, shard, generation, now);
         if leadership.changed().await.is_err() {
             // The replica is closed.
-            if let Some(led) = router.holding(shard) {
-                end(&router, &led).await;
+            if let Some(leader) = router.any_shard_leader(shard) {
+                end_leadership(&router, &leader).await;
             }
             return;
         }
     }
 }
 
-async fn end(router: &Router, led: &Arc<ShardLeader>) {
-    router.set_acts(led.shard, false);
-    led.end().await;
-    router.lead(led.shard, None);
+async fn end_leadership(router: &Router, leader: &Arc<ShardLeader>) {
+    router.set_leader_active(leader.shard, false);
+    leader.end().await;
+    router.set_shard_leader(leader.shard, None);
 }
 
 /// Suspends or resumes a leader. A leader is suspended when it has had no quorum for a while. No other node leads in its term, so it
 /// resumes with its state intact as soon as a quorum answers.
-pub(crate) fn set_acting(router: &RouterCore, led: &Arc<ShardLeader>, acts: bool) {
-    if !router.set_acts(led.shard, acts) {
+pub(crate) fn set_active(router: &RouterCore, leader: &Arc<ShardLeader>, is_active: bool) {
+    if !router.set_leader_active(leader.shard, is_active) {
         return;
     }
-    if acts {
-        tracing::info!(shard = %led.shard, term = led.state.fence.term, "shard quorum restored; resuming as its leader");
-        led.resume();
+    if is_active {
+        tracing::info!(shard = %leader.shard, term = leader.state.fence.term, "shard quorum restored; resuming as its leader");
+        leader.resume();
     } else {
-        led.suspend();
-        match led.is_in_doubt() {
+        leader.suspend();
+        match leader.may_be_deposed() {
             true => {
-                tracing::warn!(shard = %led.shard, term = led.state.fence.term, "no quorum responds; suspending the shard's leadership. Check the other routers")
+                tracing::warn!(shard = %leader.shard, term = leader.state.fence.term, "no quorum responds; suspending the shard's leadership. Check the other routers")
             }
             false => {
-                tracing::info!(shard = %led.shard, term = led.state.fence.term, "suspending the shard's leadership for a transfer")
+                tracing::info!(shard = %leader.shard, term = leader.state.fence.term, "suspending the shard's leadership for a transfer")
             }
         }
     }
@@ -226,11 +226,11 @@ pub(crate) fn set_acting(router: &RouterCore, led: &Arc<ShardLeader>, acts: bool
 ///
 /// # Errors
 /// [`AdministrationError::NoLeader`]: this node does not lead the shard.
-pub async fn change(router: &Arc<Router>, change: ShardChange) -> Result<Outcome, AdministrationError> {
+pub async fn change_shard(router: &Arc<Router>, change_shard: ShardChange) -> Result<Outcome, AdministrationError> {
     let (answer, answered) = oneshot::channel();
     let node = router.clone();
     // Sending fails if the caller has stopped waiting, which is harmless.
-    router.spawn(async move { drop(answer.send(try_change(&node, change).await)) });
+    router.spawn(async move { drop(answer.send(try_change(&node, change_shard).await)) });
     answered.await.unwrap_or(Err(AdministrationError::NoLeader))
 }
 
@@ -240,37 +240,37 @@ async fn try_change(router: &Router, change: ShardChange) -> Result<Outcome, Adm
         error => AdministrationError::Unavailable(error.to_string()),
     };
     let group = router.group(change.shard).ok_or(AdministrationError::NoLeader)?;
-    let leading = router.leading(change.shard).ok_or(AdministrationError::NoLeader)?;
-    let leads_on = change.voters.iter().any(|voter| voter.node == router.node())
+    let leading = router.active_shard_leader(change.shard).ok_or(AdministrationError::NoLeader)?;
+    let stays_leader = change.voters.iter().any(|voter| voter.node == router.node())
         && change.leader.is_none_or(|leader| leader == router.node());
-    if !leads_on {
+    if !stays_leader {
         leading.failover.save_all_checkpoints().await;
     }
-    group.reshape(&change.voters, &[], all_taken(&leading)).await.map_err(failed)?;
-    let heir = change.voters.iter().find(|voter| Some(voter.node) == change.leader && voter.node != router.node());
-    if let Some(heir) = heir {
-        if !is_ready(router, heir).await {
-            return Err(AdministrationError::Unavailable(format!("{} does not answer, or stops", heir.name)));
+    group.set_members(&change.voters, &[], suspend_and_await_acks(&leading)).await.map_err(failed)?;
+    let successor = change.voters.iter().find(|voter| Some(voter.node) == change.leader && voter.node != router.node());
+    if let Some(successor) = successor {
+        if !can_take_over(router, successor).await {
+            return Err(AdministrationError::Unavailable(format!("{} does not answer, or stops", successor.name)));
         }
-        group.transfer_leadership(heir.node, all_taken(&leading)).await.map_err(failed)?;
-        router.metrics.handed_over();
+        group.transfer_leadership(successor.node, suspend_and_await_acks(&leading)).await.map_err(failed)?;
+        router.metrics.count_leadership_transfer();
     }
     Ok(Outcome::Done)
 }
 
 /// Whether a router can take over leadership. An unreachable one would force an election, and a stopping one would transfer it again.
-async fn is_ready(router: &Router, heir: &RouterInfo) -> bool {
-    let identity = router.dialers.cluster.identify(&heir.address).await;
-    identity.is_ok_and(|it| !it.is_stopping && it.member.is_some_and(|(_, node)| node == heir.node))
+async fn can_take_over(router: &Router, successor: &RouterInfo) -> bool {
+    let identity = router.dialers.cluster.identify(&successor.address).await;
+    identity.is_ok_and(|it| !it.is_stopping && it.member.is_some_and(|(_, node)| node == successor.node))
 }
 
 /// Transfers the leadership of `meta` and of every shard that this node leads to other voters, so that stopping it causes no wait for an
 /// election. Groups that are not transferred in time elect a new leader.
 #[tracing::instrument(name = "hand over the shards", skip_all, fields(vesta.shards = router.led_shards().len()))]
 pub async fn hand_over(router: &Router) {
-    router.set_stops();
+    router.set_stopping();
     let shards = router.led_shards();
-    let shards = futures_util::future::join_all(shards.iter().map(|leading| hand_over_one(router.node(), leading)));
+    let shards = futures_util::future::join_all(shards.iter().map(|leading| hand_over_shard(router.node(), leading)));
     tokio::join!(shards, async {
         if let Some(meta) = router.meta() {
             hand_over_meta(meta).await;
@@ -279,16 +279,16 @@ pub async fn hand_over(router: &Router) {
 }
 
 /// Transfers one shard's leadership, and waits until its queued work has been forwarded to the next leader.
-pub(crate) async fn hand_over_one(own: NodeId, leading: &Arc<ShardLeader>) {
+pub(crate) async fn hand_over_shard(own: NodeId, leading: &Arc<ShardLeader>) {
     leading.failover.save_all_checkpoints().await;
-    let mut heirs: Vec<_> = leading.state.group.status().voters.into_iter().filter(|voter| *voter != own).collect();
-    heirs.sort_by_key(|heir| leading.state.group.silence(*heir).unwrap_or(Duration::MAX));
-    for heir in heirs {
-        let span = info_span!("hand over a shard", vesta.shard = leading.shard.0, vesta.heir = heir.0);
-        match leading.state.group.transfer_leadership(heir, all_taken(leading)).instrument(span).await {
-            Ok(()) | Err(ChangeError::NotLeader(_)) => return leading.handed_on().await,
+    let mut successors: Vec<_> = leading.state.group.status().voters.into_iter().filter(|voter| *voter != own).collect();
+    successors.sort_by_key(|successor| leading.state.group.time_since_reply(*successor).unwrap_or(Duration::MAX));
+    for successor in successors {
+        let span = info_span!("hand over a shard", vesta.shard = leading.shard.0, vesta.successor = successor.0);
+        match leading.state.group.transfer_leadership(successor, suspend_and_await_acks(leading)).instrument(span).await {
+            Ok(()) | Err(ChangeError::NotLeader(_)) => return leading.wait_until_forwarded().await,
             Err(error) => {
-                tracing::warn!(shard = %leading.shard, %heir, %error, "shard leadership transfer failed; this router stays the leader or an election follows")
+                tracing::warn!(shard = %leading.shard, %successor, %error, "shard leadership transfer failed; this router stays the leader or an election follows")
             }
         }
     }
@@ -296,11 +296,11 @@ pub(crate) async fn hand_over_one(own: NodeId, leading: &Arc<ShardLeader>) {
 
 /// Suspends the leader, and waits until connection managers have acked all of its deliveries. Managers refuse these deliveries once they
 /// know the next leader, and a refused delivery is lost if no sender is waiting to retransmit it.
-async fn all_taken(leading: &Arc<ShardLeader>) {
-    leading.set_hands_over();
-    set_acting(&leading.router, leading, false);
+async fn suspend_and_await_acks(leading: &Arc<ShardLeader>) {
+    leading.set_transferring();
+    set_active(&leading.router, leading, false);
     let links = leading.router.managers.links();
-    let taken = futures_util::future::join_all(links.iter().map(|link| link.all_taken()));
+    let taken = futures_util::future::join_all(links.iter().map(|link| link.wait_for_receipts()));
     if tokio::time::timeout(DELIVERY_ACK_TIMEOUT, taken).await.is_err() {
         tracing::warn!(shard = %leading.shard, "a connection manager has not confirmed all deliveries; transferring the shard's leadership anyway");
     }
@@ -308,14 +308,14 @@ async fn all_taken(leading: &Arc<ShardLeader>) {
 
 async fn hand_over_meta(meta: &Group<MetaMachine>) {
     let others = meta.status().voters.into_iter().filter(|voter| *voter != meta.node());
-    if let Some(heir) = meta.heard_last(others)
-        && let Err(error) = meta.transfer_leadership(heir, std::future::ready(())).await
+    if let Some(successor) = meta.most_recent_responder(others)
+        && let Err(error) = meta.transfer_leadership(successor, std::future::ready(())).await
     {
-        tracing::debug!(%heir, %error, "meta leadership transfer failed");
+        tracing::debug!(%successor, %error, "meta leadership transfer failed");
     }
 }
 
-fn tell(router: &Router, shard: ShardId, generation: u64, leadership: Leadership) {
+fn publish_leader(router: &Router, shard: ShardId, generation: u64, leadership: Leadership) {
     let own = router.node();
     let node = leadership.leader.filter(|node| *node != own || leadership.leading);
     // Term 0 has no leader.

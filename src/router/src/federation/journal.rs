@@ -16,18 +16,18 @@ use super::Leadership;
 use super::usage::Usage;
 use super::window::{Item, State, Window};
 use crate::clock;
-use crate::routing::Arrived;
+use crate::routing::RoutedStanza;
 
 /// The domain of the placeholder accounts, and the key of the value that holds a queue's address.
 const DOMAIN: &str = "peer-queue.invalid";
 const ADDRESS: &str = "address";
 /// How many of the newest ids a new leader reads, to recognise retransmissions.
 const RECENT_IDS: u32 = 8_192;
-const PAGE: u32 = 256;
+const PAGE_SIZE: u32 = 256;
 
 /// A completed write. `position` is `None` for a duplicate, which stored nothing and only waited for the write of its first copy.
-pub(super) struct Written {
-    pub(super) arrived: Arrived,
+pub(super) struct CompletedWrite {
+    pub(super) arrived: RoutedStanza,
     pub(super) id: u128,
     pub(super) position: Option<u64>,
     pub(super) outcome: Result<(), StoreError>,
@@ -43,15 +43,15 @@ pub(super) struct Journal {
     /// The entries after this id have not been read into the in-memory window. `None` if all entries have been read.
     unread_after: Option<StoredId>,
     /// The store's own queue bounds this channel.
-    completions: mpsc::UnboundedSender<Box<Written>>,
-    pub(super) writing: usize,
-    pub(super) messages: u64,
+    completions: mpsc::UnboundedSender<Box<CompletedWrite>>,
+    pub(super) pending_writes: usize,
+    pub(super) message_count: u64,
     pub(super) usage: Usage,
 }
 
 /// The addresses of all stored queues.
-pub(super) async fn queues(leader: &dyn Leadership) -> Result<Vec<BareJid>, StoreError> {
-    leader.await_earlier_writes(&owner_of("")).await?;
+pub(super) async fn stored_queues(leader: &dyn Leadership) -> Result<Vec<BareJid>, StoreError> {
+    leader.await_earlier_writes(&placeholder_account("")).await?;
     let (mut queues, mut after) = (Vec::new(), None);
     loop {
         let page = leader.peers().router.store.data_by_account(DOMAIN, ADDRESS, after.as_ref(), 1_000).await?;
@@ -66,7 +66,7 @@ fn parse(entry: &StoredMessage) -> Option<(u128, Envelope)> {
     Some((u128::from_str_radix(str::from_utf8(id).ok()?, 16).ok()?, Envelope::read_standalone(stanza).ok()?))
 }
 
-fn owner_of(queue: &str) -> BareJid {
+fn placeholder_account(queue: &str) -> BareJid {
     BareJid::parse(&format!("{:032x}@{DOMAIN}", digest128(&[queue.as_bytes()]))).expect("digits are a valid localpart")
 }
 
@@ -74,10 +74,10 @@ impl Journal {
     pub(super) fn new(
         leader: Arc<dyn Leadership>,
         queue: BareJid,
-        completions: mpsc::UnboundedSender<Box<Written>>,
+        completions: mpsc::UnboundedSender<Box<CompletedWrite>>,
     ) -> Self {
-        let (owner, (is_loaded, is_created, last, unread_after, writing, messages)) =
-            (owner_of(queue.as_str()), Default::default());
+        let (owner, (is_loaded, is_created, last, unread_after, pending_writes, message_count)) =
+            (placeholder_account(queue.as_str()), Default::default());
         Self {
             leader,
             queue,
@@ -87,14 +87,14 @@ impl Journal {
             last,
             unread_after,
             completions,
-            writing,
-            messages,
+            pending_writes,
+            message_count,
             usage: Usage::default(),
         }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.is_loaded && self.messages == 0 && self.writing == 0
+        self.is_loaded && self.message_count == 0 && self.pending_writes == 0
     }
 
     /// Whether a message with this id was stored recently.
@@ -103,7 +103,7 @@ impl Journal {
         recent.newest(recent.hash_key((&self.queue, id))) == Some(1)
     }
 
-    pub(super) fn remember(&self, id: u128, is_stored: bool) {
+    pub(super) fn set_stored(&self, id: u128, is_stored: bool) {
         let recent = &self.leader.peers().recent;
         recent.record_latest(recent.hash_key((&self.queue, id)), is_stored.into());
     }
@@ -112,11 +112,11 @@ impl Journal {
         if !self.is_loaded {
             let state =
                 self.leader.peers().router.store.log_state(self.leader.peers().fence, &self.owner, RECENT_IDS).await?;
-            state.recent.iter().filter_map(|(_, id, _)| *id).for_each(|id| self.remember(id.0, true));
+            state.recent.iter().filter_map(|(_, id, _)| *id).for_each(|id| self.set_stored(id.0, true));
             if state.waiting > 0 {
                 self.usage = self.read_usage().await?;
             }
-            (self.is_loaded, self.last, self.messages) = (true, state.last, state.waiting);
+            (self.is_loaded, self.last, self.message_count) = (true, state.last, state.waiting);
             self.unread_after = (state.waiting > 0).then_some(StoredId(0));
         }
         Ok(())
@@ -127,7 +127,7 @@ impl Journal {
         let (limit, mut usage, mut after) =
             (self.leader.peers().router.engine().limits().queue_bytes, Usage::default(), StoredId(0));
         while usage.total.bytes < limit {
-            let page = self.page(after).await?;
+            let page = self.read_page(after).await?;
             let Some(last) = page.last() else { break };
             after = last.id;
             page.iter().filter_map(parse).for_each(|(_, stanza)| usage.add(&stanza));
@@ -135,9 +135,9 @@ impl Journal {
         Ok(usage)
     }
 
-    async fn page(&self, after: StoredId) -> Result<Vec<StoredMessage>, StoreError> {
+    async fn read_page(&self, after: StoredId) -> Result<Vec<StoredMessage>, StoreError> {
         let (view, after) = (View::Waiting, Some(after));
-        let query = StoredQuery { view, peer: None, after, before: None, ids: None, limit: PAGE, backwards: false };
+        let query = StoredQuery { view, peer: None, after, before: None, ids: None, limit: PAGE_SIZE, backwards: false };
         self.leader.peers().router.store.log_page(&self.owner, &query).await
     }
 
@@ -160,12 +160,12 @@ impl Journal {
     }
 
     /// Stores a message unless it is a duplicate. In both cases, the result is sent to `completions`.
-    pub(super) fn append(&mut self, arrived: Arrived, id: u128, window: &mut Window) {
+    pub(super) fn append(&mut self, arrived: RoutedStanza, id: u128, window: &mut Window) {
         let (mut changes, mut position) = (Vec::new(), None);
         if !self.contains(id) {
             let (before, now) = (self.last, clock::now());
-            (self.last, self.messages) = (StoredId::next(before, now), self.messages + 1);
-            self.remember(id, true);
+            (self.last, self.message_count) = (StoredId::next(before, now), self.message_count + 1);
+            self.set_stored(id, true);
             self.usage.add(&arrived.stanza);
             let mut content = format!("{id:032x}").into_bytes();
             arrived.stanza.write_standalone(&mut content);
@@ -182,15 +182,15 @@ impl Journal {
             position = Some(self.last.0);
             if self.unread_after.is_none() && window.has_room() {
                 let queued = QueuedStanza { id: Some(id), position: self.last.0, stanza: arrived.stanza.clone() };
-                window.push(Item { queued, since: now, state: State::Writing });
+                window.push(Item { queued, queued_at: now, state: State::Writing });
             } else {
                 self.unread_after.get_or_insert(before);
             }
         }
-        self.writing += 1;
+        self.pending_writes += 1;
         let completions = self.completions.clone();
         // If the task has ended, dropping the ack guard makes the sender retransmit.
-        let done = move |outcome| drop(completions.send(Box::new(Written { arrived, id, position, outcome })));
+        let done = move |outcome| drop(completions.send(Box::new(CompletedWrite { arrived, id, position, outcome })));
         self.leader.peers().router.store.submit(self.leader.peers().fence, &self.owner, changes, Box::new(done));
     }
 
@@ -198,7 +198,7 @@ impl Journal {
     pub(super) async fn fill(&mut self, window: &mut Window) -> Result<bool, StoreError> {
         self.load().await?;
         let Some(after) = self.unread_after.filter(|_| window.has_room()) else { return Ok(false) };
-        let page = self.page(after).await?;
+        let page = self.read_page(after).await?;
         for entry in &page {
             if !window.has_room() {
                 return Ok(true);
@@ -206,25 +206,25 @@ impl Journal {
             self.unread_after = Some(entry.id);
             let Some((id, stanza)) = parse(entry) else {
                 tracing::error!(queue = %self.queue, "deleted an unreadable message from a peer's queue; check the database");
-                self.settle(vec![(entry.id, entry.id)], 1);
+                self.delete_messages(vec![(entry.id, entry.id)], 1);
                 continue;
             };
             let queued = QueuedStanza { id: Some(id), position: entry.id.0, stanza: Arc::new(stanza) };
-            window.push(Item { queued, since: entry.id.arrival_time(), state: State::Ready });
+            window.push(Item { queued, queued_at: entry.id.arrival_time(), state: State::Ready });
         }
-        if self.unread_after == Some(self.last) || (page.len() < PAGE as usize && self.writing == 0) {
+        if self.unread_after == Some(self.last) || (page.len() < PAGE_SIZE as usize && self.pending_writes == 0) {
             self.unread_after = None;
         }
         Ok(!page.is_empty())
     }
 
     /// Deletes `count` messages. If that fails, the next leader sends them again.
-    pub(super) fn settle(&mut self, ranges: Vec<(StoredId, StoredId)>, count: usize) {
+    pub(super) fn delete_messages(&mut self, ranges: Vec<(StoredId, StoredId)>, count: usize) {
         if ranges.is_empty() {
             return;
         }
-        self.messages = self.messages.saturating_sub(count as u64);
-        if self.messages == 0 {
+        self.message_count = self.message_count.saturating_sub(count as u64);
+        if self.message_count == 0 {
             self.usage = Usage::default();
         }
         let (changes, queue) =

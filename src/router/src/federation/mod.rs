@@ -38,13 +38,13 @@ use vesta_xmpp::{BareJid, Envelope};
 
 use self::task::Event;
 use crate::routing::managers::ManagerHandle;
-use crate::routing::{Arrived, RouterCore, overloaded};
+use crate::routing::{RoutedStanza, RouterCore, overloaded};
 
 /// Stanzas from a peer.
 pub type Batch = Vec<(IngressId, Arc<Envelope>)>;
 
 /// The limit on queues per shard (P7). `share` is the limit for one sender, and for all subdomains of one domain together.
-const QUEUES: Budget = Budget { capacity: 4_096, share: 512 };
+const QUEUE_BUDGET: Budget = Budget { capacity: 4_096, share: 512 };
 /// Capacity of the event channel of one queue's task.
 const EVENTS_MAX: usize = 16_384;
 
@@ -84,7 +84,7 @@ impl Caller {
     }
 }
 
-struct Handle {
+struct QueueHandle {
     events: mpsc::Sender<Box<Event>>,
     status: Arc<Mutex<PeerStatus>>,
     _permits: [Permit<String>; 2],
@@ -98,13 +98,13 @@ pub trait Leadership: Send + Sync {
     /// Since when the leader has had a quorum.
     fn has_quorum_since(&self) -> Instant;
     /// The deduplication key of an ingress id.
-    fn mark_of(&self, ingress: IngressId) -> DedupHash;
+    fn dedup_key_of(&self, ingress: IngressId) -> DedupHash;
     /// Waits until no write of an earlier leader can still arrive.
     fn await_earlier_writes<'a>(&'a self, owner: &'a BareJid) -> BoxFuture<'a, Result<(), StoreError>>;
     /// Retries a stanza after a delay.
-    fn take_later(self: Arc<Self>, queue: &BareJid, arrived: Arrived);
+    fn retry_later(self: Arc<Self>, queue: &BareJid, arrived: RoutedStanza);
     /// Forwards a stanza to the next leader, because this leadership has ended.
-    fn pass_on(&self, arrived: Arrived);
+    fn forward_to_next_leader(&self, arrived: RoutedStanza);
 }
 
 /// The queues of one leadership.
@@ -112,24 +112,24 @@ pub struct Peers {
     router: Arc<RouterCore>,
     fence: Fence,
     /// Cancelled when the leadership ends.
-    over: CancellationToken,
+    ended: CancellationToken,
     /// The shard's deduplication window.
     recent: Arc<DedupTable>,
-    queues: Mutex<BTreeMap<BareJid, Handle>>,
+    queues: Mutex<BTreeMap<BareJid, QueueHandle>>,
     by_sender: Pool<String>,
     by_domain: Pool<String>,
 }
 
 impl Peers {
-    pub fn new(router: Arc<RouterCore>, fence: Fence, over: CancellationToken, recent: Arc<DedupTable>) -> Self {
+    pub fn new(router: Arc<RouterCore>, fence: Fence, ended: CancellationToken, recent: Arc<DedupTable>) -> Self {
         Self {
             router,
             fence,
-            over,
+            ended,
             recent,
             queues: Mutex::default(),
-            by_sender: Pool::new(QUEUES),
-            by_domain: Pool::new(QUEUES),
+            by_sender: Pool::new(QUEUE_BUDGET),
+            by_domain: Pool::new(QUEUE_BUDGET),
         }
     }
 
@@ -141,7 +141,7 @@ impl Peers {
 
     /// Takes the per-sender and per-domain permits for a new queue. Queues that belong to components, that an administrator opens, or that
     /// are recovered from an earlier leader count against no sender or domain.
-    fn permits(&self, queue: &BareJid, event: &Event) -> Option<[Permit<String>; 2]> {
+    fn try_take_permits(&self, queue: &BareJid, event: &Event) -> Option<[Permit<String>; 2]> {
         let is_shared = queue.local().is_some() && !matches!(event, Event::Dial | Event::Wake);
         let sender = if let Event::Stanza(arrived) = event { arrived.stanza.from.as_ref() } else { None };
         let sender = sender.filter(|_| is_shared).map(|sender| sender.bare_str().to_owned());
@@ -157,15 +157,15 @@ impl dyn Leadership {
     }
 
     /// Passes an event to a queue's task, which it starts if necessary. The event is returned if there is no capacity.
-    fn notify(self: &Arc<Self>, queue: &BareJid, event: Event) -> Result<(), Box<Event>> {
+    fn try_dispatch(self: &Arc<Self>, queue: &BareJid, event: Event) -> Result<(), Box<Event>> {
         let (mut queues, event) = (self.peers().queues.lock(), Box::new(event));
         if !queues.contains_key(queue)
-            && !self.peers().over.is_cancelled()
-            && let Some(_permits) = self.peers().permits(queue, &event)
+            && !self.peers().ended.is_cancelled()
+            && let Some(_permits) = self.peers().try_take_permits(queue, &event)
         {
             let ((events, receiver), status) = (mpsc::channel(EVENTS_MAX), Arc::<Mutex<PeerStatus>>::default());
             self.spawn_task(task::run(self.clone(), queue.clone(), receiver, status.clone()));
-            queues.insert(queue.clone(), Handle { events, status, _permits });
+            queues.insert(queue.clone(), QueueHandle { events, status, _permits });
         }
         match queues.get(queue) {
             Some(handle) => handle.events.try_send(event).map_err(mpsc::error::TrySendError::into_inner),
@@ -174,48 +174,48 @@ impl dyn Leadership {
     }
 
     /// Handles an event that no task accepted: forwards or bounces a stanza, redirects a poll, and drops any other event.
-    fn turn_away(&self, event: Event) {
+    fn reject_event(&self, event: Event) {
         match event {
-            Event::Stanza(arrived) if self.peers().over.is_cancelled() => self.pass_on(arrived),
+            Event::Stanza(arrived) if self.peers().ended.is_cancelled() => self.forward_to_next_leader(arrived),
             Event::Stanza(arrived) => {
                 crate::metrics::queues::PEER.record_overflow();
                 self.peers().router.fail(arrived, &overloaded());
             }
             Event::Poll(caller, _) => caller.redirect(self.peers()),
-            Event::Failed { .. } | Event::Heard(_) | Event::Dial | Event::Wake => {}
+            Event::Failed { .. } | Event::Submitted(_) | Event::Dial | Event::Wake => {}
         }
     }
 
-    fn tell(self: &Arc<Self>, queue: &BareJid, event: Event) {
-        if let Err(event) = self.notify(queue, event) {
-            self.turn_away(*event);
+    fn dispatch(self: &Arc<Self>, queue: &BareJid, event: Event) {
+        if let Err(event) = self.try_dispatch(queue, event) {
+            self.reject_event(*event);
         }
     }
 
-    pub fn send(self: &Arc<Self>, queue: &BareJid, arrived: Arrived) {
+    pub fn send(self: &Arc<Self>, queue: &BareJid, arrived: RoutedStanza) {
         // An older router would discard the queue if it became the leader.
         if self.peers().router.feature_level() < PEERS_VERSION {
             return self.peers().router.fail(arrived, &Condition::RemoteServerNotFound.into());
         }
-        self.tell(queue, Event::Stanza(arrived));
+        self.dispatch(queue, Event::Stanza(arrived));
     }
 
     /// Serves a connection manager's call. Returns a peer's stanzas, which the leader must route before it replies.
     pub fn serve(self: &Arc<Self>, queue: &BareJid, caller: Caller, call: PeerCall) -> Option<(Caller, Batch)> {
         match call {
-            PeerCall::Poll(poll) => self.tell(queue, Event::Poll(caller, poll)),
+            PeerCall::Poll(poll) => self.dispatch(queue, Event::Poll(caller, poll)),
             PeerCall::Failed { steps, is_permanent } => {
-                self.tell(queue, Event::Failed { steps, is_permanent });
+                self.dispatch(queue, Event::Failed { steps, is_permanent });
                 caller.reply(PeerReply::default());
             }
             PeerCall::Submit { stanzas, authentication } => {
-                self.tell(queue, Event::Heard(authentication));
+                self.dispatch(queue, Event::Submitted(authentication));
                 return Some((caller, stanzas));
             }
             PeerCall::Key(stream_id) => {
                 let (leader, queue) = (self.clone(), queue.clone());
                 self.spawn_task(async move {
-                    match keys::key(&leader.peers().router, &queue, &stream_id).await {
+                    match keys::stream_key(&leader.peers().router, &queue, &stream_id).await {
                         Ok(key) => caller.reply(PeerReply { key, ..PeerReply::default() }),
                         // The store logs its own outages.
                         Err(_) => caller.redirect(leader.peers()),
@@ -234,11 +234,11 @@ impl dyn Leadership {
         let leader = self.clone();
         self.spawn_task(
             self.peers()
-                .over
+                .ended
                 .clone()
                 .run_until_cancelled_owned(async move {
                     let queues = loop {
-                        match journal::queues(&*leader).await {
+                        match journal::stored_queues(&*leader).await {
                             Ok(queues) => break queues,
                             // The store logs its own outages.
                             Err(_) => tokio::time::sleep(Duration::from_secs(2)).await,
@@ -247,7 +247,7 @@ impl dyn Leadership {
                     let own = queues.iter().filter(|queue| {
                         shard_of(queue.as_str(), leader.peers().router.shards()) == ShardId(leader.peers().fence.shard)
                     });
-                    own.for_each(|queue| leader.tell(queue, Event::Wake));
+                    own.for_each(|queue| leader.dispatch(queue, Event::Wake));
                 })
                 .map(drop),
         );
@@ -260,6 +260,6 @@ impl dyn Leadership {
         {
             status.state = "connecting";
         }
-        self.tell(queue, Event::Dial);
+        self.dispatch(queue, Event::Dial);
     }
 }

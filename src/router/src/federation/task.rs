@@ -15,12 +15,12 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
 
 use super::Leadership;
-use super::journal::{Journal, Written};
+use super::journal::{Journal, CompletedWrite};
 use super::usage::Amount;
 use super::window::{Item, State, Window};
 use super::{Caller, PeerStatus};
 use crate::clock;
-use crate::routing::Arrived;
+use crate::routing::RoutedStanza;
 use crate::routing::managers::ManagerHandle;
 
 /// How long a poll waits for stanzas. It is shorter while acknowledgements are outstanding, because the next poll brings them.
@@ -30,7 +30,7 @@ const TICK: Duration = Duration::from_millis(250);
 const STREAM_TIMEOUT: Duration = Duration::from_secs(100);
 /// The longest delay between attempts to connect. New traffic shortens the delay to `RETRY_MAX_WITH_TRAFFIC`.
 const RETRY_MAX: Duration = Duration::from_secs(120);
-const RETRY_SOON: Duration = Duration::from_secs(2);
+const RETRY_MAX_WITH_TRAFFIC: Duration = Duration::from_secs(2);
 /// How long a component's instances have to reconnect, after the last one was lost or the leader has changed.
 const COMPONENT_GRACE: Duration = Duration::from_secs(3);
 const INSTANCES_MAX: usize = 256;
@@ -42,14 +42,14 @@ const BOUNCES_MAX: usize = 256;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(super) enum Event {
-    Stanza(Arrived),
+    Stanza(RoutedStanza),
     Poll(Caller, Poll),
     Failed {
         steps: Arc<str>,
         is_permanent: bool,
     },
     /// The peer has sent stanzas, with this authentication.
-    Heard(Arc<str>),
+    Submitted(Arc<str>),
     /// An administrator has requested a connection attempt.
     Dial,
     Wake,
@@ -64,10 +64,10 @@ struct Stream {
     manager: Arc<ManagerHandle>,
     authentication: Arc<str>,
     polled_at: Instant,
-    waiting: Option<Caller>,
+    pending_poll: Option<Caller>,
 }
 
-struct Task {
+struct QueueTask {
     leader: Arc<dyn Leadership>,
     queue: BareJid,
     window: Window,
@@ -95,7 +95,7 @@ pub(super) async fn run(
     status: Arc<Mutex<PeerStatus>>,
 ) {
     let ((sender, mut completions), now) = (mpsc::unbounded_channel(), clock::instant());
-    let mut task = Task {
+    let mut task = QueueTask {
         journal: Journal::new(leader.clone(), queue.clone(), sender),
         lost_at: leader.has_quorum_since(),
         leader: leader.clone(),
@@ -112,17 +112,17 @@ pub(super) async fn run(
         incoming: None,
         steps: Arc::default(),
     };
-    while !leader.peers().over.is_cancelled() {
+    while !leader.peers().ended.is_cancelled() {
         let is_quiet = task.window.oldest().is_none() && task.journal.is_empty() && task.dialing.is_none();
         let (mut arrived, mut written) = (Vec::new(), Vec::new());
         tokio::select! {
             biased;
-            () = leader.peers().over.cancelled() => break,
+            () = leader.peers().ended.cancelled() => break,
             _ = completions.recv_many(&mut written, 1024) => {}
             _ = events.recv_many(&mut arrived, 1024) => {}
             () = tokio::time::sleep(if is_quiet { POLL_TIMEOUT / 2 } else { TICK }) => {}
         }
-        task.completed(written);
+        task.handle_completed_writes(written);
         for event in arrived {
             task.handle(*event).await;
         }
@@ -138,14 +138,14 @@ pub(super) async fn run(
         }
     }
     events.close();
-    task.streams.drain(..).filter_map(|stream| stream.waiting).for_each(|caller| caller.redirect(leader.peers()));
-    while task.journal.writing > 0
+    task.streams.drain(..).filter_map(|stream| stream.pending_poll).for_each(|caller| caller.redirect(leader.peers()));
+    while task.journal.pending_writes > 0
         && let Some(written) = completions.recv().await
     {
-        task.completed(vec![written]);
+        task.handle_completed_writes(vec![written]);
     }
     while let Some(event) = events.recv().await {
-        leader.turn_away(*event);
+        leader.reject_event(*event);
     }
 }
 
@@ -153,7 +153,7 @@ fn random() -> u128 {
     digest128(&[clock::random_id().as_bytes()])
 }
 
-impl Task {
+impl QueueTask {
     fn is_component(&self) -> bool {
         self.queue.local().is_none()
     }
@@ -179,26 +179,26 @@ impl Task {
     async fn handle(&mut self, event: Event) {
         let now = clock::instant();
         self.active_at = now;
-        if matches!(event, Event::Stanza(_) | Event::Heard(_)) {
-            self.retry_at = self.retry_at.min(self.lost_at + RETRY_SOON);
+        if matches!(event, Event::Stanza(_) | Event::Submitted(_)) {
+            self.retry_at = self.retry_at.min(self.lost_at + RETRY_MAX_WITH_TRAFFIC);
         }
         match event {
             Event::Stanza(arrived) => self.enqueue(arrived).await,
             Event::Poll(caller, poll) => self.poll(caller, poll),
-            Event::Failed { steps, is_permanent } if self.streams.is_empty() => self.failed(steps, is_permanent),
-            Event::Heard(authentication) => self.incoming = Some(authentication),
+            Event::Failed { steps, is_permanent } if self.streams.is_empty() => self.handle_dial_failure(steps, is_permanent),
+            Event::Submitted(authentication) => self.incoming = Some(authentication),
             Event::Dial => (self.wants_dial, self.retry_at) = (self.streams.is_empty(), now),
             Event::Failed { .. } | Event::Wake => {}
         }
     }
 
-    async fn enqueue(&mut self, arrived: Arrived) {
-        let (is_stored, mark) = (self.is_stored(&arrived.stanza), arrived.ingress.map(|it| self.leader.mark_of(it).0));
+    async fn enqueue(&mut self, arrived: RoutedStanza) {
+        let (is_stored, dedup_key) = (self.is_stored(&arrived.stanza), arrived.ingress.map(|it| self.leader.dedup_key_of(it).0));
         if self.is_absent_component() {
-            return self.refuse(arrived, &absent());
+            return self.refuse(arrived, &component_absent_error());
         }
         if is_stored && let Err(error) = Box::pin(self.journal.prepare()).await {
-            return self.not_stored(arrived, error);
+            return self.handle_store_error(arrived, error);
         }
         if !if is_stored {
             self.has_room_to_store(&arrived.stanza)
@@ -211,47 +211,47 @@ impl Task {
                 &StanzaError::new(Condition::ResourceConstraint).with_text("Too much is waiting for that server."),
             );
         }
-        let Arrived { stanza, .. } = &arrived;
+        let RoutedStanza { stanza, .. } = &arrived;
         // A retransmitted frame may produce different stanzas than the original, so the id includes the recipient.
         let id =
-            |mark: u128| digest128(&[&mark.to_be_bytes(), stanza.to.as_ref().map_or("", |to| to.as_str()).as_bytes()]);
+            |dedup_key: u128| digest128(&[&dedup_key.to_be_bytes(), stanza.to.as_ref().map_or("", |to| to.as_str()).as_bytes()]);
         if !is_stored {
-            let id = matches!(stanza.kind, StanzaType::Message(_)).then(|| mark.map_or_else(random, id));
+            let id = matches!(stanza.kind, StanzaType::Message(_)).then(|| dedup_key.map_or_else(random, id));
             self.window.push(Item {
                 queued: QueuedStanza { id, position: 0, stanza: arrived.stanza },
-                since: clock::now(),
+                queued_at: clock::now(),
                 state: State::Ready,
             });
             return arrived.guard.done();
         }
-        let id = mark.map_or_else(random, id);
+        let id = dedup_key.map_or_else(random, id);
         self.journal.append(arrived, id, &mut self.window);
     }
 
     fn has_room_to_store(&self, stanza: &Envelope) -> bool {
         let engine = self.leader.peers().router.engine();
         let limit = Amount { stanzas: engine.settings().peers.queue_messages, bytes: engine.limits().queue_bytes };
-        self.journal.messages < limit.stanzas && self.journal.usage.admits(stanza, limit)
+        self.journal.message_count < limit.stanzas && self.journal.usage.admits(stanza, limit)
     }
 
-    fn refuse(&self, arrived: Arrived, error: &StanzaError) {
+    fn refuse(&self, arrived: RoutedStanza, error: &StanzaError) {
         self.leader.peers().router.metrics.peers.count("bounced", 1);
         self.leader.peers().router.fail(arrived, error);
     }
 
-    fn not_stored(&self, arrived: Arrived, error: StoreError) {
+    fn handle_store_error(&self, arrived: RoutedStanza, error: StoreError) {
         match error {
             // Dropping the ack guard makes the lane retransmit the stanza to the next leader.
-            StoreError::Fenced if arrived.guard.comes_again() => {}
-            StoreError::Fenced => self.leader.clone().take_later(&self.queue, arrived),
+            StoreError::Fenced if arrived.guard.will_be_retransmitted() => {}
+            StoreError::Fenced => self.leader.clone().retry_later(&self.queue, arrived),
             error => self.refuse(arrived, &error.into()),
         }
     }
 
-    fn completed(&mut self, writes: impl IntoIterator<Item = Box<Written>>) {
+    fn handle_completed_writes(&mut self, writes: impl IntoIterator<Item = Box<CompletedWrite>>) {
         let mut durable = None;
-        for Written { arrived, id, position, outcome } in writes.into_iter().map(|it| *it) {
-            self.journal.writing -= 1;
+        for CompletedWrite { arrived, id, position, outcome } in writes.into_iter().map(|it| *it) {
+            self.journal.pending_writes -= 1;
             match (outcome, position) {
                 (Ok(()), None) if !self.journal.contains(id) => {
                     self.refuse(arrived, &Condition::ResourceConstraint.into())
@@ -262,16 +262,16 @@ impl Task {
                 }
                 (Err(error), _) => {
                     if let Some(position) = position {
-                        self.journal.remember(id, false);
-                        self.journal.messages = self.journal.messages.saturating_sub(1);
+                        self.journal.set_stored(id, false);
+                        self.journal.message_count = self.journal.message_count.saturating_sub(1);
                         self.journal.usage.remove(&arrived.stanza);
                         self.window.remove(|item| item.queued.position == position);
                     }
-                    self.not_stored(arrived, error);
+                    self.handle_store_error(arrived, error);
                 }
             }
         }
-        durable.into_iter().for_each(|position| self.window.written(position));
+        durable.into_iter().for_each(|position| self.window.mark_written(position));
     }
 
     fn poll(&mut self, caller: Caller, poll: Poll) {
@@ -287,7 +287,7 @@ impl Task {
             }
             if is_current && is_in_step && !poll.is_closed {
                 let stream = &mut self.streams[at];
-                (stream.polled_at, stream.manager, stream.waiting) =
+                (stream.polled_at, stream.manager, stream.pending_poll) =
                     (clock::instant(), caller.manager.clone(), Some(caller));
                 return;
             }
@@ -313,7 +313,7 @@ impl Task {
             manager,
             authentication,
             polled_at,
-            waiting: None,
+            pending_poll: None,
         });
         (self.steps, self.dialing, self.wants_dial, self.refused_until) = (steps, None, false, 0);
         caller.reply(PeerReply { lease, ..PeerReply::default() });
@@ -329,7 +329,7 @@ impl Task {
     }
 
     fn drop_lost_streams(&mut self) {
-        let is_lost = |it: &Stream| it.manager.is_gone() || clock::instant() > it.polled_at + STREAM_TIMEOUT;
+        let is_lost = |it: &Stream| it.manager.is_closed() || clock::instant() > it.polled_at + STREAM_TIMEOUT;
         while let Some(at) = self.streams.iter().position(is_lost) {
             self.drop_stream(at);
         }
@@ -341,7 +341,7 @@ impl Task {
         self.failures += 1;
     }
 
-    fn failed(&mut self, steps: Arc<str>, is_permanent: bool) {
+    fn handle_dial_failure(&mut self, steps: Arc<str>, is_permanent: bool) {
         let cause = steps.lines().last().unwrap_or_default();
         if self.failures == 0 {
             tracing::info!(queue = %self.queue, cause, "cannot connect to another server; `vesta ctl federation test` has the details");
@@ -351,7 +351,7 @@ impl Task {
         if is_permanent {
             self.refused_until = clock::now().0 + 1;
         } else {
-            self.bounce(&unreachable(), |item| item.queued.position == 0);
+            self.bounce(&unreachable_error(), |item| item.queued.position == 0);
         }
     }
 
@@ -359,7 +359,7 @@ impl Task {
         let removed = self.window.remove(is_removed);
         let stored = || removed.stanzas.iter().filter(|it| it.position > 0);
         stored().for_each(|it| self.journal.usage.remove(&it.stanza));
-        self.journal.settle(removed.ranges, stored().count());
+        self.journal.delete_messages(removed.ranges, stored().count());
         removed.stanzas
     }
 
@@ -387,13 +387,13 @@ impl Task {
             let sender = queued.stanza.from.as_ref().map_or("", |from| from.bare_str());
             ids.iter().copied().max_by_key(|id| digest128(&[&id.to_be_bytes(), sender.as_bytes()]))
         };
-        for stream in self.streams.iter_mut().filter(|stream| stream.waiting.is_some()) {
+        for stream in self.streams.iter_mut().filter(|stream| stream.pending_poll.is_some()) {
             let stanzas =
                 self.window.take(stream.id, stream.batch + 1, |it| ids.len() == 1 || chosen(it) == Some(stream.id));
             stream.batch += u64::from(!stanzas.is_empty());
             let is_due =
                 now >= stream.polled_at + if stream.acknowledged < stream.batch { TICK / 2 } else { POLL_TIMEOUT };
-            if let Some(caller) = stream.waiting.take_if(|_| is_due || !stanzas.is_empty()) {
+            if let Some(caller) = stream.pending_poll.take_if(|_| is_due || !stanzas.is_empty()) {
                 caller.reply(PeerReply { lease: stream.lease, batch: stream.batch, stanzas, key: String::new() });
             }
         }
@@ -404,23 +404,23 @@ impl Task {
         let (now, timeout) =
             (clock::now().0, self.leader.peers().router.engine().settings().peers.queue_timeout.as_millis() as u64);
         let (error, refused_until) = match self.refused_until {
-            _ if self.is_absent_component() => (absent(), u64::MAX),
+            _ if self.is_absent_component() => (component_absent_error(), u64::MAX),
             until if self.window.oldest().is_some_and(|oldest| oldest.0 < until) => {
                 (Condition::RemoteServerNotFound.into(), until)
             }
-            _ => (unreachable(), 0),
+            _ => (unreachable_error(), 0),
         };
-        let (has_stream, mut left) = (!self.streams.is_empty(), BOUNCES_MAX);
+        let (has_stream, mut remaining) = (!self.streams.is_empty(), BOUNCES_MAX);
         self.bounce(&error, |item| {
             let timeout = if item.queued.position > 0 { timeout } else { UNSTORED_TIMEOUT_MS };
-            let is_late = left > 0 && (item.since.0 < refused_until || (!has_stream && item.since.0 + timeout < now));
-            left -= usize::from(is_late);
+            let is_late = remaining > 0 && (item.queued_at.0 < refused_until || (!has_stream && item.queued_at.0 + timeout < now));
+            remaining -= usize::from(is_late);
             is_late
         });
     }
 
     fn dial(&mut self, now: Instant) {
-        if self.dialing.take_if(|(manager, since, _)| manager.is_gone() || now > *since + STREAM_TIMEOUT).is_some() {
+        if self.dialing.take_if(|(manager, since, _)| manager.is_closed() || now > *since + STREAM_TIMEOUT).is_some() {
             self.back_off();
         }
         let is_needed = self.wants_dial || self.window.oldest().is_some_and(|oldest| oldest.0 >= self.refused_until);
@@ -433,7 +433,7 @@ impl Task {
             return;
         }
         let mut managers = self.leader.peers().router.managers.links();
-        managers.retain(|manager| manager.version >= PEERS_VERSION && !manager.is_gone());
+        managers.retain(|manager| manager.version >= PEERS_VERSION && !manager.is_closed());
         // Charge the dial permit to any sender with queued stanzas. If none has quota left, the next tick retries.
         let senders = self.journal.usage.senders().chain(self.window.unstored.senders()).cloned().map(Some);
         let mut parties = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
@@ -458,17 +458,17 @@ impl Task {
             managers: self.streams.iter().map(|stream| stream.manager.name.name.clone()).collect(),
             outgoing: self.streams.first().map(|stream| stream.authentication.clone()),
             incoming: self.incoming.clone(),
-            messages: self.journal.messages,
+            messages: self.journal.message_count,
             oldest: self.window.oldest(),
             steps: self.steps.clone(),
         }
     }
 }
 
-fn absent() -> StanzaError {
+fn component_absent_error() -> StanzaError {
     StanzaError::new(Condition::ServiceUnavailable).with_text("The component is not connected.")
 }
 
-fn unreachable() -> StanzaError {
+fn unreachable_error() -> StanzaError {
     StanzaError::new(Condition::RemoteServerTimeout).with_text("That server cannot be reached.")
 }

@@ -37,27 +37,27 @@ fn sender(stanza: &Envelope) -> &str {
 impl Usage {
     /// Whether a stanza fits into `limit`, of which one sender gets half.
     pub(super) fn admits(&self, stanza: &Envelope, limit: Amount) -> bool {
-        let (own, half) = (self.senders.get(sender(stanza)).copied().unwrap_or_default(), |capacity: u64| Budget {
+        let (sender_usage, half) = (self.senders.get(sender(stanza)).copied().unwrap_or_default(), |capacity: u64| Budget {
             capacity,
             share: capacity.div_ceil(2),
         });
-        half(limit.stanzas).admits(self.total.stanzas, own.stanzas, 1)
-            && half(limit.bytes).admits(self.total.bytes, own.bytes, stanza.weight() as u64)
+        half(limit.stanzas).admits(self.total.stanzas, sender_usage.stanzas, 1)
+            && half(limit.bytes).admits(self.total.bytes, sender_usage.bytes, stanza.weight() as u64)
     }
 
     pub(super) fn add(&mut self, stanza: &Envelope) {
         self.total.add(stanza);
         match self.senders.get_mut(sender(stanza)) {
-            Some(own) => own.add(stanza),
+            Some(sender_usage) => sender_usage.add(stanza),
             None => self.senders.entry(sender(stanza).into()).or_default().add(stanza),
         }
     }
 
     pub(super) fn remove(&mut self, stanza: &Envelope) {
-        let Some(own) = self.senders.get_mut(sender(stanza)) else { return };
-        own.remove(stanza);
+        let Some(sender_usage) = self.senders.get_mut(sender(stanza)) else { return };
+        sender_usage.remove(stanza);
         self.total.remove(stanza);
-        if own.stanzas == 0 {
+        if sender_usage.stanzas == 0 {
             self.senders.remove(sender(stanza));
         }
     }

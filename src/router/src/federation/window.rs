@@ -28,13 +28,13 @@ pub(super) enum State {
 
 pub(super) struct Item {
     pub(super) queued: QueuedStanza,
-    pub(super) since: Timestamp,
+    pub(super) queued_at: Timestamp,
     pub(super) state: State,
 }
 
 /// The stanzas removed from the window, and the ranges of store positions that no longer contain a queued message.
 #[derive(Default)]
-pub(super) struct Removed {
+pub(super) struct RemovedStanzas {
     pub(super) stanzas: Vec<QueuedStanza>,
     pub(super) ranges: Vec<(StoredId, StoredId)>,
 }
@@ -48,7 +48,7 @@ pub(super) struct Window {
 
 impl Window {
     pub(super) fn oldest(&self) -> Option<Timestamp> {
-        self.items.front().map(|item| item.since)
+        self.items.front().map(|item| item.queued_at)
     }
 
     /// Whether another stored message fits in memory. Unstored stanzas do not count towards this limit.
@@ -70,17 +70,17 @@ impl Window {
     }
 
     /// Marks the messages up to this position as durable.
-    pub(super) fn written(&mut self, position: u64) {
+    pub(super) fn mark_written(&mut self, position: u64) {
         let written = self.items.iter_mut().filter(|it| it.state == State::Writing && it.queued.position <= position);
         written.for_each(|item| item.state = State::Ready);
     }
 
     /// Returns the next batch of ready stanzas that match `is_for_stream`, and marks them as sent on `stream`.
-    pub(super) fn take(&mut self, stream: u64, batch: u64, is_its: impl Fn(&QueuedStanza) -> bool) -> Vec<QueuedStanza> {
+    pub(super) fn take(&mut self, stream: u64, batch: u64, is_for_stream: impl Fn(&QueuedStanza) -> bool) -> Vec<QueuedStanza> {
         let (mut taken, mut bytes) = (Vec::new(), 0);
         let ready =
             self.items.iter_mut().take_while(|it| it.state != State::Writing).filter(|it| it.state == State::Ready);
-        for item in ready.filter(|it| is_its(&it.queued)) {
+        for item in ready.filter(|it| is_for_stream(&it.queued)) {
             item.state = State::Sent { stream, batch };
             bytes += item.queued.stanza.weight();
             taken.push(item.queued.clone());
@@ -93,37 +93,37 @@ impl Window {
 
     /// Marks a stream's unacknowledged stanzas as ready to be sent again. Returns the largest of them.
     pub(super) fn release(&mut self, stream: u64) -> Option<QueuedStanza> {
-        let its = self
+        let unacked = self
             .items
             .iter_mut()
             .filter(|it| matches!(it.state, State::Sent { stream: holder, .. } if holder == stream));
-        let released = its.map(|item| {
+        let released = unacked.map(|item| {
             item.state = State::Ready;
             &item.queued
         });
         released.max_by_key(|queued| queued.stanza.weight()).cloned()
     }
 
-    pub(super) fn remove(&mut self, mut is_removed: impl FnMut(&Item) -> bool) -> Removed {
-        let (mut removed, mut is_in_range) = (Removed::default(), false);
+    pub(super) fn remove(&mut self, mut is_removed: impl FnMut(&Item) -> bool) -> RemovedStanzas {
+        let (mut removed, mut is_in_range) = (RemovedStanzas::default(), false);
         self.items.retain(|item| {
-            let (goes, position) = (is_removed(item), StoredId(item.queued.position));
+            let (should_remove, position) = (is_removed(item), StoredId(item.queued.position));
             if position.0 > 0 {
                 match removed.ranges.last_mut() {
-                    Some((_, end)) if goes && is_in_range => *end = position,
-                    _ if goes => removed.ranges.push((position, position)),
+                    Some((_, end)) if should_remove && is_in_range => *end = position,
+                    _ if should_remove => removed.ranges.push((position, position)),
                     _ => {}
                 }
-                is_in_range = goes;
+                is_in_range = should_remove;
             }
-            if goes {
+            if should_remove {
                 self.bytes -= item.queued.stanza.weight();
                 if position.0 == 0 {
                     self.unstored.remove(&item.queued.stanza);
                 }
                 removed.stanzas.push(item.queued.clone());
             }
-            !goes
+            !should_remove
         });
         if self.items.is_empty() {
             self.items = VecDeque::new();
@@ -142,7 +142,7 @@ mod tests {
         let mut window = Window::default();
         for &(position, state) in items {
             let stanza = Envelope::new(StanzaType::Message(MessageType::Chat)).into();
-            window.push(Item { queued: QueuedStanza { id: None, position, stanza }, since: Timestamp(0), state });
+            window.push(Item { queued: QueuedStanza { id: None, position, stanza }, queued_at: Timestamp(0), state });
         }
         window
     }
@@ -152,17 +152,17 @@ mod tests {
     }
 
     #[test]
-    fn nothing_overtakes_a_message_that_is_being_written() {
+    fn message_being_written_blocks_later_stanzas() {
         let mut window = window(&[(1, State::Ready), (2, State::Writing), (0, State::Ready)]);
         assert_eq!(positions(window.take(7, 1, |_| true)), [1]);
-        window.written(2);
+        window.mark_written(2);
         assert_eq!(positions(window.take(7, 2, |_| true)), [2, 0]);
         window.release(7);
         assert_eq!(positions(window.take(8, 1, |_| true)), [1, 2, 0]);
     }
 
     #[test]
-    fn settled_ranges_leave_out_messages_that_still_wait() {
+    fn removed_ranges_exclude_messages_that_are_still_queued() {
         let mut window = window(&[1, 0, 2, 3, 4].map(|position| (position, State::Ready)));
         let removed = window.remove(|item| ![0, 3].contains(&item.queued.position));
         assert_eq!(removed.ranges, [(StoredId(1), StoredId(2)), (StoredId(4), StoredId(4))]);

@@ -11,7 +11,7 @@ use vesta_wire::ShardId;
 use vesta_wire::administration::AdministrationError;
 use vesta_xmpp::{Envelope, FullJid};
 
-pub use self::tap::{Tap, Tapped};
+pub use self::tap::{Tap, TracedStanza};
 pub use self::usage::{Counts, Usage};
 
 /// Answers other nodes' administrative requests, whose payloads are opaque to the router.
@@ -44,8 +44,8 @@ impl Inspection {
         self.handler.get()?.upgrade()
     }
 
-    pub(crate) fn client_sent(&self, shard: ShardId, session: &FullJid, stanza: &Envelope) {
-        self.usage.sent(shard, session, stanza);
+    pub(crate) fn record_client_stanza(&self, shard: ShardId, session: &FullJid, stanza: &Envelope) {
+        self.usage.count_message(shard, session, stanza);
         if self.tap.is_active() {
             self.tap.record(session, true, stanza);
         }

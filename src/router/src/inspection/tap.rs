@@ -14,11 +14,11 @@ const ACCOUNTS_MAX: usize = 32;
 const STANZAS_MAX: usize = 200;
 const ELEMENTS_MAX: usize = 40;
 /// How long a trace can be read after it has ended.
-const KEPT_FOR: Duration = Duration::from_secs(600);
+const RETENTION: Duration = Duration::from_secs(600);
 
 /// A recorded stanza.
 #[derive(Clone, Debug)]
-pub struct Tapped {
+pub struct TracedStanza {
     /// When the stanza was recorded.
     pub at: Timestamp,
     /// The account's session.
@@ -32,7 +32,7 @@ pub struct Tapped {
 #[derive(Debug)]
 struct Trace {
     until: Instant,
-    stanzas: VecDeque<Tapped>,
+    stanzas: VecDeque<TracedStanza>,
 }
 
 /// Records the structure of the stanzas of traced accounts, for a limited time.
@@ -46,7 +46,7 @@ impl Tap {
     /// Traces an account until `duration` from now. Returns `false` if too many accounts are traced already.
     pub fn start(&self, account: &BareJid, duration: Duration) -> bool {
         let (mut traces, now) = (self.traces.lock(), clock::instant());
-        traces.retain(|_, trace| now < trace.until + KEPT_FOR);
+        traces.retain(|_, trace| now < trace.until + RETENTION);
         if traces.len() >= ACCOUNTS_MAX && !traces.contains_key(account.as_str()) {
             return false;
         }
@@ -57,9 +57,9 @@ impl Tap {
     }
 
     /// The account's last stanzas at this router, oldest first.
-    pub fn stanzas(&self, account: &BareJid) -> Vec<Tapped> {
+    pub fn stanzas(&self, account: &BareJid) -> Vec<TracedStanza> {
         let traces = self.traces.lock();
-        let trace = traces.get(account.as_str()).filter(|trace| clock::instant() < trace.until + KEPT_FOR);
+        let trace = traces.get(account.as_str()).filter(|trace| clock::instant() < trace.until + RETENTION);
         trace.map(|trace| trace.stanzas.iter().cloned().collect()).unwrap_or_default()
     }
 
@@ -74,7 +74,7 @@ impl Tap {
         if trace.stanzas.len() == STANZAS_MAX {
             trace.stanzas.pop_front();
         }
-        trace.stanzas.push_back(Tapped {
+        trace.stanzas.push_back(TracedStanza {
             at: clock::now(),
             session: session.clone(),
             is_from_client,
@@ -87,8 +87,8 @@ fn redacted(stanza: &Envelope) -> String {
     fn skeleton(element: &Element, budget: &mut usize) -> Element {
         let mut copy = Element::new(element.namespace(), element.name());
         for child in element.children() {
-            let Some(left) = budget.checked_sub(1) else { break };
-            *budget = left;
+            let Some(remaining) = budget.checked_sub(1) else { break };
+            *budget = remaining;
             copy.push(skeleton(child, budget));
         }
         if element.text().trim().is_empty() { copy } else { copy.with_text("…") }

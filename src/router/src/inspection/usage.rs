@@ -6,7 +6,7 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, Envelope, Flags, FullJid, MessageType, StanzaType};
 
 /// The number of locks over which the shards' counts are split, to reduce contention.
-const STRIPES: usize = 16;
+const LOCK_STRIPES: usize = 16;
 /// The maximum number of keys in one map (P7). Further keys are not counted.
 const KEYS_MAX: usize = 16_384;
 
@@ -23,7 +23,7 @@ pub struct Counts {
 
 /// In-memory counts of messages and logins that are not yet in the database.
 #[derive(Debug, Default)]
-pub struct Usage([Mutex<Counts>; STRIPES]);
+pub struct Usage([Mutex<Counts>; LOCK_STRIPES]);
 
 fn count(map: &mut HashMap<Box<str>, u64>, key: &str) {
     if let Some(count) = map.get_mut(key) {
@@ -34,19 +34,19 @@ fn count(map: &mut HashMap<Box<str>, u64>, key: &str) {
 }
 
 impl Usage {
-    pub(super) fn sent(&self, shard: ShardId, sender: &FullJid, stanza: &Envelope) {
+    pub(super) fn count_message(&self, shard: ShardId, sender: &FullJid, stanza: &Envelope) {
         if !stanza.flags.has(Flags::BODY) || stanza.flags.has(Flags::MAYBE_APPLIED) {
             return;
         }
-        let mut counts = self.0[shard.0 as usize % STRIPES].lock();
+        let mut counts = self.0[shard.0 as usize % LOCK_STRIPES].lock();
         count(&mut counts.messages, sender.domain());
         if let (StanzaType::Message(MessageType::Groupchat), Some(room)) = (stanza.kind, &stanza.to) {
             count(&mut counts.rooms, room.bare_str());
         }
     }
 
-    pub(crate) fn logged_in(&self, shard: ShardId, account: &BareJid) {
-        count(&mut self.0[shard.0 as usize % STRIPES].lock().logins, account.as_str());
+    pub(crate) fn count_login(&self, shard: ShardId, account: &BareJid) {
+        count(&mut self.0[shard.0 as usize % LOCK_STRIPES].lock().logins, account.as_str());
     }
 
     /// Returns and resets the counts since the last call, as one `Counts` per lock stripe.

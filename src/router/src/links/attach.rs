@@ -17,12 +17,12 @@ use vesta_xmpp::{BareJid, FullJid};
 use crate::clock;
 use crate::federation::Caller;
 use crate::router::Router;
-use crate::routing::managers::{ManagerHandle, Next};
-use crate::shard::delivery::{Announcement, Arrival, Progress};
-use crate::shard::failover::{Event, Resume};
+use crate::routing::managers::{ManagerHandle, NextToSend};
+use crate::shard::delivery::{Announcement, Arrival, SessionProgress};
+use crate::shard::failover::{Event, ResumeRequest};
 use crate::shard::leader::{ShardLeader, Work};
 
-const BATCH: usize = 256;
+const READ_BATCH: usize = 256;
 
 pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<String>) {
     let Some(ToRouter::Hello { manager, version }) = link.receiver.recv().await else {
@@ -40,20 +40,20 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
     let span = tracing::info_span!("attach a connection manager", vesta.manager = %manager);
     // Until the cluster is bootstrapped, neither the number of shards nor their leaders are known.
     tokio::select! {
-        () = router.founded().instrument(span.clone()) => {}
+        () = router.wait_until_bootstrapped().instrument(span.clone()) => {}
         () = link.sender.closed() => return,
     }
     let attached = span.in_scope(|| {
         tracing::info!(%manager, version, "connection manager attached");
         // In a single process the manager dies with the router, so receipts protect nothing.
-        let wants_receipts = !router.config.is_alone();
-        let handle = ManagerHandle::new(manager, link.sender, wants_receipts).with(version, router.metrics.copies());
-        Attached::new(&router, Arc::new(handle))
+        let wants_receipts = !router.config.is_single_node();
+        let handle = ManagerHandle::new(manager, link.sender, wants_receipts).with_version_and_counter(version, router.metrics.new_copy_counter());
+        AttachedLink::new(&router, Arc::new(handle))
     });
     drop(span);
     let handle = &attached.handle;
-    let writer = write(&router, handle);
-    let reader = read(&router, handle, &mut link.receiver);
+    let writer = write_frames(&router, handle);
+    let reader = read_frames(&router, handle, &mut link.receiver);
     tokio::select! {
         () = writer => {}
         () = reader => {}
@@ -61,14 +61,14 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
 }
 
 /// A registered link. Dropping it unregisters the link, however its task ends.
-struct Attached<'a> {
+struct AttachedLink<'a> {
     router: &'a Arc<Router>,
     handle: Arc<ManagerHandle>,
 }
 
-impl<'a> Attached<'a> {
+impl<'a> AttachedLink<'a> {
     fn new(router: &'a Arc<Router>, handle: Arc<ManagerHandle>) -> Self {
-        handle.send(welcome(router));
+        handle.send(welcome_frame(router));
         router.managers.attach(handle.clone(), clock::instant());
         Self { router, handle }
     }
@@ -76,23 +76,23 @@ impl<'a> Attached<'a> {
     /// How many of the manager's sessions are in the shards that this router leads.
     fn sessions(&self) -> u64 {
         let name = &self.handle.name;
-        let in_shard = |leading: &Arc<ShardLeader>| {
-            leading.state.read(|state| state.managers().find(|(it, _)| *it == name).map_or(0, |(_, count)| count))
+        let in_shard = |leader: &Arc<ShardLeader>| {
+            leader.state.read(|state| state.managers().find(|(it, _)| *it == name).map_or(0, |(_, count)| count))
         };
         self.router.led_shards().iter().map(in_shard).sum()
     }
 }
 
-impl Drop for Attached<'_> {
+impl Drop for AttachedLink<'_> {
     fn drop(&mut self) {
-        let on_their_way = self.handle.set_gone();
+        let in_flight = self.handle.mark_closed();
         self.router.managers.detach(&self.handle, clock::instant());
-        let mut held = self.router.held_shards();
-        held.retain(|leading| leading.delivery.link_lost(&self.handle, &on_their_way));
-        for lost in on_their_way {
-            match held.iter().any(|leading| leading.delivery.has_sent(&lost)) {
+        let mut leaders = self.router.all_shard_leaders();
+        leaders.retain(|leader| leader.delivery.link_lost(&self.handle, &in_flight));
+        for lost in in_flight {
+            match leaders.iter().any(|leader| leader.delivery.has_sent(&lost)) {
                 true => lost.guard.done(),
-                false => self.router.return_undone(lost.shard, lost.stanza, lost.guard),
+                false => self.router.requeue_unconfirmed(lost.shard, lost.stanza, lost.guard),
             }
         }
         let (manager, sessions) = (&self.handle.name, self.sessions());
@@ -105,57 +105,57 @@ impl Drop for Attached<'_> {
     }
 }
 
-async fn write(router: &Arc<Router>, handle: &Arc<ManagerHandle>) {
+async fn write_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>) {
     while let Some((permit, next)) = handle.next().await {
         match next {
-            Next::Frame(frame) => permit.send(frame),
-            Next::Session(session) => {
+            NextToSend::Frame(frame) => permit.send(frame),
+            NextToSend::Session(session) => {
                 let sent = router
-                    .holding(session.shard)
-                    .and_then(|leading| leading.delivery.send_next(session.number, handle, permit));
+                    .any_shard_leader(session.shard)
+                    .and_then(|leader| leader.delivery.send_next(session.number, handle, permit));
                 if let Some(guard) = sent {
                     guard.done();
-                    handle.lag(session);
+                    handle.mark_lagging(session);
                 }
             }
         }
     }
 }
 
-async fn read(router: &Arc<Router>, handle: &Arc<ManagerHandle>, receiver: &mut mpsc::Receiver<ToRouter>) {
-    let mut frames = Vec::with_capacity(BATCH);
-    while receiver.recv_many(&mut frames, BATCH).await > 0 {
+async fn read_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>, receiver: &mut mpsc::Receiver<ToRouter>) {
+    let mut frames = Vec::with_capacity(READ_BATCH);
+    while receiver.recv_many(&mut frames, READ_BATCH).await > 0 {
         handle.begin_batch();
         for frame in frames.drain(..) {
-            take(router, handle, frame);
+            handle_frame(router, handle, frame);
         }
         handle.end_batch();
     }
 }
 
-fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
+fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
     match frame {
         ToRouter::Inbound { session, epoch, sequence, event } => {
-            inbound(router, handle, session, (epoch, sequence), event);
+            handle_inbound(router, handle, session, (epoch, sequence), event);
         }
         ToRouter::Delivered { session, epoch, sequence } => {
-            if let Some(leading) = router.holding(session.shard) {
-                leading.delivery.confirm(session.number, epoch, sequence);
+            if let Some(leader) = router.any_shard_leader(session.shard) {
+                leader.delivery.confirm(session.number, epoch, sequence);
             }
         }
         ToRouter::Ask { request, question, trace } => {
-            if let Some(leading) = leader_of(router, handle, request, question.account()) {
-                router.authenticate(leading, handle.clone(), request, question, trace);
+            if let Some(leader) = leader_or_redirect(router, handle, request, question.account()) {
+                router.authenticate(leader, handle.clone(), request, question, trace);
             }
         }
         ToRouter::Login { request, attempt, trace } => {
-            if let Some(leading) = leader_of(router, handle, request, &attempt.account) {
-                router.log_in(leading, handle.clone(), request, attempt, trace);
+            if let Some(leader) = leader_or_redirect(router, handle, request, &attempt.account) {
+                router.log_in(leader, handle.clone(), request, attempt, trace);
             }
         }
         ToRouter::Bind { request, account, resource, stream, details, trace } => {
-            if let Some(leading) = leader_of(router, handle, request, &account) {
-                leading.submit_or_refuse(
+            if let Some(leader) = leader_or_redirect(router, handle, request, &account) {
+                leader.submit_or_refuse(
                     &account,
                     Work::Bind {
                         manager: handle.clone(),
@@ -169,44 +169,44 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
             }
         }
         ToRouter::Resume { request, account, session, digest, handled, stream, login, generation } => {
-            if let Some(leading) = leader_of(router, handle, request, &account) {
-                let (manager, attempt) = (handle.clone(), leading.failover.next_attempt());
+            if let Some(leader) = leader_or_redirect(router, handle, request, &account) {
+                let (manager, attempt) = (handle.clone(), leader.failover.next_attempt());
                 let resume =
-                    Resume { attempt, manager, request, number: session, digest, handled, stream, login, generation };
-                leading.failover.resume_when_settled(account, resume);
+                    ResumeRequest { attempt, manager, request, number: session, digest, handled, stream, login, generation };
+                leader.failover.resume_when_settled(account, resume);
             }
         }
         ToRouter::Restore { session, epoch, last, stanzas } => {
-            if let Some(leading) = router.holding(session.shard) {
-                leading.delivery.restore(session.number, epoch, last, stanzas);
+            if let Some(leader) = router.any_shard_leader(session.shard) {
+                leader.delivery.restore(session.number, epoch, last, stanzas);
             }
         }
         ToRouter::State { session, epoch, state, is_repeated } => {
-            let Some(leading) = router.holding(session.shard) else { return };
+            let Some(leader) = router.any_shard_leader(session.shard) else { return };
             let key = SessionKey { number: session.number, epoch: epoch.0 };
-            if leading.delivery.set_state(session.number, epoch, state, is_repeated) {
-                leading.failover.refresh(key);
+            if leader.delivery.set_state(session.number, epoch, state, is_repeated) {
+                leader.failover.refresh_presence(key);
             }
             let activity = if state == ClientState::Active { Activity::Active } else { Activity::Inactive };
-            leading.failover.report_activity(key, activity);
+            leader.failover.report_activity(key, activity);
         }
-        ToRouter::Detached { session, epoch } => detached(router, session, epoch),
+        ToRouter::Detached { session, epoch } => handle_detached(router, session, epoch),
         ToRouter::Register { request, account, stanza } => {
-            if let Some(leading) = leader_of(router, handle, request, &account) {
-                leading.submit_or_refuse(&account, Work::Register { manager: handle.clone(), request, stanza });
+            if let Some(leader) = leader_or_redirect(router, handle, request, &account) {
+                leader.submit_or_refuse(&account, Work::Register { manager: handle.clone(), request, stanza });
             }
         }
         ToRouter::Announce {
             term, session, epoch, jid, received, delivered, accepted, sent, received_messages, high_water_marks, ..
         } => {
-            let progress = Progress { received, delivered, accepted, sent, entries: received_messages, heard };
-            announce(router, handle, term, (session, epoch), &jid, progress);
+            let progress = SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks };
+            handle_announce(router, handle, term, (session, epoch), &jid, progress);
         }
         ToRouter::Taken { receipt, refused } => {
-            for refused in handle.taken(receipt, &refused) {
-                match router.holding(refused.shard).is_some_and(|leading| leading.delivery.refused(&refused)) {
+            for refused in handle.handle_receipt(receipt, &refused) {
+                match router.any_shard_leader(refused.shard).is_some_and(|leader| leader.delivery.on_refused(&refused)) {
                     true => refused.guard.done(),
-                    false => router.return_undone(refused.shard, refused.stanza, refused.guard),
+                    false => router.requeue_unconfirmed(refused.shard, refused.stanza, refused.guard),
                 }
             }
         }
@@ -217,8 +217,8 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
         }
         ToRouter::Relay(relay) => router.managers.relay(handle, relay),
         ToRouter::PeerCall { request, queue, call } => {
-            if let Some(leading) = leader_of(router, handle, request, &queue) {
-                leading.peer_call(&queue, Caller { manager: handle.clone(), request }, *call);
+            if let Some(leader) = leader_or_redirect(router, handle, request, &queue) {
+                leader.peer_call(&queue, Caller { manager: handle.clone(), request }, *call);
             }
         }
         ToRouter::Ping => handle.send(ToManager::Pong),
@@ -229,105 +229,105 @@ fn take(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
 }
 
 /// The local leader of the account's shard. Without one, the manager is redirected.
-fn leader_of(
+fn leader_or_redirect(
     router: &Arc<Router>,
     handle: &ManagerHandle,
     request: RequestId,
     account: &BareJid,
 ) -> Option<Arc<ShardLeader>> {
     let shard = shard_of(account.as_str(), router.shards());
-    let leading = router.leading(shard);
-    if leading.is_none() {
+    let leader = router.active_shard_leader(shard);
+    if leader.is_none() {
         router.redirect(shard, handle, request);
     }
-    leading
+    leader
 }
 
 /// Handles a session's inbound frame. A frame for another leader or for an unknown session stays unaccepted, and the manager retransmits it
 /// or ends the session.
-fn inbound(
+fn handle_inbound(
     router: &Arc<Router>,
     handle: &Arc<ManagerHandle>,
     session: SessionId,
     (epoch, sequence): (Epoch, Sequence),
     event: Inbound,
 ) {
-    let Some(leading) = router.holding(session.shard) else { return };
+    let Some(leader) = router.any_shard_leader(session.shard) else { return };
     let key = SessionKey { number: session.number, epoch: epoch.0 };
-    let Some(sender) = leading.state.session(key) else {
+    let Some(sender) = leader.state.session(key) else {
         if let Inbound::Ended(_) = event {
             handle.accept(session, epoch, sequence);
         }
         return;
     };
-    let kept = Some(&event).filter(|_| !router.config.is_alone());
-    let arrived = leading.delivery.arrive(session.number, epoch, sequence, kept);
+    let frame_to_keep = Some(&event).filter(|_| !router.config.is_single_node());
+    let arrived = leader.delivery.register_frame(session.number, epoch, sequence, frame_to_keep);
     let is_end = matches!(event, Inbound::Ended(_));
     if is_end {
         // The manager accepts no more stanzas for the session.
-        leading.delivery.left(key);
+        leader.delivery.on_stream_ended(key);
     }
-    let is_end_unheard = is_end && arrived.is_none();
-    if is_end_unheard && leading.delivery.is_fenced(key) {
+    let is_unregistered_end = is_end && arrived.is_none();
+    if is_unregistered_end && leader.delivery.is_fenced(key) {
         // A resumption is in progress. If it fails, the session is detached.
-        return detached(router, session, epoch);
+        return handle_detached(router, session, epoch);
     }
     // A manager that never learned of a session ends it with frame 1. So does one that has dropped a hibernating session.
-    let is_disowned = is_end_unheard && sequence == Sequence(1) && !leading.delivery.is_hibernating(key);
-    if !matches!(arrived, Some(Arrival::Next | Arrival::Repeated)) && !is_disowned {
+    let is_unknown_to_manager = is_unregistered_end && sequence == Sequence(1) && !leader.delivery.is_hibernating(key);
+    if !matches!(arrived, Some(Arrival::Next | Arrival::Repeated)) && !is_unknown_to_manager {
         return;
     }
-    leading.take_frame(&sender, sequence, event, arrived == Some(Arrival::Repeated), Some(handle));
+    leader.process_frame(&sender, sequence, event, arrived == Some(Arrival::Repeated), Some(handle));
 }
 
-fn detached(router: &Router, session: SessionId, epoch: Epoch) {
-    let Some(leading) = router.holding(session.shard) else { return };
+fn handle_detached(router: &Router, session: SessionId, epoch: Epoch) {
+    let Some(leader) = router.any_shard_leader(session.shard) else { return };
     let key = SessionKey { number: session.number, epoch: epoch.0 };
-    if let Some(account) = leading.state.account_of(key) {
-        leading.submit_or_refuse(&account, Work::Failover(Event::Detach(key)));
+    if let Some(account) = leader.state.account_of(key) {
+        leader.submit_or_refuse(&account, Work::Failover(Event::Detach(key)));
     }
 }
 
-fn announce(
+fn handle_announce(
     router: &Arc<Router>,
     handle: &Arc<ManagerHandle>,
     term: Term,
     (session, epoch): (SessionId, Epoch),
     jid: &FullJid,
-    progress: Progress,
+    progress: SessionProgress,
 ) {
     let answer = |outcome| handle.send(ToManager::Announced { session, epoch, outcome });
     let not_leader = || answer(Announced::NotLeader(router.leader(session.shard)));
-    let Some(leading) = router.leading(session.shard) else { return not_leader() };
-    match term.cmp(&leading.state.term()) {
+    let Some(leader) = router.active_shard_leader(session.shard) else { return not_leader() };
+    match term.cmp(&leader.state.term()) {
         // The manager announces the session again when it learns of this term.
         Ordering::Less => return,
         Ordering::Greater => return not_leader(),
         Ordering::Equal => {}
     }
     let key = SessionKey { number: session.number, epoch: epoch.0 };
-    let is_known = leading.state.read(|state| {
+    let is_known = leader.state.read(|state| {
         state.record(key).is_some_and(|record| record.session.jid == *jid && record.manager == handle.name)
     });
     if !is_known {
-        let Some(session) = leading.failover.lost_session(key, jid) else { return answer(Announced::Unknown) };
-        return leading.submit_or_refuse(jid, Work::Unknown { session, manager: handle.clone() });
+        let Some(session) = leader.failover.lost_session(key, jid) else { return answer(Announced::Unknown) };
+        return leader.submit_or_refuse(jid, Work::LostSessionAnnounced { session, manager: handle.clone() });
     }
-    if leading.failover.release_manager(key, handle) {
+    if leader.failover.drop_from_manager(key, handle) {
         return;
     }
-    match leading.delivery.announced(key, handle.clone(), progress) {
-        Some(Announcement { accepted, lacks }) => {
-            answer(Announced::Continues { term: leading.state.term(), accepted, needs_restore });
-            if leading.state.is_taken_for_lost(key) {
-                leading.submit_or_refuse(jid, Work::Failover(Event::Attach(key)));
+    match leader.delivery.on_announced(key, handle.clone(), progress) {
+        Some(Announcement { accepted, needs_restore }) => {
+            answer(Announced::Continues { term: leader.state.term(), accepted, needs_restore });
+            if leader.state.is_presumed_lost(key) {
+                leader.submit_or_refuse(jid, Work::Failover(Event::Attach(key)));
             }
         }
         None => not_leader(),
     }
 }
 
-fn welcome(router: &Router) -> ToManager {
+fn welcome_frame(router: &Router) -> ToManager {
     ToManager::Welcome {
         version: VERSION,
         node: router.node(),
@@ -337,8 +337,8 @@ fn welcome(router: &Router) -> ToManager {
     }
 }
 
-pub fn tell_routers(router: &Router) {
+pub fn send_router_list(router: &Router) {
     for link in router.managers.links() {
-        link.send(welcome(router));
+        link.send(welcome_frame(router));
     }
 }

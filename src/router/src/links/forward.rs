@@ -13,26 +13,26 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::Condition;
 
 use crate::clock;
-use crate::metrics::Copies;
+use crate::metrics::BroadcastCopyCounter;
 use crate::router::Router;
 use crate::routing::AckGuard;
-use crate::routing::lane::Place;
+use crate::routing::lane::Destination;
 use crate::routing::lanes::{BATCH, Lanes};
-use crate::routing::queued::{self, Forward, Pending};
+use crate::routing::queued::{self, Forward, QueuedForward};
 use crate::shard::leader::ShardLeader;
 
 /// The interval of timeouts, reconnections and retransmissions.
 const TICK: Duration = Duration::from_millis(250);
 /// How many ticks a new link spends at most in [`wait_for_known_leadership`].
-const DOUBT_TICKS: u32 = 4;
+const LEADERSHIP_WAIT_TICKS: u32 = 4;
 
 enum Event {
     Up(NodeId, mpsc::Sender<ToOwner>),
     Down(NodeId),
-    Answers(NodeId, Vec<FromOwner>),
+    Replies(NodeId, Vec<FromOwner>),
 }
 
-struct Task {
+struct Forwarder {
     router: Arc<Router>,
     lanes: Arc<Lanes>,
     events: mpsc::Sender<Event>,
@@ -44,8 +44,8 @@ struct Peer {
     sender: Option<mpsc::Sender<ToOwner>>,
     connecting: bool,
     /// Whether a failure to connect to this router has already been logged.
-    is_missed: bool,
-    copies: Copies,
+    is_failure_logged: bool,
+    copies: BroadcastCopyCounter,
     last_number: u64,
     /// The shard of each unanswered frame, by frame number.
     in_flight: HashMap<u64, ShardId>,
@@ -53,83 +53,83 @@ struct Peer {
 
 pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>) {
     let (sender, mut events) = mpsc::channel(4 * BATCH);
-    let mut task = Task { router, lanes: lanes.clone(), events: sender, peers: HashMap::default() };
+    let mut task = Forwarder { router, lanes: lanes.clone(), events: sender, peers: HashMap::default() };
     let mut tick = tokio::time::interval(TICK);
     loop {
         tokio::select! {
             biased;
-            Some(event) = events.recv() => task.event(event),
-            stirred = lanes.stirred_shards() => task.go_on(stirred),
+            Some(event) = events.recv() => task.handle_event(event),
+            ready = lanes.ready_shards() => task.flush_shards(ready),
             _ = tick.tick() => task.tick(clock::instant()),
         }
         task.router.metrics.forward_queue.set(lanes.pending() as i64);
     }
 }
 
-enum Sent {
-    OnItsWay,
-    NotNow,
+enum SendOutcome {
+    Dispatched,
+    Blocked,
 }
 
-impl Task {
+impl Forwarder {
     /// Sends the queued stanzas of these shards round-robin, one stanza or broadcast per shard. A broadcast's frames are then consecutive,
     /// so a link carries the stanza only once.
-    fn go_on(&mut self, mut shards: Vec<ShardId>) {
+    fn flush_shards(&mut self, mut shards: Vec<ShardId>) {
         shards.sort_unstable();
         shards.dedup();
         while !shards.is_empty() {
-            shards.retain(|shard| matches!(self.send_next(*shard), Sent::OnItsWay));
+            shards.retain(|shard| matches!(self.send_next(*shard), SendOutcome::Dispatched));
         }
     }
 
-    fn send_next(&mut self, shard: ShardId) -> Sent {
-        if let Some(leading) = self.router.leading(shard) {
-            return self.submit_next(&leading);
+    fn send_next(&mut self, shard: ShardId) -> SendOutcome {
+        if let Some(local_leader) = self.router.active_shard_leader(shard) {
+            return self.submit_next(&local_leader);
         }
-        let Some(node) = self.leader(shard) else { return Sent::NotNow };
+        let Some(node) = self.leader(shard) else { return SendOutcome::Blocked };
         self.forward_next(shard, node)
     }
 
-    fn submit_next(&mut self, leading: &Arc<ShardLeader>) -> Sent {
-        let is_taken = self.lanes.next_own(&**leading).is_some_and(|forward| leading.take_forward(forward));
-        if is_taken { Sent::OnItsWay } else { Sent::NotNow }
+    fn submit_next(&mut self, local_leader: &Arc<ShardLeader>) -> SendOutcome {
+        let is_taken = self.lanes.next_local(&**local_leader).is_some_and(|forward| local_leader.accept_forward(forward));
+        if is_taken { SendOutcome::Dispatched } else { SendOutcome::Blocked }
     }
 
-    fn forward_next(&mut self, shard: ShardId, node: NodeId) -> Sent {
+    fn forward_next(&mut self, shard: ShardId, node: NodeId) -> SendOutcome {
         let peer = self.peers.entry(node).or_default();
         let Some(sender) = &peer.sender else {
             if !self.lanes.is_idle(shard) {
                 self.connect(node);
             }
-            return Sent::NotNow;
+            return SendOutcome::Blocked;
         };
         let number = peer.last_number + 1;
-        let place = Place { node: Some(node), term: self.router.leader(shard).term };
-        let is_sent = self.lanes.with(shard, |lane| {
-            let is_restart = lane.restarts(node);
-            let Some(pending) = lane.next_for(place) else { return false };
+        let destination = Destination { node: Some(node), term: self.router.leader(shard).term };
+        let is_sent = self.lanes.with_lane(shard, |lane| {
+            let is_restart = lane.needs_restart_flag(node);
+            let Some(pending) = lane.next_for(destination) else { return false };
             let (ingress, stanza, recipients, term) = match &pending.forward {
-                Forward::One(arrived) => (arrived.ingress, arrived.stanza.clone(), Vec::new(), Term(0)),
+                Forward::Single(arrived) => (arrived.ingress, arrived.stanza.clone(), Vec::new(), Term(0)),
                 Forward::Broadcast(broadcast) => {
                     (None, broadcast.stanza.clone(), broadcast.recipients.to_vec(), broadcast.term)
                 }
             };
             let Ok(permit) = sender.try_reserve() else { return false };
-            peer.copies.sent(&stanza);
+            peer.copies.count_sent(&stanza);
             let trace = pending.forward.guard().trace();
             permit.send(ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace });
             if let Some(pending) = lane.take_next() {
-                lane.sent(place, number, pending.leaves());
+                lane.mark_sent(destination, number, pending.mark_sent());
             }
             true
         });
         if !is_sent {
-            return Sent::NotNow;
+            return SendOutcome::Blocked;
         }
         peer.last_number = number;
         peer.in_flight.insert(number, shard);
-        self.router.metrics.forwarded();
-        Sent::OnItsWay
+        self.router.metrics.count_forwarded();
+        SendOutcome::Dispatched
     }
 
     /// The shard's leader. If it is unknown and there is no local replica, one of the shard's voters, which knows the leader.
@@ -147,14 +147,14 @@ impl Task {
         voters.iter().copied().find(is_linked).or_else(|| voters.iter().copied().find(|node| *node != own))
     }
 
-    fn event(&mut self, event: Event) {
-        match event {
+    fn handle_event(&mut self, handle_event: Event) {
+        match handle_event {
             Event::Up(node, sender) => {
                 let peer = self.peers.entry(node).or_default();
                 peer.sender = Some(sender);
-                peer.is_missed = false;
-                peer.copies = self.router.metrics.copies();
-                self.go_on_with_all();
+                peer.is_failure_logged = false;
+                peer.copies = self.router.metrics.new_copy_counter();
+                self.flush_all();
             }
             Event::Down(node) => {
                 if let Some(peer) = self.peers.get_mut(&node) {
@@ -162,77 +162,77 @@ impl Task {
                     peer.connecting = false;
                     peer.in_flight.clear();
                 }
-                for shard in self.lanes.all() {
-                    self.lanes.with(shard, |lane| {
-                        lane.sent_to(node).for_each(Pending::comes_back);
-                        lane.lost(node);
+                for shard in self.lanes.shards() {
+                    self.lanes.with_lane(shard, |lane| {
+                        lane.sent_to(node).for_each(QueuedForward::mark_requeued);
+                        lane.on_link_lost(node);
                     });
                 }
                 // Without a local replica, another voter must be asked for the leader.
                 self.router.forget_leader(node);
             }
-            Event::Answers(node, answers) => answers.into_iter().for_each(|answer| self.answer(node, answer)),
+            Event::Replies(node, answers) => answers.into_iter().for_each(|answer| self.handle_reply(node, answer)),
         }
     }
 
-    fn answer(&mut self, node: NodeId, answer: FromOwner) {
-        match answer {
+    fn handle_reply(&mut self, node: NodeId, handle_reply: FromOwner) {
+        match handle_reply {
             FromOwner::Done { numbers } => {
                 for number in numbers {
-                    if let Some(pending) = self.answered(node, number) {
+                    if let Some(pending) = self.complete_frame(node, number) {
                         pending.forward.done();
                     }
                 }
             }
             FromOwner::Failed { number, error } => {
-                if let Some(pending) = self.answered(node, number) {
+                if let Some(pending) = self.complete_frame(node, number) {
                     pending.forward.fail(&self.router, &error);
                 }
             }
             // Retransmitted on the next tick, or immediately if the reply names a new leader.
             FromOwner::NotLeader { number, leader } => {
-                if let Some(shard) = self.in_flight(node, number) {
-                    self.lanes.refused(shard, number);
+                if let Some(shard) = self.take_in_flight(node, number) {
+                    self.lanes.mark_refused(shard, number);
                     self.router.learn_leader(leader);
                 }
             }
         }
     }
 
-    fn in_flight(&mut self, node: NodeId, number: u64) -> Option<ShardId> {
+    fn take_in_flight(&mut self, node: NodeId, number: u64) -> Option<ShardId> {
         self.peers.get_mut(&node)?.in_flight.remove(&number)
     }
 
     /// Removes a frame that got its final reply from its lane, and wakes the lane if more stanzas are queued.
-    fn answered(&mut self, node: NodeId, number: u64) -> Option<Pending> {
-        let shard = self.in_flight(node, number)?;
-        let (pending, is_followed) = self.lanes.with(shard, |lane| (lane.answered(number), lane.is_followed()));
-        if is_followed {
-            self.lanes.stir(shard);
+    fn complete_frame(&mut self, node: NodeId, number: u64) -> Option<QueuedForward> {
+        let shard = self.take_in_flight(node, number)?;
+        let (pending, has_queued) = self.lanes.with_lane(shard, |lane| (lane.complete(number), lane.has_queued()));
+        if has_queued {
+            self.lanes.wake_shard(shard);
         }
         pending
     }
 
     fn tick(&mut self, now: Instant) {
-        self.lanes.all().filter(|shard| !self.lanes.is_idle(*shard)).for_each(|shard| self.expire(shard, now));
-        self.go_on_with_all();
-        self.lanes.take_questions().into_iter().for_each(|(from, to)| self.router.probe(from, to));
+        self.lanes.shards().filter(|shard| !self.lanes.is_idle(*shard)).for_each(|shard| self.expire(shard, now));
+        self.flush_all();
+        self.lanes.take_deferred_probes().into_iter().for_each(|(from, to)| self.router.probe(from, to));
     }
 
     fn expire(&self, shard: ShardId, now: Instant) {
-        let late = StanzaError::new(Condition::ResourceConstraint)
+        let timeout_error = StanzaError::new(Condition::ResourceConstraint)
             .with_text("The responsible server node does not respond. Try again later.");
-        let is_crowded = self.lanes.is_crowded();
-        let (released, given_up) =
-            self.lanes.with(shard, |lane| (queued::release(lane, now), queued::give_up(lane, now, is_crowded)));
+        let is_congested = self.lanes.is_congested();
+        let (released, expired) =
+            self.lanes.with_lane(shard, |lane| (queued::take_overdue_guards(lane, now), queued::take_expired(lane, now, is_congested)));
         // Outside the lock, because completing a guard may touch a lane.
         released.into_iter().for_each(AckGuard::done);
-        given_up.into_iter().for_each(|pending| pending.forward.fail(&self.router, &late));
+        expired.into_iter().for_each(|pending| pending.forward.fail(&self.router, &timeout_error));
     }
 
-    fn go_on_with_all(&mut self) {
-        let waiting = self.lanes.all().filter(|shard| !self.lanes.is_idle(*shard)).collect();
-        self.go_on(waiting);
+    fn flush_all(&mut self) {
+        let waiting = self.lanes.shards().filter(|shard| !self.lanes.is_idle(*shard)).collect();
+        self.flush_shards(waiting);
     }
 
     fn connect(&mut self, node: NodeId) {
@@ -242,25 +242,25 @@ impl Task {
         }
         let Some(info) = self.router.router(node) else { return };
         peer.connecting = true;
-        let is_missed = std::mem::replace(&mut peer.is_missed, true);
+        let is_failure_logged = std::mem::replace(&mut peer.is_failure_logged, true);
         let (router, events) = (self.router.clone(), self.events.clone());
         self.router.spawn(async move {
             match router.dialers.forward.forward(&info).await {
                 Ok(mut link) => {
-                    out_of_doubt(&router).await;
+                    wait_for_known_leadership(&router).await;
                     let hello = ToOwner::Hello { node: router.node(), version: VERSION };
                     if link.sender.send(hello).await.is_ok() && events.send(Event::Up(node, link.sender)).await.is_ok()
                     {
                         let mut answers = Vec::new();
                         while link.receiver.recv_many(&mut answers, BATCH).await > 0 {
-                            if events.send(Event::Answers(node, std::mem::take(&mut answers))).await.is_err() {
+                            if events.send(Event::Replies(node, std::mem::take(&mut answers))).await.is_err() {
                                 return;
                             }
                         }
                     }
                 }
                 Err(error) => {
-                    match is_missed {
+                    match is_failure_logged {
                         false => {
                             tracing::warn!(%error, router = %info.name, "cannot connect to another router; retrying")
                         }
@@ -277,9 +277,9 @@ impl Task {
 
 /// Waits briefly until a router that was partitioned knows whether it still leads its shards. If it does not, some queued stanzas are
 /// stale.
-async fn out_of_doubt(router: &Router) {
-    for _ in 0..DOUBT_TICKS {
-        if !router.held_shards().iter().any(|leading| leading.is_in_doubt()) {
+async fn wait_for_known_leadership(router: &Router) {
+    for _ in 0..LEADERSHIP_WAIT_TICKS {
+        if !router.all_shard_leaders().iter().any(|local_leader| local_leader.may_be_deposed()) {
             return;
         }
         tokio::time::sleep(TICK).await;

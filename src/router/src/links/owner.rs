@@ -11,12 +11,12 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError, StanzaType};
 
 use crate::router::Router;
-use crate::routing::answers::Answers;
+use crate::routing::answers::ForwardReplies;
 use crate::routing::overloaded;
-use crate::routing::{AckGuard, Arrived, Broadcast};
-use crate::shard::leader::{Refused, Work};
+use crate::routing::{AckGuard, RoutedStanza, Broadcast};
+use crate::shard::leader::{SubmitError, Work};
 
-const BATCH: usize = 256;
+const READ_BATCH: usize = 256;
 
 pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String>) {
     let Some(ToOwner::Hello { node, version }) = link.receiver.recv().await else {
@@ -28,7 +28,7 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
         return;
     }
     tracing::info!(%node, ?peer, version, "router linked");
-    let answers = Answers::new(router.core.clone());
+    let answers = ForwardReplies::new(router.core.clone());
     let writer = async {
         loop {
             for answer in answers.next().await {
@@ -40,9 +40,9 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
     };
     let receiver = &mut link.receiver;
     let reader = async {
-        let mut frames = Vec::with_capacity(BATCH);
-        while receiver.recv_many(&mut frames, BATCH).await > 0 {
-            frames.drain(..).for_each(|frame| take(&router, &answers, node, frame));
+        let mut frames = Vec::with_capacity(READ_BATCH);
+        while receiver.recv_many(&mut frames, READ_BATCH).await > 0 {
+            frames.drain(..).for_each(|frame| handle_frame(&router, &answers, node, frame));
         }
     };
     tokio::select! {
@@ -53,7 +53,7 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
 }
 
 /// Submits a forwarded stanza to its shard's local leader. An early return drops the ack guard, which refuses the frame.
-fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwner) {
+fn handle_frame(router: &Arc<Router>, answers: &Arc<ForwardReplies>, node: NodeId, frame: ToOwner) {
     let ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace } = frame else { return };
     let failed = |error: StanzaError| answers.send(FromOwner::Failed { number, error });
     let to = router.engine().recipient(&stanza);
@@ -61,26 +61,26 @@ fn take(router: &Arc<Router>, answers: &Arc<Answers>, node: NodeId, frame: ToOwn
         return failed(Condition::BadRequest.into());
     }
     let guard = AckGuard::of_router(answers, number, shard, trace);
-    if !answers.takes(shard, is_restart) {
+    if !answers.accepts_frame(shard, is_restart) {
         return;
     }
-    let Some(leading) = router.leading(shard) else { return };
+    let Some(leader) = router.active_shard_leader(shard) else { return };
     let Some(to) = to else {
         learn_leader(router, node, &stanza, term);
         let broadcast = Broadcast { stanza, recipients: recipients.into(), guard, term };
-        if leading.broadcast(&broadcast).is_ok() {
+        if leader.broadcast(&broadcast).is_ok() {
             broadcast.guard.done();
         }
         return;
     };
-    match leading.submit(&to, Work::Inbound(Arrived { stanza, ingress, guard })) {
-        Ok(()) | Err(Refused::Over(_)) => {}
+    match leader.submit(&to, Work::Inbound(RoutedStanza { stanza, ingress, guard })) {
+        Ok(()) | Err(SubmitError::LeadershipEnded(_)) => {}
         // The sending router bounces the stanza, as the response to the client's frame.
-        Err(Refused::Full(work)) => {
-            router.metrics.refused("stanza");
+        Err(SubmitError::QueueFull(work)) => {
+            router.metrics.count_refused_event("stanza");
             failed(overloaded());
             if let Work::Inbound(arrived) = *work {
-                arrived.guard.fail(Condition::ResourceConstraint);
+                arrived.guard.record_error(Condition::ResourceConstraint);
                 arrived.guard.done();
             }
         }

@@ -9,7 +9,7 @@ use vesta_wire::cluster::ClusterId;
 use vesta_wire::raft::GroupId;
 use vesta_wire::{NodeId, ShardId};
 
-use super::state::{MetaCommand, MetaOutcome, MetaState, Placement, RouterEntry, Standing};
+use super::state::{MetaCommand, MetaOutcome, MetaState, Placement, RouterEntry, MemberStatus};
 
 /// The bytes are not a valid command, outcome or snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,7 +35,7 @@ struct EntryMessage {
     #[prost(string, tag = "5")]
     zone: String,
     #[prost(uint32, tag = "6")]
-    standing: u32,
+    status: u32,
     #[prost(uint32, tag = "7")]
     version: u32,
 }
@@ -51,10 +51,10 @@ struct PlacementMessage {
     #[prost(uint64, tag = "4")]
     generation: u64,
     #[prost(uint64, repeated, tag = "5")]
-    former: Vec<u64>,
+    superseded_targets: Vec<u64>,
     // Routers that expect a single value read the last one.
     #[prost(uint32, repeated, packed = "false", tag = "6")]
-    before: Vec<u32>,
+    earlier_groups: Vec<u32>,
 }
 
 /// Encodes both commands and snapshots. A snapshot carries the whole state.
@@ -86,7 +86,7 @@ struct MetaMessage {
     level: u32,
 }
 
-const FOUND: u32 = 1;
+const BOOTSTRAP: u32 = 1;
 const ADMIT: u32 = 2;
 // Kind 3 is retired. It placed all shards at once.
 const SNAPSHOT: u32 = 4;
@@ -94,37 +94,37 @@ const LEAVE: u32 = 5;
 const RESIZE: u32 = 6;
 const MOVE: u32 = 7;
 const MOVED: u32 = 8;
-const REOPEN: u32 = 9;
-const RELEASE: u32 = 10;
+const RECOVER: u32 = 9;
+const REMOVE: u32 = 10;
 
 impl MetaCommand {
     /// Encodes the command as a Raft log entry.
     pub fn encode(&self) -> Bytes {
-        let of = |kind| MetaMessage { kind, ..MetaMessage::default() };
+        let of_kind = |kind| MetaMessage { kind, ..MetaMessage::default() };
         let of_shard = |kind, shard: &ShardId, nodes: &[NodeId]| MetaMessage {
             shard: shard.0,
             placement: vec![PlacementMessage { voters: numbers(nodes), ..PlacementMessage::default() }],
-            ..of(kind)
+            ..of_kind(kind)
         };
         let message = match self {
-            MetaCommand::Found { cluster, generation, shards, founder } => MetaMessage {
+            MetaCommand::Bootstrap { cluster, generation, shards, bootstrap_node } => MetaMessage {
                 cluster: Some(cluster.0),
                 generation: *generation,
                 shards: *shards,
-                routers: vec![founder.into()],
-                ..of(FOUND)
+                routers: vec![bootstrap_node.into()],
+                ..of_kind(BOOTSTRAP)
             },
-            MetaCommand::Admit { entry, instead_of } => {
-                MetaMessage { routers: vec![entry.into()], node: instead_of.map(|node| node.0), ..of(ADMIT) }
+            MetaCommand::Admit { entry, replaces_node } => {
+                MetaMessage { routers: vec![entry.into()], node: replaces_node.map(|node| node.0), ..of_kind(ADMIT) }
             }
-            MetaCommand::Leave(node) => MetaMessage { node: Some(node.0), ..of(LEAVE) },
-            MetaCommand::Resize(size) => MetaMessage { size: *size, ..of(RESIZE) },
+            MetaCommand::Leave(node) => MetaMessage { node: Some(node.0), ..of_kind(LEAVE) },
+            MetaCommand::Resize(size) => MetaMessage { size: *size, ..of_kind(RESIZE) },
             MetaCommand::Move { shard, to } => of_shard(MOVE, shard, to),
             MetaCommand::Moved { shard, voters } => of_shard(MOVED, shard, voters),
-            MetaCommand::Reopen { shard, generation, on } => {
-                MetaMessage { shard: shard.0, generation: *generation, node: Some(on.0), ..of(REOPEN) }
+            MetaCommand::Recover { shard, generation, on } => {
+                MetaMessage { shard: shard.0, generation: *generation, node: Some(on.0), ..of_kind(RECOVER) }
             }
-            MetaCommand::Release(node) => MetaMessage { node: Some(node.0), ..of(RELEASE) },
+            MetaCommand::Remove(node) => MetaMessage { node: Some(node.0), ..of_kind(REMOVE) },
         };
         message.encode_to_vec().into()
     }
@@ -135,27 +135,27 @@ impl MetaCommand {
     /// Fails if the bytes are malformed, lack a required field, or hold an unknown command.
     pub fn decode(bytes: &[u8]) -> Result<Self, MetaCodecError> {
         let mut message = MetaMessage::decode(bytes)?;
-        let missing = |what: &str| MetaCodecError(format!("no {what}"));
+        let missing = |field: &str| MetaCodecError(format!("no {field}"));
         let router = message.routers.pop().map(RouterEntry::from).ok_or_else(|| missing("router"));
         let node = message.node.map(NodeId);
         let shard = ShardId(message.shard);
         let voters = message.placement.pop().map(|placement| nodes(placement.voters)).unwrap_or_default();
         Ok(match message.kind {
-            FOUND => MetaCommand::Found {
-                founder: router?,
+            BOOTSTRAP => MetaCommand::Bootstrap {
+                bootstrap_node: router?,
                 cluster: ClusterId(message.cluster.ok_or_else(|| missing("cluster"))?),
                 generation: message.generation,
                 shards: message.shards,
             },
-            ADMIT => MetaCommand::Admit { entry: router?, instead_of: node },
+            ADMIT => MetaCommand::Admit { entry: router?, replaces_node: node },
             LEAVE => MetaCommand::Leave(node.ok_or_else(|| missing("node"))?),
             RESIZE => MetaCommand::Resize(message.size),
             MOVE => MetaCommand::Move { shard, to: voters },
             MOVED => MetaCommand::Moved { shard, voters },
-            REOPEN => {
-                MetaCommand::Reopen { shard, generation: message.generation, on: node.ok_or_else(|| missing("node"))? }
+            RECOVER => {
+                MetaCommand::Recover { shard, generation: message.generation, on: node.ok_or_else(|| missing("node"))? }
             }
-            RELEASE => MetaCommand::Release(node.ok_or_else(|| missing("node"))?),
+            REMOVE => MetaCommand::Remove(node.ok_or_else(|| missing("node"))?),
             other => return Err(MetaCodecError(format!("command {other}"))),
         })
     }
@@ -207,8 +207,8 @@ impl MetaState {
             last_node: self.last_node,
             last_group: self.last_group,
             size: self.size,
-            level: self.level,
-            generation: self.founded_in,
+            level: self.feature_level,
+            generation: self.bootstrap_generation,
             ..MetaMessage::default()
         }
         .encode_to_vec()
@@ -227,13 +227,13 @@ impl MetaState {
         let routers = message.routers.into_iter().map(RouterEntry::from);
         Ok(Self {
             cluster: message.cluster.map(ClusterId),
-            founded_in: message.generation,
+            bootstrap_generation: message.generation,
             routers: routers.map(|entry| (entry.info.node, entry)).collect(),
             placement: message.placement.into_iter().map(Placement::from).collect(),
             last_node: message.last_node,
             last_group: message.last_group,
             size: message.size,
-            level: message.level,
+            feature_level: message.level,
         })
     }
 }
@@ -251,10 +251,10 @@ impl From<&Placement> for PlacementMessage {
         Self {
             voters: numbers(&placement.voters),
             next: numbers(&placement.next),
-            former: numbers(&placement.former),
+            superseded_targets: numbers(&placement.superseded_targets),
             group: placement.group.0,
             generation: placement.generation,
-            before: placement.before.iter().map(|group| group.0).collect(),
+            earlier_groups: placement.earlier_groups.iter().map(|group| group.0).collect(),
         }
     }
 }
@@ -266,8 +266,8 @@ impl From<PlacementMessage> for Placement {
             generation: message.generation,
             voters: nodes(message.voters),
             next: nodes(message.next),
-            former: nodes(message.former),
-            before: message.before.into_iter().map(GroupId).collect(),
+            superseded_targets: nodes(message.superseded_targets),
+            earlier_groups: message.earlier_groups.into_iter().map(GroupId).collect(),
         }
     }
 }
@@ -280,10 +280,10 @@ impl From<&RouterEntry> for EntryMessage {
             address: entry.info.address.to_string(),
             disk: entry.disk,
             zone: entry.zone.to_string(),
-            standing: match entry.standing {
-                Standing::Stays => 0,
-                Standing::Leaves => 1,
-                Standing::Replaced => 2,
+            status: match entry.status {
+                MemberStatus::Staying => 0,
+                MemberStatus::Leaving => 1,
+                MemberStatus::Replaced => 2,
             },
             version: entry.version,
         }
@@ -297,36 +297,36 @@ impl From<EntryMessage> for RouterEntry {
             name: Arc::from(message.name),
             address: Arc::from(message.address),
         };
-        let standing = match message.standing {
-            0 => Standing::Stays,
-            1 => Standing::Leaves,
-            _ => Standing::Replaced,
+        let status = match message.status {
+            0 => MemberStatus::Staying,
+            1 => MemberStatus::Leaving,
+            _ => MemberStatus::Replaced,
         };
-        Self { info, disk: message.disk, zone: Arc::from(message.zone), standing, version: message.version }
+        Self { info, disk: message.disk, zone: Arc::from(message.zone), status, version: message.version }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::state::FOUNDER;
-    use super::super::state::tests::{founded, router};
+    use super::super::state::BOOTSTRAP_NODE;
+    use super::super::state::tests::{bootstrapped, router};
     use super::*;
 
     #[test]
     fn commands_outcomes_and_state_round_trip() {
         let shard = ShardId(3);
         let commands = [
-            MetaCommand::Found { cluster: ClusterId(9), generation: 6, shards: 4, founder: router("sr-0", 1) },
-            MetaCommand::Admit { entry: router("sr-1", 2), instead_of: None },
-            MetaCommand::Admit { entry: router("sr-1", 3), instead_of: Some(NodeId(3)) },
-            MetaCommand::Admit { entry: router("sr-1", 4), instead_of: None },
-            MetaCommand::Move { shard, to: vec![FOUNDER, NodeId(4)] },
-            MetaCommand::Moved { shard, voters: vec![FOUNDER, NodeId(4)] },
-            MetaCommand::Reopen { shard, generation: 7, on: FOUNDER },
+            MetaCommand::Bootstrap { cluster: ClusterId(9), generation: 6, shards: 4, bootstrap_node: router("sr-0", 1) },
+            MetaCommand::Admit { entry: router("sr-1", 2), replaces_node: None },
+            MetaCommand::Admit { entry: router("sr-1", 3), replaces_node: Some(NodeId(3)) },
+            MetaCommand::Admit { entry: router("sr-1", 4), replaces_node: None },
+            MetaCommand::Move { shard, to: vec![BOOTSTRAP_NODE, NodeId(4)] },
+            MetaCommand::Moved { shard, voters: vec![BOOTSTRAP_NODE, NodeId(4)] },
+            MetaCommand::Recover { shard, generation: 7, on: BOOTSTRAP_NODE },
             MetaCommand::Resize(Some(2)),
-            MetaCommand::Admit { entry: router("sr-2", 5), instead_of: None },
+            MetaCommand::Admit { entry: router("sr-2", 5), replaces_node: None },
             MetaCommand::Leave(NodeId(4)),
-            MetaCommand::Release(NodeId(4)),
+            MetaCommand::Remove(NodeId(4)),
         ];
         let mut state = MetaState::default();
         for (index, command) in commands.into_iter().enumerate() {
@@ -338,9 +338,9 @@ mod tests {
     }
 
     #[test]
-    fn what_a_newer_version_has_written_is_refused() {
+    fn data_from_a_newer_version_is_refused() {
         let newer = MetaMessage { kind: 99, ..MetaMessage::default() }.encode_to_vec();
         assert!(MetaCommand::decode(&newer).is_err() && MetaState::decode(&newer).is_err());
-        assert!(MetaCommand::decode(&founded().encode()).is_err());
+        assert!(MetaCommand::decode(&bootstrapped().encode()).is_err());
     }
 }

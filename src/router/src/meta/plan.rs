@@ -18,9 +18,9 @@ use vesta_wire::{NodeId, ShardId};
 /// Replicas per shard, if the cluster has that many routers.
 pub const REPLICAS: usize = 3;
 /// Maximum number of shards whose voters change concurrently.
-const MOVES_AT_ONCE: usize = 4;
+const CONCURRENT_MOVES_MAX: usize = 4;
 /// Maximum number of concurrent leadership transfers.
-const HANDOVERS_AT_ONCE: usize = 4;
+const CONCURRENT_HANDOVERS_MAX: usize = 4;
 
 /// A router, as the plan sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub struct Member {
 
 /// A shard, as the plan sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Placed {
+pub struct ShardReplicas {
     /// Its voters.
     pub voters: Vec<NodeId>,
     /// Its target voters. Empty unless a move is in progress.
@@ -50,11 +50,11 @@ pub struct Placed {
 
 /// The planner's complete input.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Situation {
+pub struct ClusterView {
     /// The routers, in the order of their ids.
     pub members: Vec<Member>,
     /// The shards, by number.
-    pub shards: Vec<Placed>,
+    pub shards: Vec<ShardReplicas>,
 }
 
 /// A step. All steps of one plan can be taken at the same time.
@@ -77,23 +77,23 @@ pub enum Step {
 }
 
 /// Returns the next steps. The result is empty if the placement is complete or is blocked by an unreachable router.
-pub fn plan(situation: &Situation) -> Vec<Step> {
-    let mut planner = Planner::new(situation);
-    planner.mend();
-    planner.spread();
+pub fn plan(view: &ClusterView) -> Vec<Step> {
+    let mut planner = Planner::new(view);
+    planner.repair();
+    planner.rebalance();
     // Leaderships are balanced only when no shard is moving.
-    if planner.steps.is_empty() && planner.under_way == 0 {
+    if planner.steps.is_empty() && planner.moves_in_progress == 0 {
         planner.balance_leaders();
     }
     planner.steps
 }
 
 /// Counts the shards that are moving, have no leader, or are about to change. 0 means that the placement is complete.
-pub fn unsettled(situation: &Situation) -> u32 {
-    let planner = Planner::new(situation);
-    let is_led = |shard: &Placed| shard.leader.is_some_and(|leader| planner.lives(leader));
-    let restless = situation.shards.iter().filter(|shard| !shard.next.is_empty() || !is_led(shard)).count();
-    (restless + plan(situation).len()) as u32
+pub fn count_unsettled_shards(view: &ClusterView) -> u32 {
+    let planner = Planner::new(view);
+    let is_led = |shard: &ShardReplicas| shard.leader.is_some_and(|leader| planner.is_reachable(leader));
+    let moving_or_leaderless = view.shards.iter().filter(|shard| !shard.next.is_empty() || !is_led(shard)).count();
+    (moving_or_leaderless + plan(view).len()) as u32
 }
 
 /// Chooses the voters of `meta`: five routers, three if there are four, or all if there are fewer. Reachable current voters are preferred.
@@ -106,8 +106,8 @@ pub fn meta_voters(members: &[Member], voters: &[NodeId]) -> Vec<NodeId> {
     };
     let mut chosen: Vec<&Member> = Vec::new();
     while let Some(next) = staying().filter(|it| !chosen.contains(it)).min_by_key(|it| {
-        let neighbours = chosen.iter().filter(|other| share_zone(it, other)).count();
-        (it.lost && !voters.contains(&it.node), neighbours, !voters.contains(&it.node), it.node)
+        let count_in_same_zone = chosen.iter().filter(|other| share_zone(it, other)).count();
+        (it.lost && !voters.contains(&it.node), count_in_same_zone, !voters.contains(&it.node), it.node)
     }) && chosen.len() < count
     {
         chosen.push(next);
@@ -122,122 +122,122 @@ fn share_zone(one: &Member, other: &Member) -> bool {
 }
 
 struct Planner<'a> {
-    situation: &'a Situation,
+    view: &'a ClusterView,
     members: BTreeMap<NodeId, &'a Member>,
     /// How many shards each router will hold once all running and planned moves complete.
     loads: BTreeMap<NodeId, usize>,
     /// The number of moves in progress.
-    under_way: usize,
+    moves_in_progress: usize,
     steps: Vec<Step>,
 }
 
 impl<'a> Planner<'a> {
-    fn new(situation: &'a Situation) -> Self {
-        let members: BTreeMap<_, _> = situation.members.iter().map(|member| (member.node, member)).collect();
+    fn new(view: &'a ClusterView) -> Self {
+        let members: BTreeMap<_, _> = view.members.iter().map(|member| (member.node, member)).collect();
         let mut loads: BTreeMap<_, _> = members.keys().map(|node| (*node, 0)).collect();
-        for node in situation.shards.iter().flat_map(Placed::destination) {
+        for node in view.shards.iter().flat_map(ShardReplicas::final_voters) {
             if let Some(load) = loads.get_mut(node) {
                 *load += 1;
             }
         }
-        let under_way = situation.shards.iter().filter(|shard| !shard.next.is_empty()).count();
-        Self { situation, members, loads, under_way, steps: Vec::new() }
+        let moves_in_progress = view.shards.iter().filter(|shard| !shard.next.is_empty()).count();
+        Self { view, members, loads, moves_in_progress, steps: Vec::new() }
     }
 
-    fn shards(&self) -> impl Iterator<Item = (ShardId, &'a Placed)> + use<'a> {
-        (0..).map(ShardId).zip(&self.situation.shards)
+    fn shards(&self) -> impl Iterator<Item = (ShardId, &'a ShardReplicas)> + use<'a> {
+        (0..).map(ShardId).zip(&self.view.shards)
     }
 
-    fn stays(&self, node: NodeId) -> bool {
+    fn is_staying(&self, node: NodeId) -> bool {
         self.members.get(&node).is_some_and(|member| !member.leaving)
     }
 
-    fn lives(&self, node: NodeId) -> bool {
+    fn is_reachable(&self, node: NodeId) -> bool {
         self.members.get(&node).is_some_and(|member| !member.lost)
     }
 
-    fn is_agreeable(&self, voters: &[NodeId]) -> bool {
-        2 * voters.iter().filter(|node| self.lives(**node)).count() > voters.len()
+    fn has_quorum(&self, voters: &[NodeId]) -> bool {
+        2 * voters.iter().filter(|node| self.is_reachable(**node)).count() > voters.len()
     }
 
-    fn has_room(&self) -> bool {
-        self.under_way < MOVES_AT_ONCE
+    fn can_start_move(&self) -> bool {
+        self.moves_in_progress < CONCURRENT_MOVES_MAX
     }
 
-    fn add(&mut self, shard: ShardId, from: &Placed, to: Vec<NodeId>) {
-        for node in from.destination() {
+    fn add_move(&mut self, shard: ShardId, from: &ShardReplicas, to: Vec<NodeId>) {
+        for node in from.final_voters() {
             if let Some(load) = self.loads.get_mut(node) {
                 *load -= 1;
             }
         }
         to.iter().for_each(|node| *self.loads.entry(*node).or_default() += 1);
-        self.under_way += usize::from(from.next.is_empty());
+        self.moves_in_progress += usize::from(from.next.is_empty());
         self.steps.push(Step::Move { shard, to });
     }
 
     /// Plans moves for shards that lack a voter or have one on a leaving router.
-    fn mend(&mut self) {
+    fn repair(&mut self) {
         for (shard, placed) in self.shards() {
-            let is_under_way = !placed.next.is_empty();
+            let is_moving = !placed.next.is_empty();
             // A move in progress gets a new target only if one of its incoming voters is unreachable.
-            let is_stuck = placed.next.iter().any(|node| !placed.voters.contains(node) && !self.lives(*node));
-            if if is_under_way { !is_stuck } else { !self.has_room() } {
+            let is_stuck = placed.next.iter().any(|node| !placed.voters.contains(node) && !self.is_reachable(*node));
+            if if is_moving { !is_stuck } else { !self.can_start_move() } {
                 continue;
             }
-            let to = self.mended(shard, &placed.voters);
-            if !same(&to, placed.destination()) && self.is_agreeable(&placed.voters) && self.is_agreeable(&to) {
-                self.add(shard, placed, to);
+            let to = self.repaired_voters(shard, &placed.voters);
+            if !same_voters(&to, placed.final_voters()) && self.has_quorum(&placed.voters) && self.has_quorum(&to) {
+                self.add_move(shard, placed, to);
             }
         }
     }
 
     /// Returns `voters` with missing voters added and leaving ones replaced.
-    fn mended(&self, shard: ShardId, voters: &[NodeId]) -> Vec<NodeId> {
+    fn repaired_voters(&self, shard: ShardId, voters: &[NodeId]) -> Vec<NodeId> {
         let staying = self.members.values().filter(|member| !member.leaving).count();
         let size = staying.clamp(1, REPLICAS);
-        let mut to: Vec<_> = voters.iter().copied().filter(|node| self.stays(*node)).collect();
+        let mut to: Vec<_> = voters.iter().copied().filter(|node| self.is_staying(*node)).collect();
         while to.len() < size
             && let Some(node) = self.candidates(&to).min_by_key(|node| self.cost(shard, *node, &to))
         {
             to.push(node);
         }
         // A leaving router remains a voter until a replacement is available.
-        let mut leaving: Vec<_> = voters.iter().copied().filter(|node| !self.stays(*node)).collect();
-        leaving.sort_by_key(|node| !self.lives(*node));
+        let mut leaving: Vec<_> = voters.iter().copied().filter(|node| !self.is_staying(*node)).collect();
+        leaving.sort_by_key(|node| !self.is_reachable(*node));
         to.extend(leaving.into_iter().take(size.saturating_sub(to.len())));
         to
     }
 
     /// The routers, apart from `other_voters`, that could get a replica.
-    fn candidates(&self, beside: &[NodeId]) -> impl Iterator<Item = NodeId> {
-        self.members.keys().copied().filter(|node| self.stays(*node) && self.lives(*node) && !beside.contains(node))
+    fn candidates(&self, other_voters: &[NodeId]) -> impl Iterator<Item = NodeId> {
+        self.members.keys().copied().filter(|node| self.is_staying(*node) && self.is_reachable(*node) && !other_voters.contains(node))
     }
 
     /// The cost of placing a replica of `shard` on `node`. The router with the lowest cost is chosen.
-    fn cost(&self, shard: ShardId, node: NodeId, beside: &[NodeId]) -> (usize, usize, Reverse<u64>) {
-        (self.neighbours(node, beside), self.loads[&node], Reverse(score(shard, &self.members[&node].name)))
+    fn cost(&self, shard: ShardId, node: NodeId, other_voters: &[NodeId]) -> (usize, usize, Reverse<u64>) {
+        (self.count_in_same_zone(node, other_voters), self.loads[&node], Reverse(rendezvous_score(shard, &self.members[&node].name)))
     }
 
     /// How many routers in `other_voters` share the zone of `node`.
-    fn neighbours(&self, node: NodeId, beside: &[NodeId]) -> usize {
+    fn count_in_same_zone(&self, node: NodeId, other_voters: &[NodeId]) -> usize {
         let own = self.members.get(&node);
         let share = |other: &&NodeId| {
             let other = self.members.get(*other);
             own.zip(other).is_some_and(|(own, other)| own.node != other.node && share_zone(own, other))
         };
-        beside.iter().filter(share).count()
+        other_voters.iter().filter(share).count()
     }
 
     /// Swaps one voter for another where that puts a shard in more zones or balances the routers' loads.
-    fn spread(&mut self) {
-        while self.has_room() && self.is_uneven() {
+    fn rebalance(&mut self) {
+        while self.can_start_move() && self.is_uneven() {
             let planned: Vec<_> = self.steps.iter().map(Step::shard).collect();
             let idle = self.shards().filter(|(shard, placed)| {
-                placed.next.is_empty() && !planned.contains(shard) && self.is_agreeable(&placed.voters)
+                placed.next.is_empty() && !planned.contains(shard) && self.has_quorum(&placed.voters)
             });
-            let best = idle.flat_map(|(shard, placed)| self.exchanges(shard, placed)).max_by_key(|(gain, ..)| *gain);
+            let best = idle.flat_map(|(shard, placed)| self.voter_swaps(shard, placed)).max_by_key(|(gain, ..)| *gain);
             let Some((_, shard, to)) = best else { return };
-            self.add(shard, &self.situation.shards[shard.0 as usize], to);
+            self.add_move(shard, &self.view.shards[shard.0 as usize], to);
         }
     }
 
@@ -249,16 +249,16 @@ impl<'a> Planner<'a> {
     }
 
     /// The voter swaps that improve the placement, each with its gain.
-    fn exchanges(&self, shard: ShardId, placed: &Placed) -> impl Iterator<Item = (Gain, ShardId, Vec<NodeId>)> {
-        let living = placed.voters.iter().copied().filter(|node| self.lives(*node) && self.stays(*node));
-        let pairs = living.flat_map(|out| self.candidates(&placed.voters).map(move |new| (out, new)));
+    fn voter_swaps(&self, shard: ShardId, placed: &ShardReplicas) -> impl Iterator<Item = (SwapGain, ShardId, Vec<NodeId>)> {
+        let reachable = placed.voters.iter().copied().filter(|node| self.is_reachable(*node) && self.is_staying(*node));
+        let pairs = reachable.flat_map(|out| self.candidates(&placed.voters).map(move |new| (out, new)));
         pairs.filter_map(move |(out, new)| {
             let rest: Vec<_> = placed.voters.iter().copied().filter(|node| *node != out).collect();
-            let zones = self.neighbours(out, &rest) as isize - self.neighbours(new, &rest) as isize;
+            let zones = self.count_in_same_zone(out, &rest) as isize - self.count_in_same_zone(new, &rest) as isize;
             let load = self.loads[&out] as isize - self.loads[&new] as isize;
             // Swapping at a load difference of one would only reverse the imbalance.
             let is_better = zones > 0 || (zones == 0 && load > 1);
-            let gain = (zones, load, placed.leader != Some(out), score(shard, &self.members[&new].name));
+            let gain = (zones, load, placed.leader != Some(out), rendezvous_score(shard, &self.members[&new].name));
             is_better.then(|| (gain, shard, rest.into_iter().chain([new]).collect()))
         })
     }
@@ -266,20 +266,20 @@ impl<'a> Planner<'a> {
     /// Transfers leaderships from the routers that lead the most shards to those that lead the fewest, through intermediate routers if
     /// they share no shard.
     fn balance_leaders(&mut self) {
-        let may_lead = |node: &NodeId| self.lives(*node) && self.stays(*node);
+        let may_lead = |node: &NodeId| self.is_reachable(*node) && self.is_staying(*node);
         let mut leaders: Vec<NodeId> =
-            self.situation.shards.iter().filter_map(|shard| shard.leader.filter(may_lead)).collect();
+            self.view.shards.iter().filter_map(|shard| shard.leader.filter(may_lead)).collect();
         // An election is in progress, and its result may balance more than a transfer would.
-        if leaders.len() < self.situation.shards.len() {
+        if leaders.len() < self.view.shards.len() {
             return;
         }
-        while self.steps.len() < HANDOVERS_AT_ONCE
-            && let Some(chain) = self.chain(&leaders)
+        while self.steps.len() < CONCURRENT_HANDOVERS_MAX
+            && let Some(chain) = self.handover_chain(&leaders)
         {
             for (shard, to) in chain {
                 leaders[shard.0 as usize] = to;
                 self.steps.retain(|step| step.shard() != shard);
-                if self.situation.shards[shard.0 as usize].leader != Some(to) {
+                if self.view.shards[shard.0 as usize].leader != Some(to) {
                     self.steps.push(Step::HandOver { shard, to });
                 }
             }
@@ -287,7 +287,7 @@ impl<'a> Planner<'a> {
     }
 
     /// The shortest chain of handovers from a router that leads the most shards to one that leads at least two fewer.
-    fn chain(&self, leaders: &[NodeId]) -> Option<Vec<(ShardId, NodeId)>> {
+    fn handover_chain(&self, leaders: &[NodeId]) -> Option<Vec<(ShardId, NodeId)>> {
         let mut led: BTreeMap<_, _> = self.candidates(&[]).map(|node| (node, 0)).collect();
         leaders.iter().for_each(|node| *led.entry(*node).or_default() += 1);
         let most = led.values().copied().max()?;
@@ -319,11 +319,11 @@ impl<'a> Planner<'a> {
 }
 
 /// The gain of a voter swap, in order of priority: zones, load, whether the leader stays, and a hash as tie-breaker.
-type Gain = (isize, isize, bool, u64);
+type SwapGain = (isize, isize, bool, u64);
 
-impl Placed {
+impl ShardReplicas {
     /// The shard's voters once any move in progress completes.
-    fn destination(&self) -> &[NodeId] {
+    fn final_voters(&self) -> &[NodeId] {
         if self.next.is_empty() { &self.voters } else { &self.next }
     }
 }
@@ -337,12 +337,12 @@ impl Step {
     }
 }
 
-fn same(one: &[NodeId], other: &[NodeId]) -> bool {
+fn same_voters(one: &[NodeId], other: &[NodeId]) -> bool {
     one.len() == other.len() && one.iter().all(|node| other.contains(node))
 }
 
 /// FNV-1a over shard and name, then a finalising mix so that neighbouring shards differ in all bits (rendezvous hashing).
-fn score(shard: ShardId, name: &str) -> u64 {
+fn rendezvous_score(shard: ShardId, name: &str) -> u64 {
     let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
     for byte in shard.0.to_be_bytes().into_iter().chain(name.bytes()) {
         hash = (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);

@@ -18,19 +18,19 @@ pub struct RouterEntry {
     /// Its zone, or empty if it has none.
     pub zone: Arc<str>,
     /// Whether it stays, is leaving or was replaced.
-    pub standing: Standing,
+    pub status: MemberStatus,
     /// The version of its release ([`vesta_wire::attach::VERSION`]).
     pub version: u32,
 }
 
 /// Whether a router is to stay in the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Standing {
+pub enum MemberStatus {
     /// The router is a regular member.
     #[default]
-    Stays,
+    Staying,
     /// The router is being decommissioned: drained of its shards, then removed.
-    Leaves,
+    Leaving,
     /// The router lost its disk and rejoined under a new id. This id will never return.
     Replaced,
 }
@@ -47,17 +47,17 @@ pub struct Placement {
     /// Its target voters. Empty unless a move is in progress.
     pub next: Vec<NodeId>,
     /// The targets of superseded moves. They may already be voters and be needed for a quorum.
-    pub former: Vec<NodeId>,
+    pub superseded_targets: Vec<NodeId>,
     /// The shard's groups from before quorum recovery, oldest first, limited to those that the recovering router had a replica of. The
     /// current group starts from the surviving state of the newest one that was initialized. Cleared as soon as the voters change.
-    pub before: Vec<GroupId>,
+    pub earlier_groups: Vec<GroupId>,
 }
 
 /// A command that changes the state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MetaCommand {
     /// Bootstraps the cluster, once. All shards start on the bootstrapping router.
-    Found {
+    Bootstrap {
         /// The cluster's id.
         cluster: ClusterId,
         /// Greater than the generation of any earlier cluster on the same database.
@@ -65,14 +65,14 @@ pub enum MetaCommand {
         /// The number of shards, which never changes.
         shards: u32,
         /// The router that bootstraps the cluster.
-        founder: RouterEntry,
+        bootstrap_node: RouterEntry,
     },
     /// Admits a router, or records the new address of an existing member.
     Admit {
         /// The router. Its id is ignored, because the state assigns one.
         entry: RouterEntry,
         /// The unreachable router of the same name that it replaces.
-        instead_of: Option<NodeId>,
+        replaces_node: Option<NodeId>,
     },
     /// Starts decommissioning a router.
     Leave(NodeId),
@@ -93,7 +93,7 @@ pub enum MetaCommand {
         voters: Vec<NodeId>,
     },
     /// Starts quorum recovery of a leaderless shard. Only the state on the recovering router survives.
-    Reopen {
+    Recover {
         /// The affected shard.
         shard: ShardId,
         /// Greater than any earlier generation.
@@ -102,7 +102,7 @@ pub enum MetaCommand {
         on: NodeId,
     },
     /// Removes a router that holds no more replicas. Its id is never reused.
-    Release(NodeId),
+    Remove(NodeId),
 }
 
 /// The result of a [`MetaCommand`].
@@ -127,7 +127,7 @@ pub enum MetaOutcome {
 pub struct MetaState {
     pub(super) cluster: Option<ClusterId>,
     /// The generation in which the cluster was bootstrapped. 0 if the state was written by a release without this field.
-    pub(super) founded_in: u64,
+    pub(super) bootstrap_generation: u64,
     pub(super) routers: BTreeMap<NodeId, RouterEntry>,
     pub(super) placement: Vec<Placement>,
     /// The last node id assigned. Ids only grow, so an id up to this one that is missing from `routers` belongs to a removed router.
@@ -135,91 +135,91 @@ pub struct MetaState {
     /// The last group id assigned.
     pub(super) last_group: u32,
     pub(super) size: Option<u32>,
-    pub(super) level: u32,
+    pub(super) feature_level: u32,
 }
 
 /// Maximum number of earlier groups that are searched for a shard's surviving state (P7).
-const BEFORE_MAX: usize = 8;
+const EARLIER_GROUPS_MAX: usize = 8;
 
 /// The id of the router that bootstraps a cluster. Its admission is the first log entry.
-pub const FOUNDER: NodeId = NodeId(1);
+pub const BOOTSTRAP_NODE: NodeId = NodeId(1);
 
 impl MetaState {
     /// Applies the command of the entry at `index`.
     pub fn apply(&mut self, index: u64, command: MetaCommand) -> MetaOutcome {
-        let outcome = self.change_by(index, command);
+        let outcome = self.apply_command(index, command);
         let oldest =
-            self.entries().filter(|entry| entry.standing != Standing::Replaced).map(|entry| entry.version).min();
-        self.level = self.level.max(oldest.unwrap_or(0));
+            self.entries().filter(|entry| entry.status != MemberStatus::Replaced).map(|entry| entry.version).min();
+        self.feature_level = self.feature_level.max(oldest.unwrap_or(0));
         outcome
     }
 
-    fn change_by(&mut self, index: u64, command: MetaCommand) -> MetaOutcome {
+    fn apply_command(&mut self, index: u64, command: MetaCommand) -> MetaOutcome {
         match command {
-            MetaCommand::Found { cluster, generation, shards, founder } => {
+            MetaCommand::Bootstrap { cluster, generation, shards, bootstrap_node } => {
                 if self.cluster.is_none() {
-                    self.found(cluster, generation, shards, founder);
+                    self.bootstrap(cluster, generation, shards, bootstrap_node);
                 }
                 MetaOutcome::Done
             }
-            MetaCommand::Admit { entry, instead_of } => self.admit(index, entry, instead_of),
+            MetaCommand::Admit { entry, replaces_node } => self.admit(index, entry, replaces_node),
             MetaCommand::Leave(node) => self.leave(node),
             MetaCommand::Resize(size) => {
                 self.size = size;
                 MetaOutcome::Done
             }
-            MetaCommand::Move { shard, to } => self.change(shard, |placement| {
-                let before = std::mem::replace(&mut placement.next, to);
-                placement.former.extend(before);
-                placement.former.sort_unstable();
-                placement.former.dedup();
+            MetaCommand::Move { shard, to } => self.update_placement(shard, |placement| {
+                let old_targets = std::mem::replace(&mut placement.next, to);
+                placement.superseded_targets.extend(old_targets);
+                placement.superseded_targets.sort_unstable();
+                placement.superseded_targets.dedup();
             }),
-            MetaCommand::Moved { shard, voters } => self.change(shard, |placement| {
+            MetaCommand::Moved { shard, voters } => self.update_placement(shard, |placement| {
                 if placement.next == voters {
                     placement.next.clear();
-                    placement.former.clear();
+                    placement.superseded_targets.clear();
                 }
                 placement.voters = voters;
-                placement.before.clear();
+                placement.earlier_groups.clear();
             }),
-            MetaCommand::Reopen { shard, generation, on } => {
+            MetaCommand::Recover { shard, generation, on } => {
                 let group = GroupId(self.last_group + 1);
-                let outcome = self.change(shard, |placement| {
-                    let mut before = match placement.voters == [on] {
+                let outcome = self.update_placement(shard, |placement| {
+                    let mut earlier_groups = match placement.voters == [on] {
                         // The router may not have initialized the previous group yet.
-                        true => std::mem::take(&mut placement.before),
+                        true => std::mem::take(&mut placement.earlier_groups),
                         false => Vec::new(),
                     };
-                    before.extend(placement.holders().any(|holder| holder == on).then_some(placement.group));
-                    before.drain(..before.len().saturating_sub(BEFORE_MAX));
-                    *placement = Placement { before, ..Placement::begun(group, generation, on) };
+                    earlier_groups.extend(placement.holders().any(|holder| holder == on).then_some(placement.group));
+                    earlier_groups.drain(..earlier_groups.len().saturating_sub(EARLIER_GROUPS_MAX));
+                    *placement = Placement { earlier_groups, ..Placement::with_single_voter(group, generation, on) };
                 });
                 self.last_group += u32::from(outcome == MetaOutcome::Done);
                 outcome
             }
-            MetaCommand::Release(node) => self.release(node),
+            MetaCommand::Remove(node) => self.remove_router(node),
         }
     }
 
-    fn found(&mut self, cluster: ClusterId, generation: u64, shards: u32, mut founder: RouterEntry) {
-        founder.info.node = FOUNDER;
-        self.placement = (1..=shards).map(|group| Placement::begun(GroupId(group), generation, FOUNDER)).collect();
+    fn bootstrap(&mut self, cluster: ClusterId, generation: u64, shards: u32, mut bootstrap_node: RouterEntry) {
+        bootstrap_node.info.node = BOOTSTRAP_NODE;
+        self.placement = (1..=shards).map(|group| Placement::with_single_voter(GroupId(group), generation, BOOTSTRAP_NODE)).collect();
         self.cluster = Some(cluster);
-        self.founded_in = generation;
+        self.bootstrap_generation = generation;
         self.last_group = shards;
-        self.last_node = FOUNDER.0;
-        self.routers.insert(FOUNDER, founder);
+        self.last_node = BOOTSTRAP_NODE.0;
+        self.routers.insert(BOOTSTRAP_NODE, bootstrap_node);
     }
 
-    fn admit(&mut self, index: u64, mut entry: RouterEntry, instead_of: Option<NodeId>) -> MetaOutcome {
+    fn admit(&mut self, index: u64, mut entry: RouterEntry, replaces_node: Option<NodeId>) -> MetaOutcome {
         if self.cluster.is_none() {
             return MetaOutcome::Refused;
         }
-        if entry.version < self.level {
-            return MetaOutcome::TooOld(self.level);
+        if entry.version < self.feature_level {
+            return MetaOutcome::TooOld(self.feature_level);
         }
-        let of_that_name = |it: &&mut RouterEntry| it.info.name == entry.info.name && it.standing != Standing::Replaced;
-        let known = self.routers.values_mut().find(of_that_name);
+        let has_same_name = |it: &&mut RouterEntry| it.info.name == entry.info.name && it.status != MemberStatus::Replaced;
+        let known = self.routers.values_mut().find(has_same_name);
         let replaces = match known {
             Some(known) if known.disk == entry.disk => {
                 known.info.address = entry.info.address;
@@ -227,8 +227,8 @@ impl MetaState {
                 known.version = entry.version;
                 return MetaOutcome::Admitted(known.info.node);
             }
-            Some(known) if instead_of == Some(known.info.node) => {
-                known.standing = Standing::Replaced;
+            Some(known) if replaces_node == Some(known.info.node) => {
+                known.status = MemberStatus::Replaced;
                 true
             }
             Some(known) => return MetaOutcome::NameTaken(known.info.node),
@@ -248,8 +248,8 @@ impl MetaState {
         let is_last = self.staying().all(|entry| entry.info.node == node);
         match self.routers.get_mut(&node) {
             Some(entry) if !is_last => {
-                if entry.standing == Standing::Stays {
-                    entry.standing = Standing::Leaves;
+                if entry.status == MemberStatus::Staying {
+                    entry.status = MemberStatus::Leaving;
                 }
                 MetaOutcome::Done
             }
@@ -257,18 +257,18 @@ impl MetaState {
         }
     }
 
-    fn release(&mut self, node: NodeId) -> MetaOutcome {
-        if self.stays(node) || self.holds(node) {
+    fn remove_router(&mut self, node: NodeId) -> MetaOutcome {
+        if self.is_staying(node) || self.holds_replica(node) {
             return MetaOutcome::Refused;
         }
         self.routers.remove(&node);
         MetaOutcome::Done
     }
 
-    fn change(&mut self, shard: ShardId, change: impl FnOnce(&mut Placement)) -> MetaOutcome {
+    fn update_placement(&mut self, shard: ShardId, update_placement: impl FnOnce(&mut Placement)) -> MetaOutcome {
         match self.placement.get_mut(shard.0 as usize) {
             Some(placement) => {
-                change(placement);
+                update_placement(placement);
                 MetaOutcome::Done
             }
             None => MetaOutcome::Refused,
@@ -281,10 +281,10 @@ impl MetaState {
     }
 
     /// The generation in which the cluster was bootstrapped. Most shards are still in it.
-    pub fn founded_in(&self) -> u64 {
-        match self.founded_in {
+    pub fn bootstrap_generation(&self) -> u64 {
+        match self.bootstrap_generation {
             0 => self.placement.iter().map(|placement| placement.generation).min().unwrap_or(0),
-            founded_in => founded_in,
+            bootstrap_generation => bootstrap_generation,
         }
     }
 
@@ -305,8 +305,8 @@ impl MetaState {
 
     /// The feature level: the highest version that every router supports, so logs and snapshots may use its features. It rises when the
     /// last router is upgraded and never falls. Older routers are then refused.
-    pub fn level(&self) -> u32 {
-        self.level
+    pub fn feature_level(&self) -> u32 {
+        self.feature_level
     }
 
     /// The maximum number of routers, if one is set.
@@ -321,7 +321,7 @@ impl MetaState {
 
     /// The routers that may be running: all except those that were replaced.
     pub fn routers(&self) -> impl Iterator<Item = &RouterInfo> {
-        self.entries().filter(|entry| entry.standing != Standing::Replaced).map(|entry| &entry.info)
+        self.entries().filter(|entry| entry.status != MemberStatus::Replaced).map(|entry| &entry.info)
     }
 
     /// Looks up a router by id.
@@ -330,23 +330,23 @@ impl MetaState {
     }
 
     /// Whether a router was removed. `true` is reliable even on a stale replica.
-    pub fn has_let_go(&self, node: NodeId) -> bool {
+    pub fn was_removed(&self, node: NodeId) -> bool {
         node.0 <= self.last_node && !self.routers.contains_key(&node)
     }
 
     /// Whether a router holds a replica of any shard, or is about to.
-    pub fn holds(&self, node: NodeId) -> bool {
+    pub fn holds_replica(&self, node: NodeId) -> bool {
         self.placement.iter().any(|placement| placement.holders().any(|holder| holder == node))
     }
 
     /// Whether a router is to stay: it was not told to leave, was not replaced, and is within the size limit.
-    pub fn stays(&self, node: NodeId) -> bool {
+    pub fn is_staying(&self, node: NodeId) -> bool {
         self.staying().take(self.size.map_or(usize::MAX, |size| size as usize)).any(|entry| entry.info.node == node)
     }
 
     /// The routers that were not told to leave. Those beyond the size limit come last, like the last pods of a StatefulSet.
     fn staying(&self) -> impl Iterator<Item = &RouterEntry> {
-        let mut staying: Vec<_> = self.entries().filter(|entry| entry.standing == Standing::Stays).collect();
+        let mut staying: Vec<_> = self.entries().filter(|entry| entry.status == MemberStatus::Staying).collect();
         staying.sort_by_key(|entry| (ordinal(&entry.info.name), entry.info.node));
         staying.into_iter()
     }
@@ -354,15 +354,15 @@ impl MetaState {
 
 impl Placement {
     /// The placement of a new group with a single voter.
-    fn begun(group: GroupId, generation: u64, on: NodeId) -> Self {
-        Self { group, generation, voters: vec![on], next: Vec::new(), former: Vec::new(), before: Vec::new() }
+    fn with_single_voter(group: GroupId, generation: u64, on: NodeId) -> Self {
+        Self { group, generation, voters: vec![on], next: Vec::new(), superseded_targets: Vec::new(), earlier_groups: Vec::new() }
     }
 
     /// The routers that have a replica: current voters, target voters, and the targets of superseded moves.
     pub fn holders(&self) -> impl Iterator<Item = NodeId> {
-        let coming = self.next.iter().filter(|node| !self.voters.contains(node));
-        let former = self.former.iter().filter(|node| !self.voters.contains(node) && !self.next.contains(node));
-        self.voters.iter().chain(coming).chain(former).copied()
+        let incoming = self.next.iter().filter(|node| !self.voters.contains(node));
+        let former = self.superseded_targets.iter().filter(|node| !self.voters.contains(node) && !self.next.contains(node));
+        self.voters.iter().chain(incoming).chain(former).copied()
     }
 }
 
@@ -377,64 +377,64 @@ pub(super) mod tests {
     use super::*;
 
     pub(crate) fn router(name: &str, disk: u64) -> RouterEntry {
-        let info = RouterInfo { node: FOUNDER, name: name.into(), address: "localhost:1".into() };
-        RouterEntry { info, disk, zone: "a".into(), standing: Standing::Stays, version: 1 }
+        let info = RouterInfo { node: BOOTSTRAP_NODE, name: name.into(), address: "localhost:1".into() };
+        RouterEntry { info, disk, zone: "a".into(), status: MemberStatus::Staying, version: 1 }
     }
 
-    pub(crate) fn founded() -> MetaState {
+    pub(crate) fn bootstrapped() -> MetaState {
         let mut state = MetaState::default();
-        let found = MetaCommand::Found { cluster: ClusterId(9), generation: 6, shards: 4, founder: router("sr-0", 1) };
-        state.apply(2, found);
+        let bootstrap = MetaCommand::Bootstrap { cluster: ClusterId(9), generation: 6, shards: 4, bootstrap_node: router("sr-0", 1) };
+        state.apply(2, bootstrap);
         state
     }
 
     fn admit(name: &str, disk: u64) -> MetaCommand {
-        MetaCommand::Admit { entry: router(name, disk), instead_of: None }
+        MetaCommand::Admit { entry: router(name, disk), replaces_node: None }
     }
 
     #[test]
     fn node_id_comes_from_the_log_index_and_is_never_reused() {
-        let mut state = founded();
+        let mut state = bootstrapped();
         assert_eq!(state.apply(7, admit("sr-1", 2)), MetaOutcome::Admitted(NodeId(7)));
         assert_eq!(state.apply(7, admit("sr-2", 3)), MetaOutcome::Admitted(NodeId(8)));
         assert_eq!(state.apply(8, admit("sr-3", 4)), MetaOutcome::Admitted(NodeId(9)));
         assert_eq!(state.apply(10, MetaCommand::Leave(NodeId(9))), MetaOutcome::Done);
-        assert_eq!(state.apply(11, MetaCommand::Release(NodeId(9))), MetaOutcome::Done);
-        assert!(state.has_let_go(NodeId(9)) && !state.has_let_go(NodeId(12)));
+        assert_eq!(state.apply(11, MetaCommand::Remove(NodeId(9))), MetaOutcome::Done);
+        assert!(state.was_removed(NodeId(9)) && !state.was_removed(NodeId(12)));
         assert_eq!(state.apply(12, admit("sr-3", 4)), MetaOutcome::Admitted(NodeId(12)));
     }
 
     #[test]
     fn admission_is_idempotent_and_an_empty_disk_gets_a_new_id_only_as_a_replacement() {
-        let mut state = founded();
+        let mut state = bootstrapped();
         state.apply(7, admit("sr-1", 2));
         assert_eq!(state.apply(9, admit("sr-1", 2)), MetaOutcome::Admitted(NodeId(7)));
         assert_eq!(state.apply(10, admit("sr-1", 5)), MetaOutcome::NameTaken(NodeId(7)));
-        let successor = MetaCommand::Admit { entry: router("sr-1", 5), instead_of: Some(NodeId(7)) };
+        let successor = MetaCommand::Admit { entry: router("sr-1", 5), replaces_node: Some(NodeId(7)) };
         assert_eq!(state.apply(11, successor), MetaOutcome::Admitted(NodeId(11)));
-        assert!(state.stays(NodeId(11)) && !state.stays(NodeId(7)));
+        assert!(state.is_staying(NodeId(11)) && !state.is_staying(NodeId(7)));
         assert_eq!(state.routers().map(|info| info.node.0).collect::<Vec<_>>(), [1, 11]);
     }
 
     #[test]
     fn cluster_bootstraps_once_with_all_shards_on_the_first_router() {
-        let mut state = founded();
+        let mut state = bootstrapped();
         let again =
-            MetaCommand::Found { cluster: ClusterId(10), generation: 7, shards: 8, founder: router("other", 1) };
+            MetaCommand::Bootstrap { cluster: ClusterId(10), generation: 7, shards: 8, bootstrap_node: router("other", 1) };
         state.apply(3, again);
         assert_eq!((state.cluster(), state.shards()), (Some(ClusterId(9)), 4));
-        assert_eq!(state.placement(ShardId(3)), Some(&Placement::begun(GroupId(4), 6, FOUNDER)));
+        assert_eq!(state.placement(ShardId(3)), Some(&Placement::with_single_voter(GroupId(4), 6, BOOTSTRAP_NODE)));
     }
 
     #[test]
     fn moving_shard_keeps_old_and_new_replicas_until_the_move_completes() {
-        let mut state = founded();
+        let mut state = bootstrapped();
         state.apply(7, admit("sr-1", 2));
-        let (shard, both) = (ShardId(2), vec![FOUNDER, NodeId(7)]);
+        let (shard, both) = (ShardId(2), vec![BOOTSTRAP_NODE, NodeId(7)]);
         state.apply(8, MetaCommand::Move { shard, to: vec![NodeId(7)] });
         assert_eq!(state.placement(shard).expect("a shard").holders().collect::<Vec<_>>(), both);
         // The move gets a new target. The earlier target may already be a voter, and keeps its replica.
-        state.apply(9, MetaCommand::Move { shard, to: vec![FOUNDER] });
+        state.apply(9, MetaCommand::Move { shard, to: vec![BOOTSTRAP_NODE] });
         assert_eq!(state.placement(shard).expect("a shard").holders().collect::<Vec<_>>(), both);
         // The target changed again in the meantime, so the completed change does not end the move.
         state.apply(9, MetaCommand::Move { shard, to: both.clone() });
@@ -442,60 +442,60 @@ pub(super) mod tests {
         assert_eq!(state.placement(shard).expect("a shard").next, both);
         state.apply(11, MetaCommand::Moved { shard, voters: both.clone() });
         let placement = state.placement(shard).expect("a shard");
-        assert_eq!((&placement.voters, placement.next.len(), placement.former.len()), (&both, 0, 0));
+        assert_eq!((&placement.voters, placement.next.len(), placement.superseded_targets.len()), (&both, 0, 0));
     }
 
     #[test]
     fn quorum_recovery_gives_a_shard_a_new_group_and_generation() {
-        let mut state = founded();
+        let mut state = bootstrapped();
         for group in [5, 6] {
             let generation = 10 + u64::from(group);
-            state.apply(8, MetaCommand::Reopen { shard: ShardId(0), generation, on: FOUNDER });
+            state.apply(8, MetaCommand::Recover { shard: ShardId(0), generation, on: BOOTSTRAP_NODE });
             let placement = state.placement(ShardId(0)).expect("a shard");
             assert_eq!((placement.group, placement.generation), (GroupId(group), generation));
         }
-        let nowhere = MetaCommand::Reopen { shard: ShardId(4), generation: 20, on: FOUNDER };
+        let nowhere = MetaCommand::Recover { shard: ShardId(4), generation: 20, on: BOOTSTRAP_NODE };
         assert_eq!(state.apply(9, nowhere), MetaOutcome::Refused);
     }
 
     #[test]
     fn recovered_shard_is_seeded_from_earlier_groups_until_it_has_other_voters() {
-        let mut state = founded();
+        let mut state = bootstrapped();
         state.apply(7, admit("sr-1", 2));
         let (shard, second) = (ShardId(0), NodeId(7));
-        let before = |state: &MetaState| state.placement(shard).expect("a shard").before.clone();
-        state.apply(8, MetaCommand::Reopen { shard, generation: 11, on: FOUNDER });
-        assert_eq!(before(&state), [GroupId(1)]);
-        state.apply(9, MetaCommand::Reopen { shard, generation: 12, on: second });
-        assert_eq!(before(&state), [], "any replica on this router's disk is stale");
-        state.apply(10, MetaCommand::Reopen { shard, generation: 13, on: second });
-        assert_eq!(before(&state), [GroupId(6)]);
-        state.apply(11, MetaCommand::Moved { shard, voters: vec![FOUNDER, second] });
-        assert_eq!(before(&state), []);
+        let earlier_groups = |state: &MetaState| state.placement(shard).expect("a shard").earlier_groups.clone();
+        state.apply(8, MetaCommand::Recover { shard, generation: 11, on: BOOTSTRAP_NODE });
+        assert_eq!(earlier_groups(&state), [GroupId(1)]);
+        state.apply(9, MetaCommand::Recover { shard, generation: 12, on: second });
+        assert_eq!(earlier_groups(&state), [], "any replica on this router's disk is stale");
+        state.apply(10, MetaCommand::Recover { shard, generation: 13, on: second });
+        assert_eq!(earlier_groups(&state), [GroupId(6)]);
+        state.apply(11, MetaCommand::Moved { shard, voters: vec![BOOTSTRAP_NODE, second] });
+        assert_eq!(earlier_groups(&state), []);
     }
 
     /// P4: the router may not have initialized one group when it is told to start the next.
     #[test]
     fn repeated_quorum_recovery_remembers_every_group_that_may_hold_state() {
-        let (mut state, shard) = (founded(), ShardId(0));
-        let mut open_anew = |times: u64| {
+        let (mut state, shard) = (bootstrapped(), ShardId(0));
+        let mut recover_repeatedly = |times: u64| {
             for at in 0..times {
-                state.apply(at, MetaCommand::Reopen { shard, generation: 11 + at, on: FOUNDER });
+                state.apply(at, MetaCommand::Recover { shard, generation: 11 + at, on: BOOTSTRAP_NODE });
             }
-            state.placement(shard).expect("a shard").before.clone()
+            state.placement(shard).expect("a shard").earlier_groups.clone()
         };
-        assert_eq!(open_anew(2), [GroupId(1), GroupId(5)]);
-        assert_eq!(open_anew(20).len(), BEFORE_MAX);
+        assert_eq!(recover_repeatedly(2), [GroupId(1), GroupId(5)]);
+        assert_eq!(recover_repeatedly(20).len(), EARLIER_GROUPS_MAX);
     }
 
     #[test]
     fn resize_removes_highest_numbered_routers_and_refuses_extra_ones() {
-        let mut state = founded();
+        let mut state = bootstrapped();
         for (index, name) in [(7, "sr-10"), (8, "sr-2"), (9, "sr-1")] {
             state.apply(index, admit(name, index));
         }
         state.apply(10, MetaCommand::Resize(Some(3)));
-        let staying = |state: &MetaState| [1, 7, 8, 9].map(|node| state.stays(NodeId(node)));
+        let staying = |state: &MetaState| [1, 7, 8, 9].map(|node| state.is_staying(NodeId(node)));
         assert_eq!(staying(&state), [true, false, true, true]);
         assert_eq!(state.apply(11, admit("sr-11", 11)), MetaOutcome::Full);
         state.apply(12, MetaCommand::Resize(None));
@@ -506,29 +506,29 @@ pub(super) mod tests {
     fn feature_level_rises_once_all_routers_are_upgraded_and_never_falls() {
         let of_version = |name: &str, disk, version| MetaCommand::Admit {
             entry: RouterEntry { version, ..router(name, disk) },
-            instead_of: None,
+            replaces_node: None,
         };
-        let mut state = founded();
+        let mut state = bootstrapped();
         state.apply(7, of_version("sr-1", 2, 1));
         assert_eq!(state.apply(8, of_version("sr-1", 2, 2)), MetaOutcome::Admitted(NodeId(7)));
-        assert_eq!(state.level(), 1);
+        assert_eq!(state.feature_level(), 1);
         // A router that has not been upgraded can rejoin with its old version.
-        assert_eq!(state.apply(9, of_version("sr-0", 1, 1)), MetaOutcome::Admitted(FOUNDER));
+        assert_eq!(state.apply(9, of_version("sr-0", 1, 1)), MetaOutcome::Admitted(BOOTSTRAP_NODE));
         state.apply(10, of_version("sr-0", 1, 2));
-        assert_eq!(state.level(), 2);
+        assert_eq!(state.feature_level(), 2);
         assert_eq!(state.apply(11, of_version("sr-1", 2, 1)), MetaOutcome::TooOld(2));
         assert_eq!(state.apply(12, of_version("sr-2", 3, 1)), MetaOutcome::TooOld(2));
-        assert_eq!((state.level(), state.entries().count()), (2, 2));
+        assert_eq!((state.feature_level(), state.entries().count()), (2, 2));
     }
 
     #[test]
     fn last_router_or_one_holding_a_shard_cannot_be_removed() {
-        let mut state = founded();
-        assert_eq!(state.apply(3, MetaCommand::Leave(FOUNDER)), MetaOutcome::Refused);
+        let mut state = bootstrapped();
+        assert_eq!(state.apply(3, MetaCommand::Leave(BOOTSTRAP_NODE)), MetaOutcome::Refused);
         state.apply(7, admit("sr-1", 2));
-        assert_eq!(state.apply(8, MetaCommand::Leave(FOUNDER)), MetaOutcome::Done);
+        assert_eq!(state.apply(8, MetaCommand::Leave(BOOTSTRAP_NODE)), MetaOutcome::Done);
         assert_eq!(state.apply(9, MetaCommand::Leave(NodeId(7))), MetaOutcome::Refused);
-        assert_eq!(state.apply(10, MetaCommand::Release(FOUNDER)), MetaOutcome::Refused);
-        assert!(!state.has_let_go(FOUNDER));
+        assert_eq!(state.apply(10, MetaCommand::Remove(BOOTSTRAP_NODE)), MetaOutcome::Refused);
+        assert!(!state.was_removed(BOOTSTRAP_NODE));
     }
 }

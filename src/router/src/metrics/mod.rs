@@ -23,33 +23,33 @@ use vesta_telemetry::Histogram;
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
 /// Stanzas dropped from hibernating sessions.
-pub(crate) static THINNED: LazyLock<Counter> = LazyLock::new(Counter::default);
+pub(crate) static HIBERNATION_DROPS: LazyLock<Counter> = LazyLock::new(Counter::default);
 
 /// The `reason` label of a refusal or an authentication outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Reason {
+struct ReasonLabel {
     reason: &'static str,
 }
 
 /// The `loss` label: the kind of database failure, `crash` or `failover`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Loss {
+struct FailureLabel {
     loss: &'static str,
 }
 
 /// Counts broadcast messages on one link. Consecutive frames with the same message carry it once.
 #[derive(Debug, Default)]
-pub struct Copies {
+pub struct BroadcastCopyCounter {
     count: Counter,
     /// A fingerprint of the last broadcast: its address in memory XOR its stored id, because the address alone may be reused.
     last: AtomicU64,
 }
 
-impl Copies {
+impl BroadcastCopyCounter {
     /// Counts a stanza that is sent over the link, if it is a new broadcast message.
-    pub fn sent(&self, stanza: &Arc<Envelope>) {
-        let name = Arc::as_ptr(stanza) as u64 ^ stanza.logged;
-        if stanza.to.is_none() && self.last.swap(name, Ordering::Relaxed) != name && is_broadcast_message(stanza) {
+    pub fn count_sent(&self, stanza: &Arc<Envelope>) {
+        let fingerprint = Arc::as_ptr(stanza) as u64 ^ stanza.logged;
+        if stanza.to.is_none() && self.last.swap(fingerprint, Ordering::Relaxed) != fingerprint && is_broadcast_message(stanza) {
             self.count.inc();
         }
     }
@@ -78,30 +78,30 @@ impl Default for FanOut {
 pub struct RouterMetrics {
     fan_out: FanOut,
     pub(crate) peers: peers::PeerMetrics,
-    pub(crate) sampled: health::Gauges,
+    pub(crate) health_gauges: health::Gauges,
     /// Shard leaderships that began on this router.
     pub leaderships: Counter,
     /// How long a session was detached before its client resumed it.
-    pub detached_for: Histogram,
-    bound: Counter,
-    resumed: Counter,
-    resumptions_refused: Family<Reason, Counter>,
+    pub detached_duration: Histogram,
+    sessions_bound: Counter,
+    sessions_resumed: Counter,
+    resumptions_refused: Family<ReasonLabel, Counter>,
     pruned: Counter,
     routed: Counter,
     forwarded: Counter,
     broadcast: Counter,
-    copies: Counter,
+    broadcast_copies: Counter,
     bounced: Counter,
     dropped: Counter,
     module_events: Family<[(&'static str, &'static str); 2], Counter>,
-    overflowed: Counter,
-    recognised: Counter,
-    refused: Family<Reason, Counter>,
-    authentications: Family<Reason, Counter>,
-    durable: Family<Loss, Gauge<i64, AtomicI64>>,
-    moved: Counter,
-    handed_over: Counter,
-    reopened: Counter,
+    outbox_overflows: Counter,
+    duplicates: Counter,
+    events_refused: Family<ReasonLabel, Counter>,
+    authentications: Family<ReasonLabel, Counter>,
+    database_durable: Family<FailureLabel, Gauge<i64, AtomicI64>>,
+    shards_moved: Counter,
+    leadership_transfers: Counter,
+    quorum_recoveries: Counter,
     /// Shards whose voters are changing. Set on the leader of `meta`, and 0 on other routers.
     pub moving_shards: Gauge<i64, AtomicI64>,
     /// Shards that this node leads.
@@ -124,13 +124,13 @@ impl RouterMetrics {
         let help = "Events of protocol modules, such as published items, push notifications and spam reports";
         registry.register("vesta_module_events", help, self.module_events.clone());
         raft::register(registry);
-        self.sampled.register(registry);
+        self.health_gauges.register(registry);
         self.peers.register(registry);
         self.create_series();
         let registry = registry.sub_registry_with_prefix("vesta_router");
         let counters = [
-            ("sessions_bound", "Sessions bound", &self.bound),
-            ("sessions_resumed", "Sessions resumed", &self.resumed),
+            ("sessions_bound", "Sessions bound", &self.sessions_bound),
+            ("sessions_resumed", "Sessions resumed", &self.sessions_resumed),
             ("archive_entries_pruned", "Archived messages deleted after their retention period", &self.pruned),
             ("stanzas_routed", "Stanzas routed to their recipient's shard", &self.routed),
             ("stanzas_forwarded", "Stanzas forwarded to other routers", &self.forwarded),
@@ -138,28 +138,28 @@ impl RouterMetrics {
             (
                 "stanzas_spread_copies",
                 "Copies of broadcast messages sent to other routers and connection managers",
-                &self.copies,
+                &self.broadcast_copies,
             ),
             ("stanzas_bounced", "Stanzas returned with an error because they could not be routed", &self.bounced),
             ("stanzas_dropped", "Best-effort stanzas dropped under load", &self.dropped),
-            ("outbox_overflows", "Sessions ended because their client read too slowly", &self.overflowed),
+            ("outbox_overflows", "Sessions ended because their client read too slowly", &self.outbox_overflows),
             (
                 "stanzas_thinned",
                 "Superseded presence and old room messages dropped from hibernating sessions",
-                &*THINNED,
+                &*HIBERNATION_DROPS,
             ),
-            ("stanzas_recognised", "Duplicate stanzas dropped", &self.recognised),
+            ("stanzas_recognised", "Duplicate stanzas dropped", &self.duplicates),
             ("leaderships", "Times that this router became a shard's leader", &self.leaderships),
-            ("shards_moved", "Shards that this router has moved to other voters", &self.moved),
+            ("shards_moved", "Shards that this router has moved to other voters", &self.shards_moved),
             (
                 "shards_handed_over",
                 "Shard leaderships that this router has transferred for rebalancing",
-                &self.handed_over,
+                &self.leadership_transfers,
             ),
             (
                 "shards_reopened",
                 "Shards that this router has recovered after permanent loss of their quorum",
-                &self.reopened,
+                &self.quorum_recoveries,
             ),
         ];
         counters.into_iter().for_each(|(name, help, counter)| registry.register(name, help, counter.clone()));
@@ -183,14 +183,14 @@ impl RouterMetrics {
         gauges.into_iter().for_each(|(name, help, gauge)| registry.register(name, help, gauge.clone()));
         let by_reason = [
             ("resumptions_refused", "Resumptions refused by a shard's leader, by reason", &self.resumptions_refused),
-            ("events_refused", "Events refused by an account's full queue, by kind", &self.refused),
+            ("events_refused", "Events refused by an account's full queue, by kind", &self.events_refused),
             ("authentications", "SASL steps answered, by outcome", &self.authentications),
         ];
         by_reason.into_iter().for_each(|(name, help, family)| registry.register(name, help, family.clone()));
         let help = "1 if the database's settings keep acknowledged data through a crash or a failover, 0 if not";
-        registry.register("database_durable", help, self.durable.clone());
+        registry.register("database_durable", help, self.database_durable.clone());
         let help = "Time from the loss of a session's connection to its resumption";
-        registry.register("resumption_age_seconds", help, self.detached_for.clone());
+        registry.register("resumption_age_seconds", help, self.detached_duration.clone());
         let help = "Recipients of one broadcast message";
         registry.register("message_fan_out_recipients", help, self.fan_out.message.clone());
         let help = "Recipients of one presence broadcast by a client or a service";
@@ -201,16 +201,16 @@ impl RouterMetrics {
     fn create_series(&self) {
         let series = [
             (&self.resumptions_refused, &["ended", "unknown", "state_lost"][..]),
-            (&self.refused, &["stanza"]),
+            (&self.events_refused, &["stanza"]),
             (&self.authentications, &["accepted", "not-authorized"]),
         ];
         for (family, reasons) in series {
-            reasons.iter().for_each(|reason| drop(family.get_or_create(&Reason { reason })));
+            reasons.iter().for_each(|reason| drop(family.get_or_create(&ReasonLabel { reason })));
         }
     }
 
     /// Records the number of recipients of a broadcast message or presence.
-    pub fn fan_out(&self, kind: StanzaType, recipients: usize) {
+    pub fn observe_fan_out(&self, kind: StanzaType, recipients: usize) {
         match kind {
             StanzaType::Message(_) => self.fan_out.message.observe_count(recipients),
             StanzaType::Presence(_) => self.fan_out.presence.observe_count(recipients),
@@ -219,49 +219,49 @@ impl RouterMetrics {
     }
 
     /// Counts a bound session.
-    pub fn bound(&self) {
-        self.bound.inc();
+    pub fn count_bound(&self) {
+        self.sessions_bound.inc();
     }
 
     /// Counts a session that was resumed on another stream.
-    pub fn resumed(&self) {
-        self.resumed.inc();
+    pub fn count_resumed(&self) {
+        self.sessions_resumed.inc();
     }
 
     /// Counts a refused resumption.
     pub fn resumption_refused(&self, reason: &'static str) {
-        self.resumptions_refused.get_or_create(&Reason { reason }).inc();
+        self.resumptions_refused.get_or_create(&ReasonLabel { reason }).inc();
     }
 
     /// Counts pruned archive entries.
-    pub fn pruned(&self, entries: u64) {
+    pub fn count_pruned(&self, entries: u64) {
         self.pruned.inc_by(entries);
     }
 
     /// Counts a stanza that was routed to its recipient's shard.
-    pub fn routed(&self) {
+    pub fn count_routed(&self) {
         self.routed.inc();
     }
 
     /// Counts a stanza that was forwarded to another router.
-    pub fn forwarded(&self) {
+    pub fn count_forwarded(&self) {
         self.forwarded.inc();
     }
 
     /// Counts a stanza that fans out, if it is a broadcast message.
-    pub fn broadcast(&self, stanza: &Envelope) {
+    pub fn count_broadcast(&self, stanza: &Envelope) {
         if is_broadcast_message(stanza) {
             self.broadcast.inc();
         }
     }
 
     /// Creates the counter of broadcast copies for a new link.
-    pub fn copies(&self) -> Copies {
-        Copies { count: self.copies.clone(), last: AtomicU64::default() }
+    pub fn new_copy_counter(&self) -> BroadcastCopyCounter {
+        BroadcastCopyCounter { count: self.broadcast_copies.clone(), last: AtomicU64::default() }
     }
 
     /// Counts a stanza that bounced with an error.
-    pub fn bounced(&self) {
+    pub fn count_bounced(&self) {
         self.bounced.inc();
     }
 
@@ -276,44 +276,44 @@ impl RouterMetrics {
     }
 
     /// Counts a session that was ended because its outbox was full.
-    pub fn overflowed(&self) {
-        self.overflowed.inc();
+    pub fn count_outbox_overflow(&self) {
+        self.outbox_overflows.inc();
         queues::OUTBOX.record_overflow();
     }
 
     /// Counts a duplicate stanza.
-    pub fn recognised(&self) {
-        self.recognised.inc();
+    pub fn count_duplicate(&self) {
+        self.duplicates.inc();
     }
 
     /// Counts a completed change of a shard's voters.
-    pub fn moved(&self) {
-        self.moved.inc();
+    pub fn count_shard_move(&self) {
+        self.shards_moved.inc();
     }
 
     /// Counts a transfer of a shard's leadership while this node keeps running.
-    pub fn handed_over(&self) {
-        self.handed_over.inc();
+    pub fn count_leadership_transfer(&self) {
+        self.leadership_transfers.inc();
     }
 
     /// Counts a shard's quorum recovery.
-    pub fn reopened(&self) {
-        self.reopened.inc();
+    pub fn count_quorum_recovery(&self) {
+        self.quorum_recoveries.inc();
     }
 
     /// Counts an event that was refused because its account's queue was full.
-    pub fn refused(&self, reason: &'static str) {
-        self.refused.get_or_create(&Reason { reason }).inc();
+    pub fn count_refused_event(&self, reason: &'static str) {
+        self.events_refused.get_or_create(&ReasonLabel { reason }).inc();
         queues::ACCOUNT.record_overflow();
     }
 
     /// Records whether all acknowledged data survives a failure: a database `crash`, or a `failover` after the loss of its machine.
-    pub fn durable(&self, loss: &'static str, survives: bool) {
-        self.durable.get_or_create(&Loss { loss }).set(survives.into());
+    pub fn set_durable(&self, loss: &'static str, survives: bool) {
+        self.database_durable.get_or_create(&FailureLabel { loss }).set(survives.into());
     }
 
     /// Counts an answered SASL step.
-    pub fn authentication(&self, reason: &'static str) {
-        self.authentications.get_or_create(&Reason { reason }).inc();
+    pub fn count_authentication(&self, reason: &'static str) {
+        self.authentications.get_or_create(&ReasonLabel { reason }).inc();
     }
 }

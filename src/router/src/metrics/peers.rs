@@ -54,7 +54,7 @@ impl PeerMetrics {
         for state in STATES {
             self.queues
                 .get_or_create(&[("state", state)])
-                .set(queues.iter().filter(|(its, ..)| *its == state).count() as i64);
+                .set(queues.iter().filter(|(queue_state, ..)| *queue_state == state).count() as i64);
         }
         self.messages.set(queues.iter().map(|(_, messages, _)| messages).sum::<u64>() as i64);
         let oldest = queues.iter().filter_map(|(.., oldest)| *oldest).min();

@@ -28,7 +28,7 @@ use super::types::{Batch, Entry, LogId, Member, Membership, Snapshot, SnapshotMe
 
 /// Why a record can't be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Damaged {
+pub(crate) enum DecodeError {
     /// The record is truncated or has trailing bytes.
     #[error("the record has the wrong length")]
     Length,
@@ -50,7 +50,7 @@ pub(crate) struct TooLarge(usize);
 
 /// Encodes a vote as a record.
 pub(crate) fn encode_vote(vote: &Vote) -> Vec<u8> {
-    seal(|out| {
+    encode_record(|out| {
         out.put_u64_le(vote.leader_id.term);
         out.put_u64_le(vote.leader_id.voted_for);
         out.put_u8(u8::from(vote.committed));
@@ -58,8 +58,8 @@ pub(crate) fn encode_vote(vote: &Vote) -> Vec<u8> {
 }
 
 /// Decodes [`encode_vote`].
-pub(crate) fn decode_vote(record: &[u8]) -> Result<Vote, Damaged> {
-    open(record, |body| {
+pub(crate) fn decode_vote(record: &[u8]) -> Result<Vote, DecodeError> {
+    decode_record(record, |body| {
         let mut vote = Vote::new(take_u64(body)?, take_u64(body)?);
         vote.committed = take_bool(body)?;
         Ok(vote)
@@ -68,17 +68,17 @@ pub(crate) fn decode_vote(record: &[u8]) -> Result<Vote, Damaged> {
 
 /// Encodes a log id as a record.
 pub(crate) fn encode_log_id(id: &LogId) -> Vec<u8> {
-    seal(|out| put_log_id(out, id))
+    encode_record(|out| put_log_id(out, id))
 }
 
 /// Decodes [`encode_log_id`].
-pub(crate) fn decode_log_id(record: &[u8]) -> Result<LogId, Damaged> {
-    open(record, take_log_id)
+pub(crate) fn decode_log_id(record: &[u8]) -> Result<LogId, DecodeError> {
+    decode_record(record, take_log_id)
 }
 
 /// Encodes an entry as a record.
 pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
-    seal(|out| {
+    encode_record(|out| {
         put_log_id(out, &entry.log_id);
         match &entry.payload {
             EntryPayload::Blank => out.put_u8(BLANK),
@@ -95,14 +95,14 @@ pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
 }
 
 /// Decodes [`encode_entry`].
-pub(crate) fn decode_entry(record: &[u8]) -> Result<Entry, Damaged> {
-    open(record, |body| {
+pub(crate) fn decode_entry(record: &[u8]) -> Result<Entry, DecodeError> {
+    decode_record(record, |body| {
         let log_id = take_log_id(body)?;
         let payload = match take_u8(body)? {
             BLANK => EntryPayload::Blank,
             BATCH => EntryPayload::Normal(Batch(Bytes::copy_from_slice(take_bytes(body)?))),
             MEMBERSHIP => EntryPayload::Membership(take_membership(body)?),
-            _ => return Err(Damaged::Value("kind of entry")),
+            _ => return Err(DecodeError::Value("kind of entry")),
         };
         Ok(Entry { log_id, payload })
     })
@@ -114,7 +114,7 @@ pub(crate) fn decode_entry(record: &[u8]) -> Result<Entry, Damaged> {
 /// [`TooLarge`]: the state, which grows with the cluster's use, exceeds the snapshot size limit.
 pub(crate) fn encode_snapshot(snapshot: &Snapshot) -> Result<Vec<u8>, TooLarge> {
     check_size(snapshot.snapshot.len())?;
-    Ok(seal(|out| {
+    Ok(encode_record(|out| {
         put_optional_log_id(out, snapshot.meta.last_log_id.as_ref());
         put_optional_log_id(out, snapshot.meta.last_membership.log_id().as_ref());
         put_membership(out, snapshot.meta.last_membership.membership());
@@ -127,8 +127,8 @@ fn check_size(state_bytes: usize) -> Result<(), TooLarge> {
 }
 
 /// Decodes [`encode_snapshot`].
-pub(crate) fn decode_snapshot(record: &[u8]) -> Result<Snapshot, Damaged> {
-    open(record, |body| {
+pub(crate) fn decode_snapshot(record: &[u8]) -> Result<Snapshot, DecodeError> {
+    decode_record(record, |body| {
         let last_log_id = take_optional_log_id(body)?;
         let membership_id = take_optional_log_id(body)?;
         let last_membership = StoredMembership::new(membership_id, take_membership(body)?);
@@ -139,12 +139,12 @@ pub(crate) fn decode_snapshot(record: &[u8]) -> Result<Snapshot, Damaged> {
 
 /// Encodes a value of the node's identity as a record.
 pub(crate) fn encode_value(value: &[u8]) -> Vec<u8> {
-    seal(|out| put_bytes(out, value))
+    encode_record(|out| put_bytes(out, value))
 }
 
 /// Decodes [`encode_value`].
-pub(crate) fn decode_value(record: &[u8]) -> Result<Bytes, Damaged> {
-    open(record, |body| Ok(Bytes::copy_from_slice(take_bytes(body)?)))
+pub(crate) fn decode_value(record: &[u8]) -> Result<Bytes, DecodeError> {
+    decode_record(record, |body| Ok(Bytes::copy_from_slice(take_bytes(body)?)))
 }
 
 /// Puts commands into one batch, in their order.
@@ -158,14 +158,14 @@ pub(crate) fn encode_batch<'a>(commands: impl IntoIterator<Item = &'a Bytes>) ->
 }
 
 /// The commands of a batch, in their order; each shares the batch's memory.
-pub(crate) fn decode_batch(batch: &Batch) -> Result<Vec<Bytes>, Damaged> {
+pub(crate) fn decode_batch(batch: &Batch) -> Result<Vec<Bytes>, DecodeError> {
     let mut rest = batch.0.clone();
-    known(take_u8(&mut rest)?)?;
+    check_version(take_u8(&mut rest)?)?;
     let mut commands = Vec::new();
     while rest.has_remaining() {
         let length = take_u32(&mut rest)? as usize;
         if rest.len() < length {
-            return Err(Damaged::Length);
+            return Err(DecodeError::Length);
         }
         commands.push(rest.split_to(length));
     }
@@ -177,7 +177,7 @@ pub(crate) fn checksum(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3))
 }
 
-fn seal(body: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+fn encode_record(body: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut record = vec![VERSION];
     body(&mut record);
     let sum = checksum(&record);
@@ -185,20 +185,20 @@ fn seal(body: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     record
 }
 
-fn open<T>(record: &[u8], body: impl FnOnce(&mut &[u8]) -> Result<T, Damaged>) -> Result<T, Damaged> {
+fn decode_record<T>(record: &[u8], body: impl FnOnce(&mut &[u8]) -> Result<T, DecodeError>) -> Result<T, DecodeError> {
     let (covered, mut sum) =
-        record.split_last_chunk::<8>().map(|(head, tail)| (head, &tail[..])).ok_or(Damaged::Length)?;
+        record.split_last_chunk::<8>().map(|(head, tail)| (head, &tail[..])).ok_or(DecodeError::Length)?;
     if checksum(covered) != sum.get_u64_le() {
-        return Err(Damaged::Checksum);
+        return Err(DecodeError::Checksum);
     }
     let mut rest = covered;
-    known(take_u8(&mut rest)?)?;
+    check_version(take_u8(&mut rest)?)?;
     let value = body(&mut rest)?;
-    if rest.is_empty() { Ok(value) } else { Err(Damaged::Length) }
+    if rest.is_empty() { Ok(value) } else { Err(DecodeError::Length) }
 }
 
-fn known(version: u8) -> Result<(), Damaged> {
-    if version == VERSION { Ok(()) } else { Err(Damaged::Version(version)) }
+fn check_version(version: u8) -> Result<(), DecodeError> {
+    if version == VERSION { Ok(()) } else { Err(DecodeError::Version(version)) }
 }
 
 fn put_bytes(out: &mut impl BufMut, bytes: &[u8]) {
@@ -236,46 +236,46 @@ fn put_count(out: &mut Vec<u8>, count: usize) {
     out.put_u32_le(u32::try_from(count).expect("a group has a handful of members"));
 }
 
-fn take_u8(body: &mut impl Buf) -> Result<u8, Damaged> {
-    body.try_get_u8().map_err(|_| Damaged::Length)
+fn take_u8(body: &mut impl Buf) -> Result<u8, DecodeError> {
+    body.try_get_u8().map_err(|_| DecodeError::Length)
 }
 
-fn take_u32(body: &mut impl Buf) -> Result<u32, Damaged> {
-    body.try_get_u32_le().map_err(|_| Damaged::Length)
+fn take_u32(body: &mut impl Buf) -> Result<u32, DecodeError> {
+    body.try_get_u32_le().map_err(|_| DecodeError::Length)
 }
 
-fn take_u64(body: &mut &[u8]) -> Result<u64, Damaged> {
-    body.try_get_u64_le().map_err(|_| Damaged::Length)
+fn take_u64(body: &mut &[u8]) -> Result<u64, DecodeError> {
+    body.try_get_u64_le().map_err(|_| DecodeError::Length)
 }
 
-fn take_bool(body: &mut &[u8]) -> Result<bool, Damaged> {
+fn take_bool(body: &mut &[u8]) -> Result<bool, DecodeError> {
     match take_u8(body)? {
         0 => Ok(false),
         1 => Ok(true),
-        _ => Err(Damaged::Value("flag")),
+        _ => Err(DecodeError::Value("flag")),
     }
 }
 
-fn take_bytes<'a>(body: &mut &'a [u8]) -> Result<&'a [u8], Damaged> {
+fn take_bytes<'a>(body: &mut &'a [u8]) -> Result<&'a [u8], DecodeError> {
     let length = take_u32(body)? as usize;
-    let (bytes, rest) = body.split_at_checked(length).ok_or(Damaged::Length)?;
+    let (bytes, rest) = body.split_at_checked(length).ok_or(DecodeError::Length)?;
     *body = rest;
     Ok(bytes)
 }
 
-fn take_text(body: &mut &[u8]) -> Result<Arc<str>, Damaged> {
-    std::str::from_utf8(take_bytes(body)?).map(Arc::from).map_err(|_| Damaged::Value("text"))
+fn take_text(body: &mut &[u8]) -> Result<Arc<str>, DecodeError> {
+    std::str::from_utf8(take_bytes(body)?).map(Arc::from).map_err(|_| DecodeError::Value("text"))
 }
 
-fn take_log_id(body: &mut &[u8]) -> Result<LogId, Damaged> {
+fn take_log_id(body: &mut &[u8]) -> Result<LogId, DecodeError> {
     Ok(log_id(take_u64(body)?, take_u64(body)?))
 }
 
-fn take_optional_log_id(body: &mut &[u8]) -> Result<Option<LogId>, Damaged> {
+fn take_optional_log_id(body: &mut &[u8]) -> Result<Option<LogId>, DecodeError> {
     if take_bool(body)? { take_log_id(body).map(Some) } else { Ok(None) }
 }
 
-fn take_membership(body: &mut &[u8]) -> Result<Membership, Damaged> {
+fn take_membership(body: &mut &[u8]) -> Result<Membership, DecodeError> {
     let mut sets = Vec::new();
     for _ in 0..take_u32(body)? {
         let mut set = BTreeSet::new();
@@ -292,7 +292,7 @@ fn take_membership(body: &mut &[u8]) -> Result<Membership, Damaged> {
     if sets.is_empty() && members.is_empty() {
         return Ok(Membership::default());
     }
-    Membership::new(sets, members).map_err(|_| Damaged::Value("membership"))
+    Membership::new(sets, members).map_err(|_| DecodeError::Value("membership"))
 }
 
 /// The version that this release writes.
@@ -356,9 +356,9 @@ mod tests {
     fn a_batch_keeps_its_commands_and_their_order() {
         let commands = [Bytes::from_static(b"one"), Bytes::new(), Bytes::from_static(b"three")];
         assert_eq!(decode_batch(&encode_batch(&commands)).unwrap(), commands);
-        assert_eq!(decode_batch(&Batch(Bytes::from_static(&[2]))), Err(Damaged::Version(2)));
-        assert_eq!(decode_batch(&Batch(Bytes::from_static(&[1, 9, 0, 0, 0, 7]))), Err(Damaged::Length));
-        assert_eq!(decode_batch(&Batch(Bytes::new())), Err(Damaged::Length));
+        assert_eq!(decode_batch(&Batch(Bytes::from_static(&[2]))), Err(DecodeError::Version(2)));
+        assert_eq!(decode_batch(&Batch(Bytes::from_static(&[1, 9, 0, 0, 0, 7]))), Err(DecodeError::Length));
+        assert_eq!(decode_batch(&Batch(Bytes::new())), Err(DecodeError::Length));
     }
 
     #[test]
@@ -368,7 +368,7 @@ mod tests {
         for bit in 0..record.len() * 8 {
             let mut damaged = record.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
-            assert_eq!(decode_entry(&damaged), Err(Damaged::Checksum), "bit {bit}");
+            assert_eq!(decode_entry(&damaged), Err(DecodeError::Checksum), "bit {bit}");
         }
         for length in 0..record.len() {
             assert!(decode_entry(&record[..length]).is_err(), "cut to {length}");
@@ -379,6 +379,6 @@ mod tests {
     fn newer_record_format_is_rejected_with_a_version_error() {
         let mut record = vec![2, 0];
         record.put_u64_le(checksum(&[2, 0]));
-        assert_eq!(decode_vote(&record), Err(Damaged::Version(2)));
+        assert_eq!(decode_vote(&record), Err(DecodeError::Version(2)));
     }
 }

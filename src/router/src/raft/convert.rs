@@ -37,18 +37,18 @@ pub(crate) fn log_id_from_wire(id: wire::LogId) -> LogId {
     log_id(id.term, id.index)
 }
 
-pub(crate) fn member_of(router: &RouterInfo) -> Member {
+pub(crate) fn member_from_router(router: &RouterInfo) -> Member {
     Member { name: router.name.clone(), address: router.address.clone() }
 }
 
-pub(crate) fn router_of(node: u64, member: &Member) -> RouterInfo {
+pub(crate) fn router_from_member(node: u64, member: &Member) -> RouterInfo {
     RouterInfo { node: NodeId(node), name: member.name.clone(), address: member.address.clone() }
 }
 
 pub(crate) fn membership_to_wire(membership: &Membership) -> wire::Membership {
     wire::Membership {
         voters: membership.get_joint_config().iter().map(|set| set.iter().copied().map(NodeId).collect()).collect(),
-        members: membership.nodes().map(|(node, member)| router_of(*node, member)).collect(),
+        members: membership.nodes().map(|(node, member)| router_from_member(*node, member)).collect(),
     }
 }
 
@@ -56,7 +56,7 @@ pub(crate) fn membership_from_wire(membership: wire::Membership) -> Result<Membe
     let voters: Vec<BTreeSet<u64>> =
         membership.voters.iter().map(|set| set.iter().map(|node| node.0).collect()).collect();
     let members: BTreeMap<u64, Member> =
-        membership.members.iter().map(|router| (router.node.0, member_of(router))).collect();
+        membership.members.iter().map(|router| (router.node.0, member_from_router(router))).collect();
     Membership::new(voters, members)
 }
 

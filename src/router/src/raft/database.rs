@@ -20,15 +20,15 @@ use bytes::Bytes;
 use fjall::{CompressionType, Keyspace, KeyspaceCreateOptions, LsmError, PersistMode};
 use vesta_wire::raft::GroupId;
 
-use super::codec::{self, Damaged};
+use super::codec::{self, DecodeError};
 use super::failure::OpenError;
-use super::marks::{self, Mark};
+use super::marks::{self, IntegrityMark};
 use super::types::{Entry, LogId, Snapshot, Vote};
 
 /// The open database. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Database {
-    whole: fjall::Database,
+    db: fjall::Database,
     node: Keyspace,
     log: Keyspace,
     snapshots: Keyspace,
@@ -36,7 +36,7 @@ pub(crate) struct Database {
 
 /// Identifies a record, which exists once per node, per group or per entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Record {
+pub(crate) enum RecordId {
     /// A value of the node's identity.
     Identity(String),
     /// A group's vote.
@@ -53,21 +53,21 @@ pub(crate) enum Record {
 
 /// A keyspace of the database.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Area {
+pub(crate) enum KeyspaceId {
     Node,
     Log,
     Snapshots,
 }
 
 /// A record's keyspace and key.
-pub(crate) type Place = (Area, Vec<u8>);
+pub(crate) type RecordKey = (KeyspaceId, Vec<u8>);
 
 /// A batch's changes by key: a new value, or `None` to delete.
-pub(crate) type Changes<'a> = BTreeMap<Place, Option<&'a [u8]>>;
+pub(crate) type Changes<'a> = BTreeMap<RecordKey, Option<&'a [u8]>>;
 
 /// A group's stored data.
 #[derive(Default)]
-pub(crate) struct Recovered {
+pub(crate) struct StoredGroup {
     pub(crate) vote: Option<Vote>,
     pub(crate) committed: Option<LogId>,
     pub(crate) purged: Option<LogId>,
@@ -75,17 +75,17 @@ pub(crate) struct Recovered {
     pub(crate) snapshot: Option<Snapshot>,
 }
 
-impl Record {
+impl RecordId {
     /// The key of this record of `group`. Numbers are big-endian, so that key order equals log order.
-    pub(crate) fn place(&self, group: GroupId) -> Place {
+    pub(crate) fn key(&self, group: GroupId) -> RecordKey {
         let of_group = |rest: &[u8]| [&group.0.to_be_bytes(), rest].concat();
         match self {
-            Record::Identity(name) => (Area::Node, [b"identity/", name.as_bytes()].concat()),
-            Record::Vote => (Area::Log, of_group(&[0])),
-            Record::Committed => (Area::Log, of_group(&[1])),
-            Record::Purged => (Area::Log, of_group(&[2])),
-            Record::Entry(index) => (Area::Log, of_group(&[&[3], &index.to_be_bytes()[..]].concat())),
-            Record::Snapshot => (Area::Snapshots, of_group(&[])),
+            RecordId::Identity(name) => (KeyspaceId::Node, [b"identity/", name.as_bytes()].concat()),
+            RecordId::Vote => (KeyspaceId::Log, of_group(&[0])),
+            RecordId::Committed => (KeyspaceId::Log, of_group(&[1])),
+            RecordId::Purged => (KeyspaceId::Log, of_group(&[2])),
+            RecordId::Entry(index) => (KeyspaceId::Log, of_group(&[&[3], &index.to_be_bytes()[..]].concat())),
+            RecordId::Snapshot => (KeyspaceId::Snapshots, of_group(&[])),
         }
     }
 }
@@ -93,39 +93,39 @@ impl Record {
 impl Database {
     /// Opens or creates the database in `directory`, and returns it with its newest integrity mark. Its content is then durable and
     /// verified.
-    pub(crate) fn open(directory: &Path) -> Result<(Self, Mark), ReadError> {
-        let durable = marks::durable_before(directory)?;
-        let whole = fjall::Database::builder(directory.join(marks::DATABASE))
+    pub(crate) fn open(directory: &Path) -> Result<(Self, IntegrityMark), ReadError> {
+        let durable = marks::last_durable_batch(directory)?;
+        let db = fjall::Database::builder(directory.join(marks::DATABASE))
             // No compression, because start-up searches the raw journal for integrity marks.
             .journal_compression(CompressionType::None)
             .max_journaling_size(JOURNAL_BYTES)
             .cache_size(CACHE_BYTES)
             .worker_threads(1);
         // Recovering a damaged journal may fail an assertion in fjall.
-        let opened = std::panic::catch_unwind(AssertUnwindSafe(|| whole.open()));
-        let whole = opened.map_err(|_| ReadError::Tripped)??;
-        let keyspace = |name| whole.keyspace(name, || KeyspaceCreateOptions::default().max_memtable_size(MEMORY_BYTES));
+        let opened = std::panic::catch_unwind(AssertUnwindSafe(|| db.open()));
+        let db = opened.map_err(|_| ReadError::RecoveryPanicked)??;
+        let keyspace = |name| db.keyspace(name, || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES));
         let (node, log, snapshots) = (keyspace("node")?, keyspace("log")?, keyspace("snapshots")?);
-        let database = Database { whole, node, log, snapshots };
-        let mark = database.checked(durable)?;
+        let database = Database { db, node, log, snapshots };
+        let mark = database.verify_integrity(durable)?;
         // Sync the writes that a killed process left unsynced. They are now readable, and will be reported to other nodes.
-        database.whole.persist(PersistMode::SyncAll)?;
+        database.db.persist(PersistMode::SyncAll)?;
         Ok((database, mark))
     }
 
-    fn checked(&self, durable: u64) -> Result<Mark, ReadError> {
+    fn verify_integrity(&self, durable: u64) -> Result<IntegrityMark, ReadError> {
         let newest = self.node.get(marks::KEY)?.and_then(|mark| marks::decode(&mark)).unwrap_or_default();
-        if durable > newest.round {
-            return Err(ReadError::Lost { durable, reached: newest.round });
+        if durable > newest.batch {
+            return Err(ReadError::DurableBatchLost { durable, reached: newest.batch });
         }
-        if self.digest()? == newest.digest { Ok(newest) } else { Err(ReadError::Changed) }
+        if self.digest()? == newest.digest { Ok(newest) } else { Err(ReadError::DigestMismatch) }
     }
 
     /// The digest of all records except the integrity mark.
     fn digest(&self) -> Result<u64, fjall::Error> {
         let mut digest = 0;
-        for area in [Area::Node, Area::Log, Area::Snapshots] {
-            for record in self.area(area).iter() {
+        for area in [KeyspaceId::Node, KeyspaceId::Log, KeyspaceId::Snapshots] {
+            for record in self.keyspace(area).iter() {
                 let (key, value) = record.into_inner()?;
                 if *key != *marks::KEY {
                     digest ^= marks::fingerprint(area as u8, &key, &value);
@@ -136,82 +136,82 @@ impl Database {
     }
 
     /// The value to XOR into the digest for these changes. It removes the old records and adds the new ones.
-    pub(crate) fn effect(&self, changes: &Changes<'_>) -> Result<u64, fjall::Error> {
-        let mut effect = 0;
+    pub(crate) fn digest_delta(&self, changes: &Changes<'_>) -> Result<u64, fjall::Error> {
+        let mut delta = 0;
         for ((area, key), value) in changes {
-            if let Some(old) = self.area(*area).get(key)? {
-                effect ^= marks::fingerprint(*area as u8, key, &old);
+            if let Some(old) = self.keyspace(*area).get(key)? {
+                delta ^= marks::fingerprint(*area as u8, key, &old);
             }
             if let Some(new) = value {
-                effect ^= marks::fingerprint(*area as u8, key, new);
+                delta ^= marks::fingerprint(*area as u8, key, new);
             }
         }
-        Ok(effect)
+        Ok(delta)
     }
 
     /// Writes changes and their integrity mark atomically. With `sync` they are durable on return.
-    pub(crate) fn write(&self, changes: Changes<'_>, mark: Mark, sync: bool) -> Result<(), fjall::Error> {
+    pub(crate) fn write(&self, changes: Changes<'_>, mark: IntegrityMark, sync: bool) -> Result<(), fjall::Error> {
         let mode = if sync { PersistMode::SyncData } else { PersistMode::Buffer };
-        let mut batch = self.whole.batch().durability(Some(mode));
+        let mut batch = self.db.batch().durability(Some(mode));
         batch.insert(&self.node, marks::KEY, marks::encode(mark));
         for ((area, key), value) in changes {
             match value {
-                Some(value) => batch.insert(self.area(area), key, value),
-                None => batch.remove(self.area(area), key),
+                Some(value) => batch.insert(self.keyspace(area), key, value),
+                None => batch.remove(self.keyspace(area), key),
             }
         }
         batch.commit()
     }
 
     /// Loads all stored data of a group. Fails if its log has gaps.
-    pub(crate) fn load(&self, group: GroupId) -> Result<Recovered, ReadError> {
-        let mut found = Recovered {
-            vote: self.read(&Record::Vote, group, codec::decode_vote)?,
-            committed: self.read(&Record::Committed, group, codec::decode_log_id)?,
-            purged: self.read(&Record::Purged, group, codec::decode_log_id)?,
+    pub(crate) fn load(&self, group: GroupId) -> Result<StoredGroup, ReadError> {
+        let mut stored_group = StoredGroup {
+            vote: self.read(&RecordId::Vote, group, codec::decode_vote)?,
+            committed: self.read(&RecordId::Committed, group, codec::decode_log_id)?,
+            purged: self.read(&RecordId::Purged, group, codec::decode_log_id)?,
             entries: BTreeMap::new(),
-            snapshot: self.read(&Record::Snapshot, group, codec::decode_snapshot)?,
+            snapshot: self.read(&RecordId::Snapshot, group, codec::decode_snapshot)?,
         };
-        let first = found.purged.map_or(0, |purged| purged.index() + 1);
-        let [from, to] = [first, u64::MAX].map(|index| Bound::Included(Record::Entry(index).place(group).1));
+        let first = stored_group.purged.map_or(0, |purged| purged.index() + 1);
+        let [from, to] = [first, u64::MAX].map(|index| Bound::Included(RecordId::Entry(index).key(group).1));
         for (expected, stored) in (first..).zip(self.log.range((from, to))) {
             let entry = codec::decode_entry(&stored.value()?)?;
             if entry.log_id.index() != expected {
-                return Err(ReadError::Hole { expected, found: entry.log_id.index() });
+                return Err(ReadError::LogGap { expected, found: entry.log_id.index() });
             }
-            found.entries.insert(expected, entry);
+            stored_group.entries.insert(expected, entry);
         }
-        Ok(found)
+        Ok(stored_group)
     }
 
     /// A value of the node's identity.
     pub(crate) fn identity(&self, name: &str) -> Result<Option<Bytes>, ReadError> {
-        self.read(&Record::Identity(name.to_owned()), GroupId::META, codec::decode_value)
+        self.read(&RecordId::Identity(name.to_owned()), GroupId::META, codec::decode_value)
     }
 
     fn read<T>(
         &self,
-        record: &Record,
+        record: &RecordId,
         group: GroupId,
-        decode: impl FnOnce(&[u8]) -> Result<T, Damaged>,
+        decode: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
     ) -> Result<Option<T>, ReadError> {
-        let (area, key) = record.place(group);
-        match self.area(area).get(key)? {
+        let (area, key) = record.key(group);
+        match self.keyspace(area).get(key)? {
             Some(stored) => Ok(Some(decode(&stored)?)),
             None => Ok(None),
         }
     }
 
     #[cfg(test)]
-    pub(crate) fn settle(&self) -> Result<(), fjall::Error> {
-        [Area::Node, Area::Log, Area::Snapshots].iter().try_for_each(|area| self.area(*area).rotate_memtable_and_wait())
+    pub(crate) fn flush_memtables(&self) -> Result<(), fjall::Error> {
+        [KeyspaceId::Node, KeyspaceId::Log, KeyspaceId::Snapshots].iter().try_for_each(|area| self.keyspace(*area).rotate_memtable_and_wait())
     }
 
-    fn area(&self, area: Area) -> &Keyspace {
-        match area {
-            Area::Node => &self.node,
-            Area::Log => &self.log,
-            Area::Snapshots => &self.snapshots,
+    fn keyspace(&self, keyspace: KeyspaceId) -> &Keyspace {
+        match keyspace {
+            KeyspaceId::Node => &self.node,
+            KeyspaceId::Log => &self.log,
+            KeyspaceId::Snapshots => &self.snapshots,
         }
     }
 }
@@ -224,15 +224,15 @@ pub(crate) enum ReadError {
     #[error(transparent)]
     Database(#[from] fjall::Error),
     #[error(transparent)]
-    Record(#[from] Damaged),
+    Record(#[from] DecodeError),
     #[error("the journal can't be recovered")]
-    Tripped,
+    RecoveryPanicked,
     #[error("batch {durable} was durable, but the readable data ends at batch {reached}")]
-    Lost { durable: u64, reached: u64 },
+    DurableBatchLost { durable: u64, reached: u64 },
     #[error("the stored data is corrupt")]
-    Changed,
+    DigestMismatch,
     #[error("found entry {found} where entry {expected} was expected")]
-    Hole { expected: u64, found: u64 },
+    LogGap { expected: u64, found: u64 },
 }
 
 impl ReadError {
@@ -240,8 +240,8 @@ impl ReadError {
     /// its journal where it stopped reading and the next start would not detect the loss.
     pub(crate) fn into_open_error(self, directory: &Path) -> OpenError {
         let reason = self.to_string();
-        if matches!(self, ReadError::Lost { .. }) {
-            marks::condemn(directory, &reason);
+        if matches!(self, ReadError::DurableBatchLost { .. }) {
+            marks::mark_damaged(directory, &reason);
         }
         let directory = directory.display().to_string();
         match self {
@@ -249,7 +249,7 @@ impl ReadError {
             ReadError::Io(_) | ReadError::Database(fjall::Error::Io(_) | fjall::Error::Storage(LsmError::Io(_))) => {
                 OpenError::Io { directory, reason }
             }
-            ReadError::Record(Damaged::Version(_)) | ReadError::Database(fjall::Error::InvalidVersion(_)) => {
+            ReadError::Record(DecodeError::Version(_)) | ReadError::Database(fjall::Error::InvalidVersion(_)) => {
                 OpenError::OtherRelease { directory, reason }
             }
             _ => OpenError::Damaged { directory, reason },
@@ -262,7 +262,7 @@ const JOURNAL_BYTES: u64 = 128 * 1024 * 1024;
 
 /// Memtable size per keyspace. Memtables hold old snapshots and purged entries that are never read. An existing database keeps its own
 /// limit (64 MiB by default).
-const MEMORY_BYTES: u64 = 8 * 1024 * 1024;
+const MEMTABLE_BYTES: u64 = 8 * 1024 * 1024;
 
 /// Size of the block cache. The log is held in memory ([`super::log`]), so the database is read only at start-up.
 const CACHE_BYTES: u64 = 4 * 1024 * 1024;

@@ -23,9 +23,9 @@ use vesta_telemetry::QueueLevel;
 use vesta_wire::raft::GroupId;
 
 use super::codec;
-use super::database::{Changes, Database, Record, Recovered};
+use super::database::{Changes, Database, RecordId, StoredGroup};
 use super::failure::{FailureHandler, OpenError};
-use super::marks::{self, Mark};
+use super::marks::{self, IntegrityMark};
 use super::types::{Entry, LogId, Snapshot, Types, Vote};
 use crate::metrics::queues;
 use crate::metrics::raft::RAFT;
@@ -33,7 +33,7 @@ use crate::metrics::raft::RAFT;
 /// The disk of a node.
 pub(crate) struct Disk {
     directory: PathBuf,
-    orders: mpsc::Sender<Order>,
+    commands: mpsc::Sender<WriterCommand>,
     thread: Mutex<Option<JoinHandle<()>>>,
     database: Mutex<Option<Database>>,
 }
@@ -43,17 +43,17 @@ impl Disk {
     pub(crate) fn open(directory: &Path, on_failure: FailureHandler) -> Result<Self, OpenError> {
         let io = |error: io::Error| OpenError::Io { directory: name(directory), reason: error.to_string() };
         std::fs::create_dir_all(directory).map_err(io)?;
-        marks::refuse_condemned(directory)?;
+        marks::refuse_if_damaged(directory)?;
         let (database, mark) = Database::open(directory).map_err(|error| error.into_open_error(directory))?;
-        let (orders, queue) = mpsc::channel(QUEUE);
-        let writer = Writer { database: database.clone(), mark: Mark { durable: mark.round, ..mark } };
+        let (commands, queue) = mpsc::channel(QUEUE_CAPACITY);
+        let writer = Writer { database: database.clone(), mark: IntegrityMark { last_durable_batch: mark.batch, ..mark } };
         let thread = std::thread::Builder::new()
             .name("raft-log".to_owned())
             .spawn(move || writer.run(queue, &on_failure))
             .map_err(io)?;
         Ok(Disk {
             directory: directory.to_owned(),
-            orders,
+            commands,
             thread: Mutex::new(Some(thread)),
             database: Mutex::new(Some(database)),
         })
@@ -61,29 +61,29 @@ impl Disk {
 
     /// Returns a group's write handle.
     pub(crate) fn group(&self, group: GroupId) -> GroupDisk {
-        GroupDisk { group, orders: self.orders.clone() }
+        GroupDisk { group, commands: self.commands.clone() }
     }
 
     /// Reads all stored data of a group.
-    pub(crate) fn load(&self, group: GroupId) -> Result<Recovered, OpenError> {
+    pub(crate) fn load(&self, group: GroupId) -> Result<StoredGroup, OpenError> {
         self.database()?.load(group).map_err(|error| error.into_open_error(&self.directory))
     }
 
     /// Reads a value of the node's identity.
-    pub(crate) fn recall(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
+    pub(crate) fn read_identity(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
         self.database()?.identity(name).map_err(|error| error.into_open_error(&self.directory))
     }
 
     /// Stores a value of the node's identity, durably.
-    pub(crate) async fn remember(&self, name: &str, value: &[u8]) -> io::Result<()> {
-        let change = Change { record: Record::Identity(name.to_owned()), value: Some(codec::encode_value(value)) };
+    pub(crate) async fn write_identity(&self, name: &str, value: &[u8]) -> io::Result<()> {
+        let change = Change { record: RecordId::Identity(name.to_owned()), value: Some(codec::encode_value(value)) };
         self.group(GroupId::META).write_durably(vec![change]).await
     }
 
     /// Writes the queued changes, syncs, and closes the database.
     pub(crate) async fn stop(&self) {
         // If the thread has exited, it has already reported the reason.
-        let _ = self.orders.send(Order::Stop).await;
+        let _ = self.commands.send(WriterCommand::Stop).await;
         let thread = self.thread.lock().take();
         let database = self.database.lock().take();
         let ended = tokio::task::spawn_blocking(move || {
@@ -97,8 +97,8 @@ impl Disk {
 
     /// Flushes written data to tables, as the database does by itself when enough has accumulated.
     #[cfg(test)]
-    pub(crate) fn settle(&self) -> Result<(), fjall::Error> {
-        self.database().expect("it is open").settle()
+    pub(crate) fn flush_memtables(&self) -> Result<(), fjall::Error> {
+        self.database().expect("it is open").flush_memtables()
     }
 
     fn database(&self) -> Result<Database, OpenError> {
@@ -113,33 +113,33 @@ fn name(directory: &Path) -> String {
 
 /// A write to one record: its new value, or its deletion.
 pub(crate) struct Change {
-    record: Record,
+    record: RecordId,
     value: Option<Vec<u8>>,
 }
 
 impl Change {
     pub(crate) fn vote(vote: &Vote) -> Self {
-        Change { record: Record::Vote, value: Some(codec::encode_vote(vote)) }
+        Change { record: RecordId::Vote, value: Some(codec::encode_vote(vote)) }
     }
 
     pub(crate) fn committed(committed: Option<LogId>) -> Self {
-        Change { record: Record::Committed, value: committed.as_ref().map(codec::encode_log_id) }
+        Change { record: RecordId::Committed, value: committed.as_ref().map(codec::encode_log_id) }
     }
 
     pub(crate) fn purged(upto: &LogId) -> Self {
-        Change { record: Record::Purged, value: Some(codec::encode_log_id(upto)) }
+        Change { record: RecordId::Purged, value: Some(codec::encode_log_id(upto)) }
     }
 
     pub(crate) fn append(entry: &Entry) -> Self {
-        Change { record: Record::Entry(entry.log_id.index()), value: Some(codec::encode_entry(entry)) }
+        Change { record: RecordId::Entry(entry.log_id.index()), value: Some(codec::encode_entry(entry)) }
     }
 
     pub(crate) fn remove(index: u64) -> Self {
-        Change { record: Record::Entry(index), value: None }
+        Change { record: RecordId::Entry(index), value: None }
     }
 
     pub(crate) fn snapshot(snapshot: &Snapshot) -> Result<Self, codec::TooLarge> {
-        Ok(Change { record: Record::Snapshot, value: Some(codec::encode_snapshot(snapshot)?) })
+        Ok(Change { record: RecordId::Snapshot, value: Some(codec::encode_snapshot(snapshot)?) })
     }
 
     fn size(&self) -> usize {
@@ -148,27 +148,27 @@ impl Change {
 }
 
 /// The waiter to notify when changes are durable.
-pub(crate) enum Done {
+pub(crate) enum Waiter {
     /// No waiter. The changes become durable with the next write that has one.
-    Nobody,
+    NoWaiter,
     /// openraft's callback for appended entries.
     Flushed(IOFlushed<Types>),
     /// A task that awaits the channel.
-    Told(oneshot::Sender<()>),
+    Task(oneshot::Sender<()>),
 }
 
 /// A group's write handle. All groups of the node share one queue, and wait when it is full.
 #[derive(Clone)]
 pub(crate) struct GroupDisk {
     group: GroupId,
-    orders: mpsc::Sender<Order>,
+    commands: mpsc::Sender<WriterCommand>,
 }
 
 impl GroupDisk {
     /// Queues changes, in order with all others of the group.
-    pub(crate) async fn write(&self, changes: Vec<Change>, done: Done) -> io::Result<()> {
-        let order = Order::Write(Write { group: self.group, changes, done });
-        self.orders.send(order).await.map_err(|_| writer_gone())
+    pub(crate) async fn write(&self, changes: Vec<Change>, waiter: Waiter) -> io::Result<()> {
+        let command = WriterCommand::Write(Write { group: self.group, changes, waiter });
+        self.commands.send(command).await.map_err(|_| writer_stopped_error())
     }
 
     /// Queues changes and waits until they are durable.
@@ -178,30 +178,30 @@ impl GroupDisk {
 
     /// Reserves a slot in the queue, so that a write can be queued under a lock.
     pub(crate) async fn reserve(&self) -> io::Result<Reservation<'_>> {
-        Ok(Reservation { group: self.group, permit: self.orders.reserve().await.map_err(|_| writer_gone())? })
+        Ok(Reservation { group: self.group, permit: self.commands.reserve().await.map_err(|_| writer_stopped_error())? })
     }
 }
 
 /// A reserved slot in the writer's queue.
 pub(crate) struct Reservation<'a> {
     group: GroupId,
-    permit: mpsc::Permit<'a, Order>,
+    permit: mpsc::Permit<'a, WriterCommand>,
 }
 
 impl Reservation<'_> {
     /// Queues changes at once. The future ends when they, and all changes queued before, are durable.
     pub(crate) fn write_durably(self, changes: Vec<Change>) -> impl Future<Output = io::Result<()>> + use<> {
-        let (told, durable) = oneshot::channel();
-        self.permit.send(Order::Write(Write { group: self.group, changes, done: Done::Told(told) }));
-        async { durable.await.map_err(|_| writer_gone()) }
+        let (sender, durable) = oneshot::channel();
+        self.permit.send(WriterCommand::Write(Write { group: self.group, changes, waiter: Waiter::Task(sender) }));
+        async { durable.await.map_err(|_| writer_stopped_error()) }
     }
 }
 
-fn writer_gone() -> io::Error {
+fn writer_stopped_error() -> io::Error {
     io::Error::other("the Raft log takes no more writes")
 }
 
-enum Order {
+enum WriterCommand {
     Write(Write),
     Stop,
 }
@@ -209,28 +209,28 @@ enum Order {
 struct Write {
     group: GroupId,
     changes: Vec<Change>,
-    done: Done,
+    waiter: Waiter,
 }
 
 /// The writer thread, which orders all writes of the node.
 struct Writer {
     database: Database,
     /// The integrity mark of the last batch, except that `last_durable_batch` already has the value for the next batch.
-    mark: Mark,
+    mark: IntegrityMark,
 }
 
 impl Writer {
-    fn run(mut self, mut queue: mpsc::Receiver<Order>, on_failure: &FailureHandler) {
+    fn run(mut self, mut queue: mpsc::Receiver<WriterCommand>, on_failure: &FailureHandler) {
         loop {
-            queues::RAFT_DISK.report(QueueLevel::of(queue.len(), QUEUE));
-            let (writes, stop) = gather(&mut queue);
+            queues::RAFT_DISK.report(QueueLevel::of(queue.len(), QUEUE_CAPACITY));
+            let (writes, stop) = collect_batch(&mut queue);
             if let Err(error) = self.write(&writes, stop) {
                 error!(%error, "cannot write the Raft log; check the disk's free space and health");
                 on_failure(&format!("the Raft log can't be written: {error}"));
-                writes.into_iter().for_each(|write| write.done.fail(&error));
+                writes.into_iter().for_each(|write| write.waiter.fail(&error));
                 return;
             }
-            writes.into_iter().for_each(|write| write.done.succeed());
+            writes.into_iter().for_each(|write| write.waiter.succeed());
             if stop {
                 return;
             }
@@ -239,38 +239,38 @@ impl Writer {
 
     /// Writes one batch, and syncs if any of its writes has a waiter.
     fn write(&mut self, writes: &[Write], stop: bool) -> Result<(), fjall::Error> {
-        let changes = merged(writes);
-        let sync = stop || writes.iter().any(|write| !matches!(write.done, Done::Nobody));
-        self.mark.round += 1;
-        self.mark.digest ^= self.database.effect(&changes)?;
+        let changes = merge_changes(writes);
+        let sync = stop || writes.iter().any(|write| !matches!(write.waiter, Waiter::NoWaiter));
+        self.mark.batch += 1;
+        self.mark.digest ^= self.database.digest_delta(&changes)?;
         let started = tokio::time::Instant::now();
         self.database.write(changes, self.mark, sync)?;
         if sync {
             RAFT.sync.observe(started.elapsed());
-            self.mark.durable = self.mark.round;
+            self.mark.last_durable_batch = self.mark.batch;
         }
         Ok(())
     }
 }
 
 /// Waits for a write, then takes the writes queued behind it. The second value is `true` if the writer must stop.
-fn gather(queue: &mut mpsc::Receiver<Order>) -> (Vec<Write>, bool) {
+fn collect_batch(queue: &mut mpsc::Receiver<WriterCommand>) -> (Vec<Write>, bool) {
     let mut writes = Vec::new();
     let mut bytes = 0;
     let mut next = queue.blocking_recv();
     loop {
         match next {
-            Some(Order::Write(write)) => {
+            Some(WriterCommand::Write(write)) => {
                 bytes += write.changes.iter().map(Change::size).sum::<usize>();
                 writes.push(write);
             }
-            Some(Order::Stop) | None => return (writes, true),
+            Some(WriterCommand::Stop) | None => return (writes, true),
         }
-        if writes.len() >= QUEUE || bytes >= BATCH_BYTES {
+        if writes.len() >= QUEUE_CAPACITY || bytes >= BATCH_BYTES {
             return (writes, false);
         }
         match queue.try_recv() {
-            Ok(order) => next = Some(order),
+            Ok(command) => next = Some(command),
             Err(mpsc::error::TryRecvError::Empty) => return (writes, false),
             Err(mpsc::error::TryRecvError::Disconnected) => return (writes, true),
         }
@@ -278,35 +278,35 @@ fn gather(queue: &mut mpsc::Receiver<Order>) -> (Vec<Write>, bool) {
 }
 
 /// Keeps only the last change to each key, because all changes of a batch share one sequence number in the database.
-fn merged(writes: &[Write]) -> Changes<'_> {
+fn merge_changes(writes: &[Write]) -> Changes<'_> {
     let mut changes = Changes::new();
     for write in writes {
         for change in &write.changes {
-            changes.insert(change.record.place(write.group), change.value.as_deref());
+            changes.insert(change.record.key(write.group), change.value.as_deref());
         }
     }
     changes
 }
 
-impl Done {
+impl Waiter {
     fn succeed(self) {
         match self {
-            Done::Nobody => {}
-            Done::Flushed(flushed) => flushed.io_completed(Ok(())),
+            Waiter::NoWaiter => {}
+            Waiter::Flushed(flushed) => flushed.io_completed(Ok(())),
             // A task that no longer waits has been cancelled with its group.
-            Done::Told(told) => drop(told.send(())),
+            Waiter::Task(sender) => drop(sender.send(())),
         }
     }
 
     fn fail(self, error: &impl std::fmt::Display) {
-        if let Done::Flushed(flushed) = self {
+        if let Waiter::Flushed(flushed) = self {
             flushed.io_completed(Err(io::Error::other(error.to_string())));
         }
     }
 }
 
 /// Capacity of the write queue, and the maximum number of writes per batch.
-const QUEUE: usize = 1024;
+const QUEUE_CAPACITY: usize = 1024;
 
 /// A batch accepts no more writes once it holds this many bytes.
 const BATCH_BYTES: usize = 4 * 1024 * 1024;

@@ -20,14 +20,14 @@ use vesta_wire::{NodeId, Term};
 
 use super::convert;
 use super::failure::FailureHandler;
-use super::leadership::{HandingOver, Leadership, Observer};
+use super::leadership::{TransferTerm, Leadership, LeadershipObserver};
 use super::log::{LogStore, commands_of};
 use super::machine::{Machine, Replica, StateMachine};
 use super::network::Network;
 use super::pacer::Pacer;
 use super::proposals::{self, Proposal, ProposeError};
 use super::settings::{BadSettings, RaftSettings};
-use super::timers::{self, Heard};
+use super::timers::{self, LastContact};
 use super::types::{self, Metrics, Types};
 
 /// A replica of a group. Clones are handles to the same one; it runs until [`Group::stop`] or the host's stop.
@@ -45,9 +45,9 @@ pub(super) struct Inner<M: Machine> {
     proposals: mpsc::Sender<Proposal>,
     pacer: Pacer,
     leadership: watch::Receiver<Leadership>,
-    observer: Observer,
-    pub(super) handing_over: HandingOver,
-    heard: Heard,
+    observer: LeadershipObserver,
+    pub(super) transfer_term: TransferTerm,
+    last_contact: LastContact,
     /// The first commit index that a leader has sent to this process: the replica has caught up once it has applied that entry.
     catch_up_to: OnceLock<u64>,
     dialer: Arc<dyn RaftDialer>,
@@ -79,7 +79,7 @@ pub struct GroupStatus {
 }
 
 /// The parameters for starting a replica.
-pub(crate) struct Start<M> {
+pub(crate) struct StartParams<M> {
     pub(crate) id: GroupId,
     pub(crate) node: NodeId,
     pub(crate) settings: RaftSettings,
@@ -107,8 +107,8 @@ impl<M: Machine> Clone for Group<M> {
 }
 
 impl<M: Machine> Group<M> {
-    pub(crate) async fn start(start: Start<M>) -> Result<Self, StartError> {
-        let Start { id, node, settings, replica, state_machine, log, dialer, on_failure, pacer } = start;
+    pub(crate) async fn start(start: StartParams<M>) -> Result<Self, StartError> {
+        let StartParams { id, node, settings, replica, state_machine, log, dialer, on_failure, pacer } = start;
         let network =
             Network { group: id, node: node.0, dialer: dialer.clone(), append_timeout: settings.election_timeout.0 };
         let raft = Raft::new(node.0, settings.to_openraft()?, network, log.clone(), state_machine)
@@ -119,22 +119,22 @@ impl<M: Machine> Group<M> {
         elect_if_alone(&raft, node).await;
 
         let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
-        let handing_over = HandingOver::default();
+        let transfer_term = TransferTerm::default();
         let observer =
-            Observer { metrics: raft.metrics(), lease: settings.lease(), handing_over: handing_over.clone() };
+            LeadershipObserver { metrics: raft.metrics(), lease: settings.lease(), transfer_term: transfer_term.clone() };
         let (leadership_sender, leadership) = watch::channel(Leadership::default());
         let failed = move |error: &str| on_failure(&format!("group {}: {error}", id.0));
         tasks.spawn(observer.clone().run(leadership_sender, stop.clone(), failed));
 
-        let (proposals, queue) = mpsc::channel(proposals::QUEUE);
+        let (proposals, queue) = mpsc::channel(proposals::QUEUE_CAPACITY);
         let proposer = proposals::run(raft.clone(), queue, pacer.clone(), settings.proposal_timeout);
         tasks.spawn(stop.clone().run_until_cancelled_owned(proposer));
-        let heard = Heard::default();
-        if followed(&raft.metrics().borrow_watched().vote).is_some_and(|leader| leader != node.0) {
+        let last_contact = LastContact::default();
+        if followed_leader(&raft.metrics().borrow_watched().vote).is_some_and(|leader| leader != node.0) {
             // An earlier process followed this leader. openraft forgets its acks at a restart, but the leader's lease relies on them.
-            heard.now();
+            last_contact.record();
         }
-        let timers = timers::run(id, raft.clone(), heard.clone(), settings.clone());
+        let timers = timers::run(id, raft.clone(), last_contact.clone(), settings.clone());
         tasks.spawn(stop.clone().run_until_cancelled_owned(timers));
         tasks.close();
 
@@ -149,8 +149,8 @@ impl<M: Machine> Group<M> {
             pacer,
             leadership,
             observer,
-            handing_over,
-            heard,
+            transfer_term,
+            last_contact,
             catch_up_to: OnceLock::new(),
             dialer,
             tasks,
@@ -174,8 +174,8 @@ impl<M: Machine> Group<M> {
     /// Proposals are batched: those that arrive while an entry is in flight form the next entry. The queue holds 4,096 proposals, and
     /// further callers wait for space. The command may be applied even if the caller stops waiting.
     pub async fn propose(&self, command: Bytes) -> Result<Bytes, ProposeError> {
-        if self.inner.settings.alone && self.leads_now() {
-            return Ok(self.inner.replica.apply_alone(&command));
+        if self.inner.settings.is_standalone && self.is_leader_now() {
+            return Ok(self.inner.replica.apply_standalone(&command));
         }
         self.enqueue(command, false).await.await
     }
@@ -207,8 +207,8 @@ impl<M: Machine> Group<M> {
 
     /// Reads the state under a read lock. This blocks applying, so `reader` should be short. The state may be stale on a follower, or on a
     /// leader that may not act ([`Leadership::leading`]).
-    pub fn read<R>(&self, look: impl FnOnce(&M) -> R) -> R {
-        self.inner.replica.read(look)
+    pub fn read<R>(&self, reader: impl FnOnce(&M) -> R) -> R {
+        self.inner.replica.read(reader)
     }
 
     /// On a leader, the term of the previous leader. Terms in which nothing was committed do not count.
@@ -217,9 +217,9 @@ impl<M: Machine> Group<M> {
     }
 
     /// The commands in this replica's log that it has not applied because it does not know them to be committed, oldest first.
-    pub fn undecided(&self) -> Vec<Bytes> {
+    pub fn uncommitted_commands(&self) -> Vec<Bytes> {
         let applied = *self.applied().borrow();
-        commands_of(self.inner.log.after(applied))
+        commands_of(self.inner.log.entries_after(applied))
     }
 
     /// Watches the index of the last entry applied here, on leaders and followers.
@@ -234,19 +234,19 @@ impl<M: Machine> Group<M> {
 
     /// Whether this node leads right now, by its clock. Also correct just after the process was paused, when [`Group::leadership`] is
     /// still stale.
-    pub fn leads_now(&self) -> bool {
-        self.inner.observer.assess().0.leading
+    pub fn is_leader_now(&self) -> bool {
+        self.inner.observer.current_leadership().0.leading
     }
 
     /// Whether a leader has contacted this replica within `time`.
-    pub fn has_heard_leader_within(&self, time: Duration) -> bool {
-        self.inner.heard.is_within(time)
+    pub fn had_leader_contact_within(&self, time: Duration) -> bool {
+        self.inner.last_contact.is_within(time)
     }
 
     /// Whether this replica leads, or has applied everything that was committed when a leader first reached it.
     pub fn has_caught_up(&self) -> bool {
         let applied = *self.applied().borrow();
-        self.leads_now() || self.inner.catch_up_to.get().is_some_and(|target| applied >= Some(*target))
+        self.is_leader_now() || self.inner.catch_up_to.get().is_some_and(|target| applied >= Some(*target))
     }
 
     /// The fill level of the proposal queue.
@@ -304,7 +304,7 @@ pub(crate) trait AnyReplica: RaftAcceptor {
     /// Whether the replica currently follows `leader`.
     fn follows(&self, leader: NodeId) -> bool;
     /// Whether a member's process appears to have exited. Probes several times, because a dying process closes its sockets one by one.
-    async fn has_ended(&self, member: NodeId) -> bool;
+    async fn has_exited(&self, member: NodeId) -> bool;
 }
 
 #[async_trait]
@@ -321,13 +321,13 @@ impl<M: Machine> AnyReplica for Group<M> {
         leader != self.inner.node && self.metrics().current_leader == Some(leader.0)
     }
 
-    async fn has_ended(&self, member: NodeId) -> bool {
+    async fn has_exited(&self, member: NodeId) -> bool {
         let Some(router) = self.membership().members.into_iter().find(|it| it.node == member) else { return false };
-        for _ in 0..QUESTIONS {
+        for _ in 0..EXIT_PROBES {
             if self.inner.dialer.has_exited(&router).await {
                 return true;
             }
-            tokio::time::sleep(BETWEEN_QUESTIONS).await;
+            tokio::time::sleep(EXIT_PROBE_INTERVAL).await;
         }
         false
     }
@@ -341,7 +341,7 @@ impl<M: Machine> RaftAcceptor for Group<M> {
         let reply =
             self.inner.raft.append_entries(request).await.map(convert::append_reply_to_wire).map_err(stopped)?;
         if !matches!(reply, AppendReply::HigherVote(_)) {
-            self.inner.heard.now();
+            self.inner.last_contact.record();
             if let Some(committed) = committed {
                 self.inner.catch_up_to.get_or_init(|| committed.index);
             }
@@ -351,11 +351,11 @@ impl<M: Machine> RaftAcceptor for Group<M> {
 
     /// While the leader's lease may hold, only that leader gets a vote, except in a leadership transfer.
     async fn vote(&self, request: VoteRequest) -> Result<VoteReply, RaftRefusal> {
-        let known = self.metrics().vote;
-        let is_another = followed(&known).is_some_and(|leader| leader != request.vote.node.0);
-        if is_another && !request.leader_transfer && self.inner.heard.is_within(self.inner.settings.lease()) {
+        let current_vote = self.metrics().vote;
+        let is_other_candidate = followed_leader(&current_vote).is_some_and(|leader| leader != request.vote.node.0);
+        if is_other_candidate && !request.leader_transfer && self.inner.last_contact.is_within(self.inner.settings.lease()) {
             let last = self.inner.raft.data_metrics().borrow_watched().last_log.as_ref().map(convert::log_id_to_wire);
-            return Ok(VoteReply { vote: convert::vote_to_wire(&known), granted: false, last });
+            return Ok(VoteReply { vote: convert::vote_to_wire(&current_vote), granted: false, last });
         }
         let pre_vote = request.pre_vote;
         let request = convert::vote_request_from_wire(request);
@@ -366,7 +366,7 @@ impl<M: Machine> RaftAcceptor for Group<M> {
 
     async fn snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
         let (vote, snapshot) = convert::snapshot_from_wire(request).map_err(stopped)?;
-        self.inner.heard.now();
+        self.inner.last_contact.record();
         let reply = self.inner.raft.install_full_snapshot(vote, snapshot).await.map_err(stopped)?;
         Ok(convert::vote_to_wire(&reply.vote))
     }
@@ -384,23 +384,23 @@ impl<M: Machine> RaftAcceptor for Group<M> {
         if !self.follows(leader) {
             return;
         }
-        let handing_over = TransferLeaderRequest::new(self.metrics().vote, leader.0, None);
-        match self.inner.raft.handle_transfer_leader(handing_over).await {
-            Ok(_) => self.inner.heard.nobody(),
+        let transfer = TransferLeaderRequest::new(self.metrics().vote, leader.0, None);
+        match self.inner.raft.handle_transfer_leader(transfer).await {
+            Ok(_) => self.inner.last_contact.record_leader_exit(),
             Err(error) => warn!(group = self.inner.id.0, %error, "refused a request to a stopped Raft replica"),
         }
     }
 }
 
 /// The leader that a replica last followed, which is known if its vote is committed.
-fn followed(vote: &types::Vote) -> Option<u64> {
+fn followed_leader(vote: &types::Vote) -> Option<u64> {
     vote.committed.then_some(vote.leader_id.voted_for)
 }
 
 /// Number of probes that check whether a process has exited after its link was lost.
-const QUESTIONS: usize = 5;
+const EXIT_PROBES: usize = 5;
 /// Delay between those probes.
-const BETWEEN_QUESTIONS: Duration = Duration::from_millis(50);
+const EXIT_PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
 fn stopped(error: impl std::fmt::Display) -> RaftRefusal {
     RaftRefusal::Stopped(error.to_string())

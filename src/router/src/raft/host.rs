@@ -16,10 +16,10 @@ use vesta_wire::raft::{
     TransferRequest, Vote, VoteReply, VoteRequest,
 };
 
-use super::database::Recovered;
+use super::database::StoredGroup;
 use super::disk::{Disk, GroupDisk};
 use super::failure::{FailureHandler, OpenError};
-use super::group::{AnyReplica, Group, Start, StartError};
+use super::group::{AnyReplica, Group, StartParams, StartError};
 use super::log::{LogStore, commands_of};
 use super::machine::{Machine, Replica, StateMachine};
 use super::pacer::Pacer;
@@ -44,16 +44,16 @@ struct Inner {
 #[async_trait]
 pub(crate) trait Storage: Send + Sync {
     /// Returns a group's write handle and its recovered data, or `None` if the storage is in memory.
-    fn open(&self, group: GroupId) -> Result<Option<(GroupDisk, Recovered)>, OpenError>;
+    fn open(&self, group: GroupId) -> Result<Option<(GroupDisk, StoredGroup)>, OpenError>;
 
     /// Waits until all earlier writes are durable.
     async fn sync(&self) -> std::io::Result<()>;
 
     /// Reads a value of the node's identity.
-    fn recall(&self, name: &str) -> Result<Option<Bytes>, OpenError>;
+    fn read_identity(&self, name: &str) -> Result<Option<Bytes>, OpenError>;
 
     /// Stores a value of the node's identity, and returns when it is durable.
-    async fn remember(&self, name: &str, value: Bytes) -> std::io::Result<()>;
+    async fn write_identity(&self, name: &str, value: Bytes) -> std::io::Result<()>;
 
     /// Makes all writes durable and releases the storage.
     async fn stop(&self);
@@ -61,11 +61,11 @@ pub(crate) trait Storage: Send + Sync {
 
 /// Storage that is lost when the process exits.
 #[derive(Default)]
-struct Memory(RwLock<HashMap<String, Bytes>>);
+struct MemoryStorage(RwLock<HashMap<String, Bytes>>);
 
 #[async_trait]
-impl Storage for Memory {
-    fn open(&self, _: GroupId) -> Result<Option<(GroupDisk, Recovered)>, OpenError> {
+impl Storage for MemoryStorage {
+    fn open(&self, _: GroupId) -> Result<Option<(GroupDisk, StoredGroup)>, OpenError> {
         Ok(None)
     }
 
@@ -73,11 +73,11 @@ impl Storage for Memory {
         Ok(())
     }
 
-    fn recall(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
+    fn read_identity(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
         Ok(self.0.read().get(name).cloned())
     }
 
-    async fn remember(&self, name: &str, value: Bytes) -> std::io::Result<()> {
+    async fn write_identity(&self, name: &str, value: Bytes) -> std::io::Result<()> {
         self.0.write().insert(name.to_owned(), value);
         Ok(())
     }
@@ -87,7 +87,7 @@ impl Storage for Memory {
 
 #[async_trait]
 impl Storage for Disk {
-    fn open(&self, group: GroupId) -> Result<Option<(GroupDisk, Recovered)>, OpenError> {
+    fn open(&self, group: GroupId) -> Result<Option<(GroupDisk, StoredGroup)>, OpenError> {
         Ok(Some((self.group(group), self.load(group)?)))
     }
 
@@ -95,12 +95,12 @@ impl Storage for Disk {
         self.group(GroupId::META).write_durably(Vec::new()).await
     }
 
-    fn recall(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
-        Disk::recall(self, name)
+    fn read_identity(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
+        Disk::read_identity(self, name)
     }
 
-    async fn remember(&self, name: &str, value: Bytes) -> std::io::Result<()> {
-        Disk::remember(self, name, &value).await
+    async fn write_identity(&self, name: &str, value: Bytes) -> std::io::Result<()> {
+        Disk::write_identity(self, name, &value).await
     }
 
     async fn stop(&self) {
@@ -110,7 +110,7 @@ impl Storage for Disk {
 
 /// A group's data on disk.
 #[derive(Debug)]
-pub struct Remains {
+pub struct SurvivingState {
     /// The state as of the newest snapshot, or `None` if there is no snapshot.
     pub snapshot: Option<Bytes>,
     /// The commands after the snapshot, oldest first. The last ones may not be known to be committed.
@@ -120,7 +120,7 @@ pub struct Remains {
 impl RaftHost {
     /// A host whose groups are lost when the process exits, for a cluster of one process.
     pub fn in_memory(settings: RaftSettings, on_failure: FailureHandler) -> Self {
-        RaftHost::new(settings, Box::new(Memory::default()), on_failure)
+        RaftHost::new(settings, Box::new(MemoryStorage::default()), on_failure)
     }
 
     /// A host that keeps its groups in `directory`, which is created if it doesn't exist. Blocks while it reads.
@@ -159,8 +159,8 @@ impl RaftHost {
     fn reserve(&self, group: GroupId) -> bool {
         match self.inner.replicas.write().entry(group) {
             Entry::Occupied(_) => false,
-            Entry::Vacant(place) => {
-                place.insert(None);
+            Entry::Vacant(slot) => {
+                slot.insert(None);
                 true
             }
         }
@@ -174,8 +174,8 @@ impl RaftHost {
         dialer: Arc<dyn RaftDialer>,
     ) -> Result<Group<M>, OpenError> {
         let replica = Arc::new(Replica::new(machine));
-        let (log, state_machine) = self.stores(group, replica.clone())?;
-        let start = Start {
+        let (log, state_machine) = self.open_stores(group, replica.clone())?;
+        let start = StartParams {
             id: group,
             node,
             settings: self.inner.settings.clone(),
@@ -190,16 +190,16 @@ impl RaftHost {
         Group::start(start).await.map_err(refused)
     }
 
-    fn stores<M: Machine>(
+    fn open_stores<M: Machine>(
         &self,
         group: GroupId,
         replica: Arc<Replica<M>>,
     ) -> Result<(LogStore, StateMachine<M>), OpenError> {
-        let Some((disk, mut found)) = self.inner.storage.open(group)? else {
+        let Some((disk, mut stored)) = self.inner.storage.open(group)? else {
             return Ok((LogStore::in_memory(), StateMachine::in_memory(replica)));
         };
-        let snapshot = found.snapshot.take();
-        Ok((LogStore::on_disk(disk.clone(), found), StateMachine::on_disk(replica, disk, snapshot)))
+        let snapshot = stored.snapshot.take();
+        Ok((LogStore::on_disk(disk.clone(), stored), StateMachine::on_disk(replica, disk, snapshot)))
     }
 
     /// Stops a group's replica, if there is one. Its stored data is kept, and it may be opened again.
@@ -213,23 +213,23 @@ impl RaftHost {
     }
 
     /// Reads the data of a group whose replica is not open. Returns `None` if the storage is in memory. Blocks while it reads.
-    pub fn remains(&self, group: GroupId) -> Result<Option<Remains>, OpenError> {
-        let Some((_, found)) = self.inner.storage.open(group)? else { return Ok(None) };
-        let last = found.snapshot.as_ref().and_then(|snapshot| snapshot.meta.last_log_id);
+    pub fn read_surviving_state(&self, group: GroupId) -> Result<Option<SurvivingState>, OpenError> {
+        let Some((_, stored)) = self.inner.storage.open(group)? else { return Ok(None) };
+        let last = stored.snapshot.as_ref().and_then(|snapshot| snapshot.meta.last_log_id);
         let first = last.map_or(0, |last| last.index() + 1);
-        let behind = found.entries.into_iter().filter(|(index, _)| *index >= first).map(|(_, entry)| entry);
-        let commands = commands_of(behind);
-        Ok(Some(Remains { snapshot: found.snapshot.map(|snapshot| snapshot.snapshot), commands }))
+        let after_snapshot = stored.entries.into_iter().filter(|(index, _)| *index >= first).map(|(_, entry)| entry);
+        let commands = commands_of(after_snapshot);
+        Ok(Some(SurvivingState { snapshot: stored.snapshot.map(|snapshot| snapshot.snapshot), commands }))
     }
 
     /// Reads a value of the node's identity (its cluster, its Raft id, the number of its disk) that [`RaftHost::write_identity`] stored.
-    pub fn recall(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
-        self.inner.storage.recall(name)
+    pub fn read_identity(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
+        self.inner.storage.read_identity(name)
     }
 
     /// Stores a value of the node's identity; returns when it is durable.
-    pub async fn remember(&self, name: &str, value: Bytes) -> std::io::Result<()> {
-        self.inner.storage.remember(name, value).await
+    pub async fn write_identity(&self, name: &str, value: Bytes) -> std::io::Result<()> {
+        self.inner.storage.write_identity(name, value).await
     }
 
     /// Stops all replicas, makes their writes durable, and releases the directory.
@@ -282,7 +282,7 @@ impl RaftAcceptor for RaftHost {
     async fn link_lost(&self, leader: NodeId) {
         let followers = self.followers(leader);
         if let Some(first) = followers.first()
-            && first.has_ended(leader).await
+            && first.has_exited(leader).await
         {
             info!(%leader, groups = followers.len(), "a leader's process has exited; starting elections");
             join_all(followers.iter().map(|follower| follower.link_lost(leader))).await;

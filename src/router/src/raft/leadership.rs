@@ -29,37 +29,37 @@ pub struct Leadership {
 
 /// Computes a group's [`Leadership`] from openraft's metrics.
 #[derive(Clone)]
-pub(crate) struct Observer {
+pub(crate) struct LeadershipObserver {
     pub(crate) metrics: WatchReceiverOf<Types, Metrics>,
     pub(crate) lease: Duration,
-    pub(crate) handing_over: HandingOver,
+    pub(crate) transfer_term: TransferTerm,
 }
 
 /// The term in which a leadership transfer has started. openraft then accepts no proposals until the next term.
 #[derive(Clone, Default)]
-pub(crate) struct HandingOver(Arc<AtomicU64>);
+pub(crate) struct TransferTerm(Arc<AtomicU64>);
 
-impl HandingOver {
+impl TransferTerm {
     /// Records that a transfer has started in `term`. Terms start at 1.
     pub(crate) fn begin(&self, term: u64) {
         self.0.store(term, Ordering::SeqCst);
     }
 
-    fn is_under_way(&self, term: u64) -> bool {
+    fn is_in_progress(&self, term: u64) -> bool {
         self.0.load(Ordering::SeqCst) == term
     }
 }
 
-impl Observer {
+impl LeadershipObserver {
     /// The current leadership, and how much longer a leader's lease lasts without another answer from a quorum.
-    pub(crate) fn assess(&self) -> (Leadership, Option<Duration>) {
+    pub(crate) fn current_leadership(&self) -> (Leadership, Option<Duration>) {
         let metrics = self.metrics.borrow_watched();
         let term = metrics.current_term;
         let leader = metrics.current_leader.map(NodeId);
         let elected = metrics.running_state.is_ok() && metrics.state == ServerState::Leader;
         let applied = metrics.last_applied.is_some_and(|last| last.committed_leader_id().term == term);
         let remaining = remaining_lease(&metrics, self.lease);
-        let leading = elected && applied && remaining.is_some() && !self.handing_over.is_under_way(term);
+        let leading = elected && applied && remaining.is_some() && !self.transfer_term.is_in_progress(term);
         (Leadership { term: Term(term), leader, leading }, remaining.filter(|_| leading))
     }
 
@@ -68,22 +68,22 @@ impl Observer {
         mut self,
         leadership: watch::Sender<Leadership>,
         stop: CancellationToken,
-        failed: impl FnOnce(&str),
+        on_failure: impl FnOnce(&str),
     ) {
         loop {
-            let (now, remaining) = self.assess();
+            let (now, remaining) = self.current_leadership();
             leadership.send_if_modified(|known| std::mem::replace(known, now) != now);
             let fatal = self.metrics.borrow_watched().running_state.clone().err();
             if let Some(error) = fatal {
                 if error != Fatal::Stopped {
-                    failed(&error.to_string());
+                    on_failure(&error.to_string());
                 }
                 break;
             }
             tokio::select! {
                 () = stop.cancelled() => break,
                 changed = self.metrics.changed() => if changed.is_err() { break },
-                () = lapse(remaining) => {}
+                () = wait_for_lease_expiry(remaining) => {}
             }
         }
         leadership.send_modify(|known| known.leading = false);
@@ -99,7 +99,7 @@ fn remaining_lease(metrics: &Metrics, lease: Duration) -> Option<Duration> {
     lease.checked_sub(metrics.last_quorum_acked?.elapsed()).filter(|remaining| !remaining.is_zero())
 }
 
-async fn lapse(remaining: Option<Duration>) {
+async fn wait_for_lease_expiry(remaining: Option<Duration>) {
     match remaining {
         Some(remaining) if remaining < Duration::MAX => tokio::time::sleep(remaining).await,
         _ => std::future::pending().await,

@@ -9,7 +9,7 @@ const WINDOW: Duration = Duration::from_millis(50);
 
 /// Counts events in fixed windows, to tell whether they arrive at or above a given rate.
 #[derive(Debug)]
-pub(crate) struct Load {
+pub(crate) struct LoadDetector {
     /// Events per [`WINDOW`].
     threshold: usize,
     window_start: Instant,
@@ -17,7 +17,7 @@ pub(crate) struct Load {
     was_busy: bool,
 }
 
-impl Load {
+impl LoadDetector {
     /// The load counts as busy at `per_second` events per second or more.
     pub(crate) fn new(per_second: usize, now: Instant) -> Self {
         let threshold = per_second.saturating_mul(WINDOW.as_millis() as usize) / 1000;
@@ -56,7 +56,7 @@ mod tests {
     #[test]
     fn load_is_busy_after_a_full_window_and_until_it_drops() {
         let start = Instant::now();
-        let mut load = Load::new(1000, start);
+        let mut load = LoadDetector::new(1000, start);
         load.add(50, start);
         assert!(!load.is_busy(start + ms(49)));
         assert!(load.is_busy(start + ms(50)));
@@ -67,7 +67,7 @@ mod tests {
     #[test]
     fn a_burst_before_a_pause_is_not_steady_load() {
         let start = Instant::now();
-        let mut load = Load::new(1000, start);
+        let mut load = LoadDetector::new(1000, start);
         load.add(5000, start);
         assert!(!load.is_busy(start + ms(100)));
     }

@@ -14,8 +14,8 @@ use openraft::{EntryPayload, LogState, OptionalSend, RaftLogReader};
 use parking_lot::Mutex;
 
 use super::codec;
-use super::database::Recovered;
-use super::disk::{Change, Done, GroupDisk};
+use super::database::StoredGroup;
+use super::disk::{Change, Waiter, GroupDisk};
 use super::types::{Entry, LogId, Types, Vote};
 
 /// The log of one group, for openraft. Clones share it.
@@ -40,13 +40,13 @@ impl LogStore {
     }
 
     /// A log that continues from the data recovered from disk.
-    pub(crate) fn on_disk(disk: GroupDisk, found: Recovered) -> Self {
-        let Recovered { vote, committed, purged, entries, snapshot: _ } = found;
+    pub(crate) fn on_disk(disk: GroupDisk, stored: StoredGroup) -> Self {
+        let StoredGroup { vote, committed, purged, entries, snapshot: _ } = stored;
         LogStore { log: Arc::new(Mutex::new(Log { vote, committed, purged, entries })), disk: Some(disk) }
     }
 
     /// The entries after `index`, or all entries if it is `None`.
-    pub(crate) fn after(&self, index: Option<u64>) -> Vec<Entry> {
+    pub(crate) fn entries_after(&self, index: Option<u64>) -> Vec<Entry> {
         let first = index.map_or(0, |index| index + 1);
         self.log.lock().entries.range(first..).map(|(_, entry)| entry.clone()).collect()
     }
@@ -54,7 +54,7 @@ impl LogStore {
     /// Queues changes without waiting. They become durable with the next synced write.
     async fn write_behind(&self, changes: Vec<Change>) -> Result<(), io::Error> {
         match &self.disk {
-            Some(disk) => disk.write(changes, Done::Nobody).await,
+            Some(disk) => disk.write(changes, Waiter::NoWaiter).await,
             None => Ok(()),
         }
     }
@@ -135,7 +135,7 @@ impl RaftLogStorage<Types> for LogStore {
         match &self.disk {
             Some(disk) => {
                 changes.push(Change::committed(committed));
-                disk.write(changes, Done::Flushed(flushed)).await
+                disk.write(changes, Waiter::Flushed(flushed)).await
             }
             None => {
                 flushed.io_completed(Ok(()));

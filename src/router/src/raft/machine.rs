@@ -53,19 +53,19 @@ struct State<M> {
     previous_term: Option<u64>,
     membership: StoredMembership,
     /// The number of commands applied without a log entry ([`Replica::apply_standalone`]).
-    alone: u64,
+    standalone_commands: u64,
 }
 
 impl<M: Machine> Replica<M> {
     pub(crate) fn new(machine: M) -> Self {
         let membership = StoredMembership::default();
-        let state = State { machine, last_applied: None, previous_term: None, membership, alone: 0 };
+        let state = State { machine, last_applied: None, previous_term: None, membership, standalone_commands: 0 };
         Replica { state: RwLock::new(state), applied: watch::Sender::new(None) }
     }
 
     /// Reads the state under its read lock.
-    pub(crate) fn read<R>(&self, look: impl FnOnce(&M) -> R) -> R {
-        look(&self.state.read().machine)
+    pub(crate) fn read<R>(&self, reader: impl FnOnce(&M) -> R) -> R {
+        reader(&self.state.read().machine)
     }
 
     /// Watches the index of the last applied entry.
@@ -78,7 +78,7 @@ impl<M: Machine> Replica<M> {
         self.state.read().previous_term
     }
 
-    fn apply(&self, entry: Entry) -> Result<Vec<Bytes>, codec::Damaged> {
+    fn apply(&self, entry: Entry) -> Result<Vec<Bytes>, codec::DecodeError> {
         let mut state = self.state.write();
         let last_term = state.last_applied.map(|last| last.committed_leader_id().term);
         if last_term != Some(entry.log_id.committed_leader_id().term) {
@@ -100,9 +100,9 @@ impl<M: Machine> Replica<M> {
     }
 
     /// Applies a command without logging it, in a group that has no other member and no durable log.
-    pub(crate) fn apply_alone(&self, command: &[u8]) -> Bytes {
+    pub(crate) fn apply_standalone(&self, command: &[u8]) -> Bytes {
         let mut state = self.state.write();
-        state.alone += 1;
+        state.standalone_commands += 1;
         let index = state.index();
         let reply = state.machine.apply(index, command);
         drop(state);
@@ -131,10 +131,10 @@ impl<M: Machine> Replica<M> {
 impl<M: Machine> State<M> {
     /// The index of the last applied command.
     fn index(&self) -> u64 {
-        self.last_applied.map_or(0, |last| last.index()) + self.alone
+        self.last_applied.map_or(0, |last| last.index()) + self.standalone_commands
     }
 
-    fn apply_batch(&mut self, index: u64, batch: &Batch) -> Result<Vec<Bytes>, codec::Damaged> {
+    fn apply_batch(&mut self, index: u64, batch: &Batch) -> Result<Vec<Bytes>, codec::DecodeError> {
         let commands = codec::decode_batch(batch)?;
         Ok(commands.iter().map(|command| self.machine.apply(index, command)).collect())
     }
@@ -183,15 +183,15 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
         let started = tokio::time::Instant::now();
-        let taken = self.replica.snapshot();
+        let snapshot = self.replica.snapshot();
         RAFT.snapshot.observe(started.elapsed());
-        RAFT.snapshot_bytes.inc_by(taken.snapshot.len() as u64);
-        SnapshotBuilder { taken, snapshots: self.snapshots.clone() }
+        RAFT.snapshot_bytes.inc_by(snapshot.snapshot.len() as u64);
+        SnapshotBuilder { snapshot, snapshots: self.snapshots.clone() }
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: Bytes) -> Result<(), io::Error> {
         self.replica.restore(meta, &snapshot).map_err(io::Error::other)?;
-        self.snapshots.keep(Snapshot { meta: meta.clone(), snapshot }).await
+        self.snapshots.save(Snapshot { meta: meta.clone(), snapshot }).await
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
@@ -201,7 +201,7 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
 
 /// Makes a snapshot durable while further entries are applied.
 pub(crate) struct SnapshotBuilder {
-    taken: Snapshot,
+    snapshot: Snapshot,
     snapshots: Snapshots,
 }
 
@@ -209,8 +209,8 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     type SnapshotData = Bytes;
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
-        self.snapshots.keep(self.taken.clone()).await?;
-        Ok(self.taken.clone())
+        self.snapshots.save(self.snapshot.clone()).await?;
+        Ok(self.snapshot.clone())
     }
 }
 
@@ -233,7 +233,7 @@ impl Snapshots {
     /// Returns when the snapshot, or a newer one, is durable: only then may the entries it covers be purged.
     ///
     /// openraft builds and installs snapshots concurrently, so an older one can arrive after a newer one whose entries are purged.
-    async fn keep(&self, snapshot: Snapshot) -> Result<(), io::Error> {
+    async fn save(&self, snapshot: Snapshot) -> Result<(), io::Error> {
         let position = Some(snapshot.meta.last_log_id);
         if let Some(disk) = &self.disk {
             let change = Change::snapshot(&snapshot).map_err(io::Error::other)?;

@@ -24,11 +24,11 @@ pub(crate) const DATABASE: &str = "log";
 
 /// A batch's integrity mark. The default is the mark of an empty directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Mark {
+pub(crate) struct IntegrityMark {
     /// The batch's number, from 1.
-    pub(crate) round: u64,
+    pub(crate) batch: u64,
     /// The last batch that was durable when this one was written; 0 for none.
-    pub(crate) durable: u64,
+    pub(crate) last_durable_batch: u64,
     /// Digest of all records after this batch: the XOR of their [`fingerprint`]s.
     pub(crate) digest: u64,
 }
@@ -40,9 +40,9 @@ pub(crate) fn fingerprint(area: u8, key: &[u8], record: &[u8]) -> u64 {
 }
 
 /// Encodes a mark for the journal: a magic string to search for, the three numbers, and a checksum.
-pub(crate) fn encode(mark: Mark) -> Vec<u8> {
-    let mut bytes = WORD.to_vec();
-    for number in [mark.round, mark.durable, mark.digest] {
+pub(crate) fn encode(mark: IntegrityMark) -> Vec<u8> {
+    let mut bytes = MAGIC.to_vec();
+    for number in [mark.batch, mark.last_durable_batch, mark.digest] {
         bytes.extend(number.to_le_bytes());
     }
     let sum = codec::checksum(&bytes);
@@ -51,19 +51,19 @@ pub(crate) fn encode(mark: Mark) -> Vec<u8> {
 }
 
 /// Decodes [`encode`]. Returns `None` if the bytes are not a valid mark.
-pub(crate) fn decode(bytes: &[u8]) -> Option<Mark> {
-    let bytes = bytes.strip_prefix(WORD)?.get(..LENGTH - WORD.len())?;
+pub(crate) fn decode(bytes: &[u8]) -> Option<IntegrityMark> {
+    let bytes = bytes.strip_prefix(MAGIC)?.get(..LENGTH - MAGIC.len())?;
     let (numbers, _) = bytes.as_chunks::<8>();
-    let [round, durable, digest, _] = numbers.iter().map(|number| u64::from_le_bytes(*number)).collect::<Vec<_>>()[..]
+    let [batch, last_durable_batch, digest, _] = numbers.iter().map(|number| u64::from_le_bytes(*number)).collect::<Vec<_>>()[..]
     else {
         return None;
     };
-    let mark = Mark { round, durable, digest };
+    let mark = IntegrityMark { batch, last_durable_batch, digest };
     encode(mark).ends_with(bytes).then_some(mark)
 }
 
 /// The last durable batch according to the journal's files. Zero for an empty directory.
-pub(crate) fn durable_before(directory: &Path) -> io::Result<u64> {
+pub(crate) fn last_durable_batch(directory: &Path) -> io::Result<u64> {
     let database = directory.join(DATABASE);
     if !database.exists() {
         return Ok(0);
@@ -72,19 +72,19 @@ pub(crate) fn durable_before(directory: &Path) -> io::Result<u64> {
     for file in std::fs::read_dir(database)? {
         let path = file?.path();
         if path.extension().is_some_and(|extension| extension == "jnl") {
-            durable = durable.max(highest(&std::fs::read(path)?));
+            durable = durable.max(highest_durable_batch(&std::fs::read(path)?));
         }
     }
     Ok(durable)
 }
 
-fn highest(journal: &[u8]) -> u64 {
-    let candidates = written(journal).windows(LENGTH).filter(|window| window.starts_with(WORD));
-    candidates.filter_map(decode).map(|mark| mark.durable).max().unwrap_or(0)
+fn highest_durable_batch(journal: &[u8]) -> u64 {
+    let candidates = trim_preallocated(journal).windows(LENGTH).filter(|window| window.starts_with(MAGIC));
+    candidates.filter_map(decode).map(|mark| mark.last_durable_batch).max().unwrap_or(0)
 }
 
 /// Strips the zeros with which the database preallocates its journal files.
-pub(crate) fn written(mut journal: &[u8]) -> &[u8] {
+pub(crate) fn trim_preallocated(mut journal: &[u8]) -> &[u8] {
     while let Some((rest, block)) = journal.split_last_chunk::<4096>()
         && *block == [0; 4096]
     {
@@ -94,8 +94,8 @@ pub(crate) fn written(mut journal: &[u8]) -> &[u8] {
 }
 
 /// Fails if the directory was found damaged before.
-pub(crate) fn refuse_condemned(directory: &Path) -> Result<(), OpenError> {
-    match std::fs::read_to_string(directory.join(CONDEMNED)) {
+pub(crate) fn refuse_if_damaged(directory: &Path) -> Result<(), OpenError> {
+    match std::fs::read_to_string(directory.join(DAMAGED_FILE)) {
         Ok(reason) => Err(OpenError::Damaged { directory: directory.display().to_string(), reason }),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(OpenError::Io { directory: directory.display().to_string(), reason: error.to_string() }),
@@ -103,31 +103,31 @@ pub(crate) fn refuse_condemned(directory: &Path) -> Result<(), OpenError> {
 }
 
 /// Marks the directory as damaged, so that every later start refuses it.
-pub(crate) fn condemn(directory: &Path, reason: &str) {
+pub(crate) fn mark_damaged(directory: &Path, reason: &str) {
     // This start is refused even if the file can't be written.
-    if let Err(error) = std::fs::write(directory.join(CONDEMNED), reason) {
+    if let Err(error) = std::fs::write(directory.join(DAMAGED_FILE), reason) {
         tracing::error!(%error, "cannot mark the Raft log as damaged; delete its directory before restarting this router");
     }
 }
 
-const CONDEMNED: &str = "DAMAGED";
-const WORD: &[u8; 16] = b"vesta-raft-mark\0";
-const LENGTH: usize = WORD.len() + 4 * 8;
+const DAMAGED_FILE: &str = "DAMAGED";
+const MAGIC: &[u8; 16] = b"vesta-raft-mark\0";
+const LENGTH: usize = MAGIC.len() + 4 * 8;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn mark(round: u64, durable: u64) -> Mark {
-        Mark { round, durable, digest: round * 77 }
+    fn mark(batch: u64, last_durable_batch: u64) -> IntegrityMark {
+        IntegrityMark { batch, last_durable_batch, digest: batch * 77 }
     }
 
     #[test]
     fn highest_integrity_mark_is_found_in_raw_journal_bytes() {
         let journal =
             [&[7; 100][..], &encode(mark(3, 2)), b"vesta-raft-", &encode(mark(4, 3)), &encode(mark(5, 3)), &[0; 9000]];
-        assert_eq!(highest(&journal.concat()), 3);
-        assert_eq!(highest(&[]), 0);
+        assert_eq!(highest_durable_batch(&journal.concat()), 3);
+        assert_eq!(highest_durable_batch(&[]), 0);
     }
 
     #[test]

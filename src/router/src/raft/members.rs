@@ -34,7 +34,7 @@ impl<M: Machine> Group<M> {
     /// Writes the first membership into an empty log, all of `members` as voters, and asks for votes. The first members of a
     /// group may all do so, with the same list. Returns false, and does nothing, if the group has a membership already.
     pub async fn initialize(&self, members: &[RouterInfo]) -> Result<bool, ChangeError> {
-        let nodes: BTreeMap<_, _> = members.iter().map(|router| (router.node.0, convert::member_of(router))).collect();
+        let nodes: BTreeMap<_, _> = members.iter().map(|router| (router.node.0, convert::member_from_router(router))).collect();
         match self.inner.raft.initialize(nodes).await {
             Ok(()) => Ok(true),
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(false),
@@ -48,27 +48,27 @@ impl<M: Machine> Group<M> {
     ///
     /// A leader that is not among the new voters awaits `before_transfer`, transfers leadership to one of them, and returns
     /// [`ChangeError::NotLeader`]. The new leader must complete the change.
-    pub async fn reshape(
+    pub async fn set_members(
         &self,
         voters: &[RouterInfo],
         learners: &[RouterInfo],
-        last_things: impl Future<Output = ()>,
+        before_transfer: impl Future<Output = ()>,
     ) -> Result<(), ChangeError> {
         let metrics = self.metrics();
         let own = self.inner.node;
         if metrics.current_leader != Some(own.0) {
             return Err(ChangeError::NotLeader(metrics.current_leader.map(NodeId)));
         }
-        if self.inner.settings.alone {
+        if self.inner.settings.is_standalone {
             return Err(ChangeError::Refused("this process keeps no history that another could be given".into()));
         }
         let mut wanted: BTreeSet<u64> = voters.iter().map(|router| router.node.0).collect();
         let stays = wanted.contains(&own.0);
         if !stays {
             let present = self.status().voters;
-            if let Some(heir) = self.heard_last(present.into_iter().filter(|node| wanted.contains(&node.0))) {
-                self.transfer_leadership(heir, last_things).await?;
-                return Err(ChangeError::NotLeader(Some(heir)));
+            if let Some(successor) = self.most_recent_responder(present.into_iter().filter(|node| wanted.contains(&node.0))) {
+                self.transfer_leadership(successor, before_transfer).await?;
+                return Err(ChangeError::NotLeader(Some(successor)));
             }
             // None of the new voters can take over yet, so this node stays a voter.
             wanted.insert(own.0);
@@ -76,8 +76,8 @@ impl<M: Machine> Group<M> {
         self.add_learners(voters.iter().chain(learners)).await?;
         // Wait only for incoming voters. An unreachable current voter would block the change.
         let voting = self.status().voters;
-        let coming: Vec<_> = wanted.iter().copied().map(NodeId).filter(|node| !voting.contains(node)).collect();
-        let have_caught_up = |metrics: &Metrics| coming.iter().all(|node| has_all_but_newest(metrics, *node));
+        let incoming: Vec<_> = wanted.iter().copied().map(NodeId).filter(|node| !voting.contains(node)).collect();
+        let have_caught_up = |metrics: &Metrics| incoming.iter().all(|node| is_nearly_caught_up(metrics, *node));
         self.wait_until(CATCH_UP_TIMEOUT, have_caught_up).await?;
         if self.membership().voters != [wanted.iter().copied().map(NodeId).collect::<Vec<_>>()] {
             self.change(ChangeMembers::ReplaceAllVoters(wanted.clone())).await?;
@@ -95,7 +95,7 @@ impl<M: Machine> Group<M> {
     async fn add_learners(&self, routers: impl Iterator<Item = &RouterInfo>) -> Result<(), ChangeError> {
         let members = self.membership().members;
         let missing = routers.filter(|router| members.iter().all(|member| member.node != router.node));
-        let missing: BTreeMap<_, _> = missing.map(|router| (router.node.0, convert::member_of(router))).collect();
+        let missing: BTreeMap<_, _> = missing.map(|router| (router.node.0, convert::member_from_router(router))).collect();
         if missing.is_empty() { Ok(()) } else { self.change(ChangeMembers::AddNodes(missing)).await }
     }
 
@@ -119,21 +119,21 @@ impl<M: Machine> Group<M> {
     }
 
     /// The time since a member last answered this leader. `None` if it has never answered or this node does not lead.
-    pub fn silence(&self, node: NodeId) -> Option<Duration> {
-        silence(&self.metrics(), node)
+    pub fn time_since_reply(&self, node: NodeId) -> Option<Duration> {
+        time_since_reply(&self.metrics(), node)
     }
 
     /// Whether a member has replicated this leader's log up to `index`.
-    pub fn has_got(&self, node: NodeId, index: u64) -> bool {
+    pub fn has_replicated(&self, node: NodeId, index: u64) -> bool {
         let matched = self.metrics().replication.and_then(|members| members.get(&node.0).copied().flatten());
         matched.is_some_and(|matched| matched.index() >= index)
     }
 
     /// The node that answered most recently, if any answered within the lease.
-    pub fn heard_last(&self, nodes: impl IntoIterator<Item = NodeId>) -> Option<NodeId> {
+    pub fn most_recent_responder(&self, nodes: impl IntoIterator<Item = NodeId>) -> Option<NodeId> {
         let lease = self.inner.settings.lease();
-        let heard = nodes.into_iter().filter_map(|node| Some((self.silence(node)?, node)));
-        heard.filter(|(silence, _)| *silence <= lease).min().map(|(_, node)| node)
+        let responders = nodes.into_iter().filter_map(|node| Some((self.time_since_reply(node)?, node)));
+        responders.filter(|(time_since_reply, _)| *time_since_reply <= lease).min().map(|(_, node)| node)
     }
 
     /// Transfers leadership to another voter. [`super::Leadership::leading`] turns false at once and proposals are refused.
@@ -144,7 +144,7 @@ impl<M: Machine> Group<M> {
     pub async fn transfer_leadership(
         &self,
         to: NodeId,
-        last_things: impl Future<Output = ()>,
+        before_transfer: impl Future<Output = ()>,
     ) -> Result<(), ChangeError> {
         let metrics = self.metrics();
         if metrics.current_leader != Some(self.inner.node.0) {
@@ -158,13 +158,13 @@ impl<M: Machine> Group<M> {
         }
         let time_limit = self.inner.settings.election_timeout.1 * 2;
         // Check that the target is alive. If it had just exited, the group would be leaderless until the voters noticed.
-        let (refused, begun) = (|error: Fatal<Types>| ChangeError::Refused(error.to_string()), clock::instant());
+        let (refused, started) = (|error: Fatal<Types>| ChangeError::Refused(error.to_string()), clock::instant());
         self.inner.raft.trigger().heartbeat().await.map_err(refused)?;
-        let has_answered = |metrics: &Metrics| silence(metrics, to).is_some_and(|it| it < clock::instant() - begun);
-        self.wait_until(time_limit, |metrics| has_answered(metrics) && has_all_but_newest(metrics, to)).await?;
+        let has_answered = |metrics: &Metrics| time_since_reply(metrics, to).is_some_and(|it| it < clock::instant() - started);
+        self.wait_until(time_limit, |metrics| has_answered(metrics) && is_nearly_caught_up(metrics, to)).await?;
         info!(group = self.inner.id.0, %to, "transferring Raft leadership");
-        self.inner.handing_over.begin(metrics.current_term);
-        last_things.await;
+        self.inner.transfer_term.begin(metrics.current_term);
+        before_transfer.await;
         self.inner.raft.trigger().transfer_leader(to.0).await.map_err(refused)?;
         self.wait_until(time_limit, |metrics| metrics.current_leader == Some(to.0)).await
     }
@@ -179,19 +179,19 @@ impl<M: Machine> Group<M> {
     }
 }
 
-fn silence(metrics: &Metrics, node: NodeId) -> Option<Duration> {
+fn time_since_reply(metrics: &Metrics, node: NodeId) -> Option<Duration> {
     Some(metrics.heartbeat.as_ref()?.get(&node.0)?.as_ref()?.elapsed())
 }
 
 /// Whether a member's log is within one message of the leader's. The rest arrives during the election.
-fn has_all_but_newest(metrics: &Metrics, node: NodeId) -> bool {
+fn is_nearly_caught_up(metrics: &Metrics, node: NodeId) -> bool {
     let matched = metrics.replication.as_ref().and_then(|members| members.get(&node.0)).copied().flatten();
     let last = metrics.last_log_index.unwrap_or(0);
-    metrics.replication.is_none() || matched.is_some_and(|matched| matched.index() + NEARLY >= last)
+    metrics.replication.is_none() || matched.is_some_and(|matched| matched.index() + SUCCESSOR_LAG_MAX >= last)
 }
 
 /// How many entries a successor may lag when the transfer starts.
-const NEARLY: u64 = 64;
+const SUCCESSOR_LAG_MAX: u64 = 64;
 
 /// How long one call waits for new voters to catch up. The next call continues the wait.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(4);

@@ -53,7 +53,7 @@ mod types;
 
 pub use failure::{FailureHandler, OpenError, abort};
 pub use group::{Group, GroupStatus};
-pub use host::{RaftHost, Remains};
+pub use host::{RaftHost, SurvivingState};
 pub use leadership::Leadership;
 pub use machine::{Machine, RestoreError};
 pub use members::ChangeError;

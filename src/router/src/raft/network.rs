@@ -49,7 +49,7 @@ impl RaftNetworkFactory<Types> for Network {
         Connection {
             group: self.group,
             node: self.node,
-            target: convert::router_of(target, member),
+            target: convert::router_from_member(target, member),
             dialer: self.dialer.clone(),
             append_timeout: self.append_timeout,
         }
@@ -70,7 +70,7 @@ impl Connection {
         Receiver { group: self.group, node: self.target.node }
     }
 
-    async fn within<T>(
+    async fn call_with_timeout<T>(
         &self,
         timeout: Duration,
         action: RPCTypes,
@@ -83,7 +83,7 @@ impl Connection {
         }
     }
 
-    async fn ask_for_vote(
+    async fn request_vote(
         &self,
         request: VoteRequest<Types>,
         pre_vote: bool,
@@ -91,7 +91,7 @@ impl Connection {
     ) -> Result<VoteResponse<Types>, CallError> {
         let request = convert::vote_request_to_wire(self.receiver(), request, pre_vote);
         let call = self.dialer.vote(&self.target, request);
-        let reply = self.within(option.soft_ttl(), RPCTypes::Vote, call).await?;
+        let reply = self.call_with_timeout(option.soft_ttl(), RPCTypes::Vote, call).await?;
         Ok(convert::vote_reply_from_wire(reply))
     }
 }
@@ -107,7 +107,7 @@ impl RaftNetworkV2<Types> for Connection {
         let timeout = if request.entries.is_empty() { option.hard_ttl() } else { self.append_timeout };
         let request = convert::append_to_wire(self.receiver(), request);
         let call = self.dialer.append(&self.target, request);
-        let reply = self.within(timeout, RPCTypes::AppendEntries, call).await?;
+        let reply = self.call_with_timeout(timeout, RPCTypes::AppendEntries, call).await?;
         Ok(convert::append_reply_from_wire(reply))
     }
 
@@ -119,13 +119,13 @@ impl RaftNetworkV2<Types> for Connection {
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
-        let mut told = Told { at_once: self.group == GroupId::META, upto: None };
-        let requests = requests.filter(move |request| future::ready(told.is_worth_a_call(request)));
+        let mut stream = FollowerStream { sends_commits_at_once: self.group == GroupId::META, last_sent: None };
+        let requests = requests.filter(move |request| future::ready(stream.should_send(request)));
         stream_append_sequential(self, requests, option)
     }
 
     async fn vote(&mut self, request: VoteRequest<Types>, option: RPCOption) -> Result<VoteResponse<Types>, CallError> {
-        self.ask_for_vote(request, false, &option).await
+        self.request_vote(request, false, &option).await
     }
 
     async fn pre_vote(
@@ -133,7 +133,7 @@ impl RaftNetworkV2<Types> for Connection {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, CallError> {
-        self.ask_for_vote(request, true, &option).await
+        self.request_vote(request, true, &option).await
     }
 
     async fn full_snapshot(
@@ -147,7 +147,7 @@ impl RaftNetworkV2<Types> for Connection {
         let call = self.dialer.snapshot(&self.target, request);
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
-            reply = self.within(option.soft_ttl(), RPCTypes::InstallSnapshot, call) => {
+            reply = self.call_with_timeout(option.soft_ttl(), RPCTypes::InstallSnapshot, call) => {
                 Ok(SnapshotResponse::new(convert::vote_from_wire(reply?)))
             }
         }
@@ -159,27 +159,27 @@ impl RaftNetworkV2<Types> for Connection {
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, CallError> {
         let call = self.dialer.transfer(&self.target, convert::transfer_to_wire(self.receiver(), &request));
-        self.within(option.soft_ttl(), RPCTypes::TransferLeader, call).await?;
+        self.call_with_timeout(option.soft_ttl(), RPCTypes::TransferLeader, call).await?;
         Ok(Ok(()))
     }
 }
 
 /// The state of one stream of AppendEntries calls to a follower. The stream ends at the first failed call, so a further request implies
 /// that the previous one succeeded.
-struct Told {
+struct FollowerStream {
     /// Whether the follower is notified of commits immediately.
-    at_once: bool,
+    sends_commits_at_once: bool,
     /// The follower's last entry. `None` before the first call.
-    upto: Option<Option<LogId>>,
+    last_sent: Option<Option<LogId>>,
 }
 
-impl Told {
+impl FollowerStream {
     /// Whether a request carries more than a new commit index. A skipped request gets no answer either, because an answer would imply that
     /// the follower is alive.
-    fn is_worth_a_call(&mut self, request: &AppendEntriesRequest<Types>) -> bool {
+    fn should_send(&mut self, request: &AppendEntriesRequest<Types>) -> bool {
         let last = request.entries.last().map(RaftEntry::log_id).or(request.prev_log_id);
-        let is_news = self.at_once || !request.entries.is_empty() || self.upto != Some(last);
-        self.upto = Some(last);
-        is_news
+        let has_update = self.sends_commits_at_once || !request.entries.is_empty() || self.last_sent != Some(last);
+        self.last_sent = Some(last);
+        has_update
     }
 }

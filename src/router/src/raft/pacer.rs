@@ -9,12 +9,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use super::load::Load;
+use super::load::LoadDetector;
 
 /// The interval between ticks, and so the longest time that an entry waits on a busy node.
 const TICK: Duration = Duration::from_millis(20);
 /// The rate of overlapping entries, per second, at which a node counts as busy: two per tick.
-const BUSY_FROM: usize = 100;
+const BUSY_RATE: usize = 100;
 
 /// The node's proposal load. Clones share it.
 #[derive(Clone)]
@@ -26,13 +26,13 @@ struct State {
     first_tick: Instant,
     in_flight: usize,
     /// Counts only entries that overlap another one, so that a single group never makes the node busy.
-    load: Load,
+    load: LoadDetector,
 }
 
 impl Pacer {
     pub(crate) fn new() -> Self {
         let now = Instant::now();
-        Self { state: Arc::new(Mutex::new(State { first_tick: now, in_flight: 0, load: Load::new(BUSY_FROM, now) })) }
+        Self { state: Arc::new(Mutex::new(State { first_tick: now, in_flight: 0, load: LoadDetector::new(BUSY_RATE, now) })) }
     }
 
     pub(crate) fn is_busy(&self) -> bool {
@@ -71,10 +71,10 @@ mod tests {
     use super::*;
 
     /// Commits entries for 110 ms, and returns how long the next one waits.
-    async fn wait_after_load(at_once: usize) -> Duration {
+    async fn wait_after_load(concurrency: usize) -> Duration {
         let pacer = Pacer::new();
         for _ in 0..110 {
-            let _entries: Vec<_> = (0..at_once).map(|_| pacer.start_entry()).collect();
+            let _entries: Vec<_> = (0..concurrency).map(|_| pacer.start_entry()).collect();
             sleep(Duration::from_millis(1)).await;
         }
         let start = Instant::now();

@@ -58,7 +58,7 @@ pub(crate) async fn run<M: Machine>(
         let started = Instant::now();
         let outcome = match tokio::time::timeout(timeout, raft.client_write(batch)).await {
             Ok(Ok(response)) => Ok(response.data),
-            Ok(Err(error)) => Err(explain(error)),
+            Ok(Err(error)) => Err(to_propose_error(error)),
             Err(_) => Err(ProposeError::Undecided),
         };
         match outcome {
@@ -66,14 +66,14 @@ pub(crate) async fn run<M: Machine>(
             Err(_) => _ = RAFT.failed.inc(),
         }
         follow_up_until = (entry.commands.len() == 1).then(|| Instant::now() + FOLLOW_UP_WITHIN);
-        settle(entry.waiting, outcome);
+        send_replies(entry.proposers, outcome);
     }
 }
 
 /// The proposals of one log entry.
 struct Entry {
     commands: Vec<Bytes>,
-    waiting: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>,
+    proposers: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>,
     bytes: usize,
     commands_max: usize,
     /// Whether the entry has a command that was not deferred.
@@ -82,7 +82,7 @@ struct Entry {
 
 impl Entry {
     fn new(first: Proposal, commands_max: usize) -> Self {
-        let mut entry = Entry { commands: Vec::new(), waiting: Vec::new(), bytes: 0, commands_max, is_urgent: false };
+        let mut entry = Entry { commands: Vec::new(), proposers: Vec::new(), bytes: 0, commands_max, is_urgent: false };
         entry.add(first);
         entry
     }
@@ -91,7 +91,7 @@ impl Entry {
         self.bytes += command.len();
         self.is_urgent |= !is_deferred;
         self.commands.push(command);
-        self.waiting.push(reply);
+        self.proposers.push(reply);
     }
 
     fn has_room(&self) -> bool {
@@ -119,9 +119,9 @@ impl Entry {
     }
 }
 
-fn settle(waiting: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>, outcome: Result<Vec<Bytes>, ProposeError>) {
+fn send_replies(proposers: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>, outcome: Result<Vec<Bytes>, ProposeError>) {
     let mut replies = outcome.map(VecDeque::from);
-    for proposer in waiting {
+    for proposer in proposers {
         let reply = match &mut replies {
             Ok(replies) => Ok(replies.pop_front().unwrap_or_default()),
             Err(error) => Err(*error),
@@ -131,7 +131,7 @@ fn settle(waiting: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>, outcome: R
     }
 }
 
-fn explain(error: RaftError<Types, ClientWriteError<Types>>) -> ProposeError {
+fn to_propose_error(error: RaftError<Types, ClientWriteError<Types>>) -> ProposeError {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => {
             ProposeError::NotLeader(forward.leader_id.map(NodeId))
@@ -148,7 +148,7 @@ fn explain(error: RaftError<Types, ClientWriteError<Types>>) -> ProposeError {
 }
 
 /// Capacity of the proposal queue. Further callers wait for space.
-pub(crate) const QUEUE: usize = 4096;
+pub(crate) const QUEUE_CAPACITY: usize = 4096;
 
 /// An entry accepts no more commands once it holds this many bytes.
 const ENTRY_BYTES: usize = 256 * 1024;

@@ -24,7 +24,7 @@ pub struct RaftSettings {
     pub keep_entries: u64,
     /// Whether this node is the only member of its groups and no state outlives the process. Commands are then applied immediately and no
     /// log is kept, because no entry would ever be read. Members can't be added. Default: no.
-    pub alone: bool,
+    pub is_standalone: bool,
 }
 
 impl Default for RaftSettings {
@@ -36,7 +36,7 @@ impl Default for RaftSettings {
             snapshot_timeout: Duration::from_secs(60),
             snapshot_every: 1024,
             keep_entries: 256,
-            alone: false,
+            is_standalone: false,
         }
     }
 }
@@ -48,8 +48,8 @@ pub struct BadSettings(String);
 
 impl RaftSettings {
     /// Settings for a process that is the whole cluster and keeps its log in memory.
-    pub fn alone() -> Self {
-        RaftSettings { alone: true, ..RaftSettings::default() }
+    pub fn standalone() -> Self {
+        RaftSettings { is_standalone: true, ..RaftSettings::default() }
     }
 
     /// How long a leader may act after the last answer from a quorum. No other leader is elected in that time.

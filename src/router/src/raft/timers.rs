@@ -26,17 +26,17 @@ use crate::clock;
 
 /// The time of a replica's last contact with its leader, if any.
 #[derive(Clone, Default)]
-pub(crate) struct Heard(Arc<Inner>);
+pub(crate) struct LastContact(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
     last: Mutex<Option<Instant>>,
-    is_gone: Notify,
+    leader_exited: Notify,
 }
 
-impl Heard {
+impl LastContact {
     /// Records contact with the leader.
-    pub(crate) fn now(&self) {
+    pub(crate) fn record(&self) {
         *self.0.last.lock() = Some(clock::instant());
     }
 
@@ -46,9 +46,9 @@ impl Heard {
     }
 
     /// Records that the leader's process has exited.
-    pub(crate) fn nobody(&self) {
+    pub(crate) fn record_leader_exit(&self) {
         *self.0.last.lock() = None;
-        self.0.is_gone.notify_one();
+        self.0.leader_exited.notify_one();
     }
 }
 
@@ -56,7 +56,7 @@ impl Heard {
 pub(crate) async fn run<M: Machine>(
     group: GroupId,
     raft: Raft<Types, StateMachine<M>>,
-    heard: Heard,
+    last_contact: LastContact,
     settings: RaftSettings,
 ) {
     let mut server = raft.server_metrics();
@@ -67,8 +67,8 @@ pub(crate) async fn run<M: Machine>(
             (server.state, server.membership_config.nodes().count() == 1)
         };
         let wait = match state {
-            ServerState::Leader if !is_alone => until_beat(settings.heartbeat),
-            ServerState::Follower | ServerState::Candidate => election_timer.left(&heard, settings.lease()),
+            ServerState::Leader if !is_alone => until_next_heartbeat(settings.heartbeat),
+            ServerState::Follower | ServerState::Candidate => election_timer.remaining(&last_contact, settings.lease()),
             ServerState::Leader | ServerState::Learner | ServerState::Shutdown => Duration::MAX,
         };
         tokio::select! {
@@ -80,25 +80,25 @@ pub(crate) async fn run<M: Machine>(
                 }
                 Err(_) => return,
             },
-            () = heard.0.is_gone.notified() => {
-                let left: Vec<_> = {
+            () = last_contact.0.leader_exited.notified() => {
+                let survivors: Vec<_> = {
                     let server = server.borrow_watched();
                     server.membership_config.voter_ids().filter(|it| Some(*it) != server.current_leader).collect()
                 };
-                election_timer = ElectionTimer::in_turn(place(group, *raft.node_id(), &left), &settings);
+                election_timer = ElectionTimer::staggered(election_rank(group, *raft.node_id(), &survivors), &settings);
                 continue;
             }
             () = tokio::time::sleep(wait) => {}
         }
-        let asked = if state == ServerState::Leader {
+        let triggered = if state == ServerState::Leader {
             raft.trigger().heartbeat().await
-        } else if election_timer.left(&heard, settings.lease()).is_zero() {
+        } else if election_timer.remaining(&last_contact, settings.lease()).is_zero() {
             election_timer = ElectionTimer::new(&settings);
             raft.trigger().elect(true).await
         } else {
             continue;
         };
-        if asked.is_err() {
+        if triggered.is_err() {
             return;
         }
     }
@@ -114,41 +114,41 @@ impl ElectionTimer {
     /// A new random timeout for each wait, so that two followers rarely start elections at the same time.
     fn new(settings: &RaftSettings) -> Self {
         let (shortest, longest) = settings.election_timeout;
-        ElectionTimer { since: clock::instant(), timeout: clock::between(shortest, longest) }
+        ElectionTimer { since: clock::instant(), timeout: clock::random_duration(shortest, longest) }
     }
 
     /// A short timeout after start-up. An existing leader makes contact soon, and there is none if all nodes have just started.
     fn after_start(settings: &RaftSettings) -> Self {
-        ElectionTimer { since: clock::instant(), timeout: clock::between(Duration::ZERO, settings.heartbeat) }
+        ElectionTimer { since: clock::instant(), timeout: clock::random_duration(Duration::ZERO, settings.heartbeat) }
     }
 
     /// A staggered timeout after the leader has exited. The first candidate waits until the others have noticed too, and each later one
     /// until its predecessor should have been elected.
-    fn in_turn(place: u32, settings: &RaftSettings) -> Self {
-        ElectionTimer { since: clock::instant(), timeout: settings.heartbeat / 4 + settings.heartbeat / 2 * place }
+    fn staggered(rank: u32, settings: &RaftSettings) -> Self {
+        ElectionTimer { since: clock::instant(), timeout: settings.heartbeat / 4 + settings.heartbeat / 2 * rank }
     }
 
     /// The remaining time. The timeout starts only once the last leader's lease has expired.
-    fn left(&self, heard: &Heard, lease: Duration) -> Duration {
-        let heard = *heard.0.last.lock();
-        let from = heard.map_or(self.since, |heard| self.since.max(heard + lease));
+    fn remaining(&self, last_contact: &LastContact, lease: Duration) -> Duration {
+        let last_contact = *last_contact.0.last.lock();
+        let from = last_contact.map_or(self.since, |last_contact| self.since.max(last_contact + lease));
         (from + self.timeout).saturating_duration_since(clock::instant())
     }
 }
 
 /// A node's position, from 0, in the order in which the remaining voters start elections. The order differs per group, so that a lost
 /// router's groups get different leaders.
-fn place(group: GroupId, node: u64, left: &[u64]) -> u32 {
-    let count = left.len().max(1) as u32;
-    let place = left.iter().position(|voter| *voter == node).unwrap_or_default() as u32;
-    (place + group.0 % count) % count
+fn election_rank(group: GroupId, node: u64, survivors: &[u64]) -> u32 {
+    let count = survivors.len().max(1) as u32;
+    let index = survivors.iter().position(|voter| *voter == node).unwrap_or_default() as u32;
+    (index + group.0 % count) % count
 }
 
 /// Time until the next heartbeat. All leaders in this process send theirs at the same moment, so that heartbeats to one router are batched
 /// (`vesta_wire::grpc`).
-fn until_beat(every: Duration) -> Duration {
+fn until_next_heartbeat(interval: Duration) -> Duration {
     static ORIGIN: LazyLock<Instant> = LazyLock::new(clock::instant);
     let since = clock::instant().saturating_duration_since(*ORIGIN).as_nanos();
-    let every = every.as_nanos().max(1);
-    Duration::from_nanos(u64::try_from(every - since % every).unwrap_or(u64::MAX))
+    let interval = interval.as_nanos().max(1);
+    Duration::from_nanos(u64::try_from(interval - since % interval).unwrap_or(u64::MAX))
 }

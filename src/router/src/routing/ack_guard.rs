@@ -11,12 +11,12 @@ use vesta_wire::forward::IngressId;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, MessageType, StanzaType};
 
-use super::answers::Answers;
-use super::lanes::Own;
+use super::answers::ForwardReplies;
+use super::lanes::LaneTicket;
 
 /// A stanza on its way to its recipient's account.
 #[derive(Debug)]
-pub struct Arrived {
+pub struct RoutedStanza {
     pub stanza: Arc<Envelope>,
     /// The stanza's ingress id, used for deduplication. `None` for stanzas that the server generates.
     pub ingress: Option<IngressId>,
@@ -35,7 +35,7 @@ struct Frame {
     outcome: AtomicU8,
     origin: Origin,
     /// The response that the session gets when the frame is done.
-    answer: OnceLock<Arc<Envelope>>,
+    response: OnceLock<Arc<Envelope>>,
     /// The tracing span that covers all the work that the message causes from here on.
     span: Span,
     /// The error that the message was answered with.
@@ -43,16 +43,16 @@ struct Frame {
 }
 
 /// No clone has been dropped.
-const GOING_WELL: u8 = 0;
+const INTACT: u8 = 0;
 /// A clone was dropped without a call to `done`.
-const UNDONE: u8 = 1;
+const DROPPED: u8 = 1;
 /// The frame was abandoned, and counts as done even if a clone is dropped.
-const GIVEN_UP: u8 = 2;
+const ABANDONED: u8 = 2;
 
 /// The shard leader that received a client's frame.
 pub trait FrameOwner: Send + Sync {
     /// Whether its leadership has ended.
-    fn is_over(&self) -> bool;
+    fn has_ended(&self) -> bool;
     /// Whether the leadership has been active for `time` without interruption, or has ended.
     fn has_been_active_for(&self, time: Duration, now: Instant) -> bool;
     /// Called when all work that the frame caused is done. `answer` goes to the client before the frame is accepted.
@@ -67,7 +67,7 @@ enum Origin {
         ingress: IngressId,
     },
     Router {
-        answers: Arc<Answers>,
+        answers: Arc<ForwardReplies>,
         number: u64,
         shard: ShardId,
     },
@@ -77,54 +77,54 @@ enum Origin {
         done: Option<tokio::sync::oneshot::Sender<()>>,
     },
     /// A stanza that this router's lane has passed to a local shard leader.
-    Lane(Own),
+    Lane(LaneTicket),
     /// Several frames that wait for the same work.
-    Several(Vec<AckGuard>),
+    Joined(Vec<AckGuard>),
 }
 
 impl AckGuard {
     pub fn of_session(leader: &Arc<impl FrameOwner + 'static>, ingress: IngressId, trace: Trace) -> Self {
-        Self::of(Origin::Session { leader: Arc::downgrade(leader) as _, ingress }, trace)
+        Self::with_origin(Origin::Session { leader: Arc::downgrade(leader) as _, ingress }, trace)
     }
 
     /// Creates the guard for frame `number` of another router.
-    pub fn of_router(answers: &Arc<Answers>, number: u64, shard: ShardId, trace: Trace) -> Self {
-        Self::of(Origin::Router { answers: answers.clone(), number, shard }, trace)
+    pub fn of_router(answers: &Arc<ForwardReplies>, number: u64, shard: ShardId, trace: Trace) -> Self {
+        Self::with_origin(Origin::Router { answers: answers.clone(), number, shard }, trace)
     }
 
     pub fn of_peer(leader: &Arc<impl FrameOwner + 'static>, done: tokio::sync::oneshot::Sender<()>) -> Self {
-        Self::of(Origin::Peer { leader: Arc::downgrade(leader) as _, done: Some(done) }, Trace::NONE)
+        Self::with_origin(Origin::Peer { leader: Arc::downgrade(leader) as _, done: Some(done) }, Trace::NONE)
     }
 
-    pub fn of_lane(own: Own, trace: Trace) -> Self {
-        Self::of(Origin::Lane(own), trace)
+    pub fn of_lane(ticket: LaneTicket, trace: Trace) -> Self {
+        Self::with_origin(Origin::Lane(ticket), trace)
     }
 
-    fn of(origin: Origin, trace: Trace) -> Self {
-        let (outcome, span) = (AtomicU8::new(GOING_WELL), Span::child_of(trace));
-        Self(Some(Arc::new(Frame { outcome, origin, answer: OnceLock::new(), span, error: OnceLock::new() })))
+    fn with_origin(origin: Origin, trace: Trace) -> Self {
+        let (outcome, span) = (AtomicU8::new(INTACT), Span::child_of(trace));
+        Self(Some(Arc::new(Frame { outcome, origin, response: OnceLock::new(), span, error: OnceLock::new() })))
     }
 
     /// The trace context for work that this frame causes.
     pub fn trace(&self) -> Trace {
         match self.0.as_deref() {
-            Some(Frame { origin: Origin::Several(all), .. }) => all.first().map_or(Trace::NONE, AckGuard::trace),
+            Some(Frame { origin: Origin::Joined(all), .. }) => all.first().map_or(Trace::NONE, AckGuard::trace),
             Some(frame) => frame.span.trace(),
             None => Trace::NONE,
         }
     }
 
     /// Marks the frame's span as failed.
-    pub fn fail(&self, condition: Condition) {
+    pub fn record_error(&self, condition: Condition) {
         if let Some(frame) = &self.0 {
             frame.error.get_or_init(|| condition);
         }
     }
 
     /// Marks the frame's span as failed if `stanza`, the response to the frame, is an error message.
-    pub fn note_answer(&self, stanza: &Envelope) {
+    pub fn record_if_error(&self, stanza: &Envelope) {
         if stanza.kind == StanzaType::Message(MessageType::Error) {
-            self.fail(stanza.error_condition().unwrap_or(Condition::UndefinedCondition));
+            self.record_error(stanza.error_condition().unwrap_or(Condition::UndefinedCondition));
         }
     }
 
@@ -138,71 +138,71 @@ impl AckGuard {
     }
 
     /// Whether the frame came from a router with so many unanswered frames that more would use up the capacity left for messages.
-    pub fn is_in_crowd(&self) -> bool {
-        matches!(self.0.as_deref(), Some(Frame { origin: Origin::Router { answers, .. }, .. }) if answers.is_crowded())
+    pub fn is_from_congested_router(&self) -> bool {
+        matches!(self.0.as_deref(), Some(Frame { origin: Origin::Router { answers, .. }, .. }) if answers.is_congested())
     }
 
     /// Joins a duplicate frame's guard to this one, so that both frames are done when this guard's work is done.
     pub fn join(&mut self, other: &AckGuard) {
         match self.0.as_mut().and_then(Arc::get_mut) {
             // Keep the list flat, because dropping thousands of nested guards would overflow the stack.
-            Some(Frame { origin: Origin::Several(all), .. }) => all.push(other.clone()),
-            _ => *self = Self::of(Origin::Several(vec![std::mem::take(self), other.clone()]), Trace::NONE),
+            Some(Frame { origin: Origin::Joined(all), .. }) => all.push(other.clone()),
+            _ => *self = Self::with_origin(Origin::Joined(vec![std::mem::take(self), other.clone()]), Trace::NONE),
         }
     }
 
     /// Clones the guard for a further stanza that this frame causes. The original stanza stops blocking its lane, which the new one may
     /// need.
-    pub fn for_another(&self) -> Self {
-        self.let_go();
+    pub fn clone_for_routing(&self) -> Self {
+        self.unblock_lane();
         self.clone()
     }
 
-    fn let_go(&self) {
+    fn unblock_lane(&self) {
         match self.0.as_deref() {
-            Some(Frame { origin: Origin::Lane(own), .. }) => own.let_go(),
-            Some(Frame { origin: Origin::Several(all), .. }) => all.iter().for_each(AckGuard::let_go),
+            Some(Frame { origin: Origin::Lane(ticket), .. }) => ticket.mark_non_blocking(),
+            Some(Frame { origin: Origin::Joined(all), .. }) => all.iter().for_each(AckGuard::unblock_lane),
             _ => {}
         }
     }
 
     /// Removes the stanza from this router's lane, and returns its original guard.
-    pub fn out_of_lane(self) -> Self {
-        let before = match self.0.as_deref().map(|frame| &frame.origin) {
-            Some(Origin::Lane(own)) => own.take_back(),
+    pub fn remove_from_lane(self) -> Self {
+        let original = match self.0.as_deref().map(|frame| &frame.origin) {
+            Some(Origin::Lane(ticket)) => ticket.take_original_guard(),
             _ => return self,
         };
         self.done();
-        before
+        original
     }
 
     /// Whether a lane still holds the stanza and will retransmit it, in order.
-    pub fn comes_again(&self) -> bool {
+    pub fn will_be_retransmitted(&self) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Router { .. } | Origin::Lane(_)) => true,
-            Some(Origin::Several(all)) => all.iter().any(AckGuard::comes_again),
+            Some(Origin::Joined(all)) => all.iter().any(AckGuard::will_be_retransmitted),
             Some(Origin::Session { .. } | Origin::Peer { .. }) | None => false,
         }
     }
 
     /// Whether the frame came from a session or peer whose shard leadership has ended. The connection manager then retransmits it.
-    pub fn is_left_to_others(&self) -> bool {
+    pub fn has_origin_leader_ended(&self) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Session { leader, .. } | Origin::Peer { leader, .. }) => {
-                leader.upgrade().is_none_or(|it| it.is_over())
+                leader.upgrade().is_none_or(|it| it.has_ended())
             }
-            Some(Origin::Several(all)) => all.iter().all(AckGuard::is_left_to_others),
+            Some(Origin::Joined(all)) => all.iter().all(AckGuard::has_origin_leader_ended),
             Some(Origin::Router { .. } | Origin::Lane(_)) | None => false,
         }
     }
 
     /// Whether the frame's leader has been active for `time` without a break, or has ended.
-    pub fn origin_acts_for(&self, time: Duration, now: Instant) -> bool {
+    pub fn has_origin_been_active_for(&self, time: Duration, now: Instant) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Session { leader, .. } | Origin::Peer { leader, .. }) => {
                 leader.upgrade().is_none_or(|leader| leader.has_been_active_for(time, now))
             }
-            Some(Origin::Several(all)) => all.iter().all(|guard| guard.origin_acts_for(time, now)),
+            Some(Origin::Joined(all)) => all.iter().all(|guard| guard.has_origin_been_active_for(time, now)),
             Some(Origin::Router { .. } | Origin::Lane(_)) | None => true,
         }
     }
@@ -210,20 +210,20 @@ impl AckGuard {
     /// The ingress id of a client's frame, if this router still leads its session. In that case nobody retransmits the frame.
     pub fn session_frame(&self) -> Option<IngressId> {
         match self.0.as_deref()?.origin {
-            Origin::Session { ref leader, ingress } => leader.upgrade().filter(|it| !it.is_over()).map(|_| ingress),
-            Origin::Several(ref all) => all.iter().find_map(AckGuard::session_frame),
+            Origin::Session { ref leader, ingress } => leader.upgrade().filter(|it| !it.has_ended()).map(|_| ingress),
+            Origin::Joined(ref all) => all.iter().find_map(AckGuard::session_frame),
             Origin::Router { .. } | Origin::Lane(_) | Origin::Peer { .. } => None,
         }
     }
 
     /// Defers the session's response until the frame is done. Returns `false` if the frame belongs to another session or already has a
     /// response.
-    pub fn answer(&self, session: SessionKey, answer: &Arc<Envelope>) -> bool {
-        let Some(Frame { origin: Origin::Session { ingress, .. }, answer: kept, .. }) = self.0.as_deref() else {
+    pub fn defer_response(&self, session: SessionKey, defer_response: &Arc<Envelope>) -> bool {
+        let Some(Frame { origin: Origin::Session { ingress, .. }, response: kept, .. }) = self.0.as_deref() else {
             return false;
         };
         let is_own = ingress.session.number == session.number && ingress.epoch.0 == session.epoch;
-        is_own && kept.set(answer.clone()).is_ok()
+        is_own && kept.set(defer_response.clone()).is_ok()
     }
 
     /// Marks this clone's work as done.
@@ -232,9 +232,9 @@ impl AckGuard {
     }
 
     /// Counts the frame as done, because it cannot be processed even if it is retransmitted.
-    pub fn give_up(mut self) {
+    pub fn abandon(mut self) {
         if let Some(frame) = self.0.take() {
-            frame.outcome.store(GIVEN_UP, Ordering::Relaxed);
+            frame.outcome.store(ABANDONED, Ordering::Relaxed);
         }
     }
 }
@@ -243,7 +243,7 @@ impl Drop for AckGuard {
     fn drop(&mut self) {
         if let Some(frame) = &self.0 {
             // `ABANDONED` is not overwritten.
-            let _ = frame.outcome.compare_exchange(GOING_WELL, UNDONE, Ordering::Relaxed, Ordering::Relaxed);
+            let _ = frame.outcome.compare_exchange(INTACT, DROPPED, Ordering::Relaxed, Ordering::Relaxed);
         }
     }
 }
@@ -255,8 +255,8 @@ impl Frame {
         }
         let (name, shard) = match &self.origin {
             Origin::Session { ingress, .. } => ("sender's shard", ingress.session.shard),
-            Origin::Router { shard, .. } | Origin::Lane(Own { shard, .. }) => ("recipient's shard", *shard),
-            Origin::Several(_) | Origin::Peer { .. } => return,
+            Origin::Router { shard, .. } | Origin::Lane(LaneTicket { shard, .. }) => ("recipient's shard", *shard),
+            Origin::Joined(_) | Origin::Peer { .. } => return,
         };
         let outcome = Value::Text(if done { "done" } else { "retried" });
         let attributes = [("vesta.shard", Value::Number(shard.0.into())), ("vesta.outcome", outcome)];
@@ -266,21 +266,21 @@ impl Frame {
 
 impl Drop for Frame {
     fn drop(&mut self) {
-        let done = *self.outcome.get_mut() != UNDONE;
+        let done = *self.outcome.get_mut() != DROPPED;
         self.end_span(done);
         match &mut self.origin {
-            Origin::Several(all) if done => all.iter_mut().for_each(|guard| std::mem::take(guard).done()),
+            Origin::Joined(all) if done => all.iter_mut().for_each(|guard| std::mem::take(guard).done()),
             // Each joined guard reports to its own origin when it is dropped.
-            Origin::Several(_) => {}
+            Origin::Joined(_) => {}
             Origin::Router { answers, number, .. } if done => answers.done(*number),
             Origin::Router { answers, number, shard } => answers.refuse(*number, *shard),
             // The manager may have stopped waiting.
             Origin::Peer { done: sender, .. } => drop(sender.take().filter(|_| done).map(|sender| sender.send(()))),
-            Origin::Lane(own) if done => own.done(),
-            Origin::Lane(own) => own.refuse(),
+            Origin::Lane(ticket) if done => ticket.done(),
+            Origin::Lane(ticket) => ticket.refuse(),
             Origin::Session { leader, ingress } => {
                 if let Some(leader) = leader.upgrade().filter(|_| done) {
-                    leader.frame_done(*ingress, self.answer.take());
+                    leader.frame_done(*ingress, self.response.take());
                 }
             }
         }
@@ -293,8 +293,8 @@ impl std::fmt::Debug for Frame {
             Origin::Session { ingress, .. } => write!(formatter, "Frame({ingress:?})"),
             Origin::Router { number, .. } => write!(formatter, "Frame({number})"),
             Origin::Peer { .. } => formatter.write_str("Frame(peer)"),
-            Origin::Lane(own) => write!(formatter, "Frame({own:?})"),
-            Origin::Several(all) => write!(formatter, "{all:?}"),
+            Origin::Lane(ticket) => write!(formatter, "Frame({ticket:?})"),
+            Origin::Joined(all) => write!(formatter, "{all:?}"),
         }
     }
 }

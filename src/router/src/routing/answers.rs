@@ -12,10 +12,10 @@ use super::RouterCore;
 use super::lanes::PENDING_MAX;
 
 /// A link counts as congested when more of its stanzas than this are unanswered: a 64th of [`PENDING_MAX`].
-const CROWD: usize = PENDING_MAX / 64;
+const CONGESTION_THRESHOLD: usize = PENDING_MAX / 64;
 
 /// The replies queued for one link. Their number is bounded by the capacity of the other router's lanes.
-pub struct Answers {
+pub struct ForwardReplies {
     router: Arc<RouterCore>,
     state: Mutex<State>,
     wake: Notify,
@@ -25,7 +25,7 @@ pub struct Answers {
 struct State {
     queue: Vec<FromOwner>,
     /// Shards with a refused frame. Their later frames are refused too, until the lane restarts.
-    refusing: HashSet<ShardId>,
+    refused_shards: HashSet<ShardId>,
 }
 
 impl State {
@@ -41,14 +41,14 @@ impl State {
     }
 }
 
-impl Answers {
+impl ForwardReplies {
     pub fn new(router: Arc<RouterCore>) -> Arc<Self> {
         Arc::new(Self { router, state: Mutex::default(), wake: Notify::new() })
     }
 
     /// Whether too many frames are unanswered. Each one's guard holds a reference to `self`, so the reference count gives their number.
-    pub fn is_crowded(self: &Arc<Self>) -> bool {
-        Arc::strong_count(self) > CROWD
+    pub fn is_congested(self: &Arc<Self>) -> bool {
+        Arc::strong_count(self) > CONGESTION_THRESHOLD
     }
 
     pub fn done(&self, number: u64) {
@@ -58,7 +58,7 @@ impl Answers {
     /// Refuses a frame, and all later frames for its shard until the lane restarts.
     pub fn refuse(&self, number: u64, shard: ShardId) {
         let leader = self.router.leader(shard);
-        self.state.lock().refusing.insert(shard);
+        self.state.lock().refused_shards.insert(shard);
         self.send(FromOwner::NotLeader { number, leader });
     }
 
@@ -67,12 +67,12 @@ impl Answers {
         self.wake.notify_one();
     }
 
-    pub fn takes(&self, shard: ShardId, restarts: bool) -> bool {
+    pub fn accepts_frame(&self, shard: ShardId, restarts: bool) -> bool {
         let mut state = self.state.lock();
         if restarts {
-            state.refusing.remove(&shard);
+            state.refused_shards.remove(&shard);
         }
-        !state.refusing.contains(&shard)
+        !state.refused_shards.contains(&shard)
     }
 
     pub async fn next(&self) -> Vec<FromOwner> {
@@ -81,7 +81,7 @@ impl Answers {
     }
 }
 
-impl std::fmt::Debug for Answers {
+impl std::fmt::Debug for ForwardReplies {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.debug_struct("Answers").field("waiting", &self.state.lock().queue.len()).finish_non_exhaustive()
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vesta_wire::Term;
 use vesta_xmpp::{Envelope, Jid};
 
-use super::{AckGuard, again};
+use super::{AckGuard, with_duplicate_flag};
 
 /// A stanza without `to`, for sessions of one shard.
 #[derive(Clone, Debug)]
@@ -19,7 +19,7 @@ pub struct Broadcast {
 
 impl Broadcast {
     /// Marks the stanza as a possible duplicate, so that sessions that already have it are skipped.
-    pub fn mark_again(&mut self) {
-        self.stanza = again(self.stanza.clone());
+    pub fn mark_possible_duplicate(&mut self) {
+        self.stanza = with_duplicate_flag(self.stanza.clone());
     }
 }

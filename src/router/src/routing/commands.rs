@@ -20,7 +20,7 @@ pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The first protocol version with [`ToManager::TraceAccount`].
 const TRACE_ACCOUNT_VERSION: u32 = 6;
 /// Interval between checks for a leader.
-pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(100);
+pub(crate) const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) fn unavailable(text: impl Into<String>) -> AdministrationError {
     AdministrationError::Unavailable(text.into())
@@ -31,9 +31,9 @@ impl RouterCore {
     pub(crate) async fn administer(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
         let deadline = clock::instant() + LEADER_TIMEOUT;
         loop {
-            match self.pass_on(command.clone()).await {
+            match self.run_on_leader(command.clone()).await {
                 Err(AdministrationError::NoLeader) if clock::instant() < deadline => {
-                    tokio::time::sleep(LOOK_EVERY).await;
+                    tokio::time::sleep(LEADER_POLL_INTERVAL).await;
                 }
                 outcome => return outcome,
             }
@@ -41,11 +41,11 @@ impl RouterCore {
     }
 
     /// Runs a command on the leader of the account's shard, on this router or another.
-    async fn pass_on(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
+    async fn run_on_leader(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
         let shard = shard_of(command.account.as_str(), self.shards());
         let leader = self.leader(shard).node.filter(|node| *node != self.node());
         let Some(leader) = leader.and_then(|node| self.router(node)) else {
-            return self.administer_here(command).await;
+            return self.administer_locally(command).await;
         };
         // Probe the leader first, to detect a dead one before it could have received the command. A command must not run twice.
         if self.dialers.cluster.identify(&leader.address).await.is_err() {
@@ -56,12 +56,12 @@ impl RouterCore {
     }
 
     /// Runs an account's command, if this node leads its shard.
-    pub(crate) async fn administer_here(
+    pub(crate) async fn administer_locally(
         self: &Arc<Self>,
         command: AccountCommand,
     ) -> Result<Outcome, AdministrationError> {
         let AccountCommand { account, action } = command;
-        let is_asked = matches!(action, AccountAction::Ask { .. });
+        let is_iq_request = matches!(action, AccountAction::Ask { .. });
         let command = match action {
             AccountAction::Create { password } => AdminCommand::Create { password },
             AccountAction::SetPassword { password } => AdminCommand::SetPassword { password },
@@ -71,21 +71,21 @@ impl RouterCore {
             AccountAction::Trace { seconds } => return self.trace_account(account, seconds),
         };
         let is_served = self.engine().routes().is_host(account.domain())
-            || (is_asked && self.engine().routes().is_local(account.domain()));
+            || (is_iq_request && self.engine().routes().is_local(account.domain()));
         if !is_served {
             let text = format!("the domain {} is not served here: add it to the configuration", account.domain());
             return Err(AdministrationError::Invalid(text));
         }
-        if account.local().is_none() && !is_asked {
+        if account.local().is_none() && !is_iq_request {
             return Err(AdministrationError::Invalid(format!("{account} has no localpart; write it as user@domain")));
         }
         let shard = shard_of(account.as_str(), self.shards());
-        let leading = self.local_leader(shard, true).ok_or(AdministrationError::NoLeader)?;
+        let leader = self.local_leader(shard, true).ok_or(AdministrationError::NoLeader)?;
         let (reply, outcome) = oneshot::channel();
-        leading.administer(&account, command, reply)?;
+        leader.administer(&account, command, reply)?;
         match outcome.await {
             Ok(Ok(answer)) => Ok(answer.map_or(Outcome::Done, Outcome::Answered)),
-            Ok(Err(error)) => Err(translate(error)),
+            Ok(Err(error)) => Err(to_administration_error(error)),
             Err(_) => Err(unavailable(
                 "the account's shard has lost its leader; the command may or may not have been applied",
             )),
@@ -104,7 +104,7 @@ impl RouterCore {
     }
 }
 
-fn translate(error: AdminError) -> AdministrationError {
+fn to_administration_error(error: AdminError) -> AdministrationError {
     match error {
         AdminError::Exists => AdministrationError::Exists,
         AdminError::NotFound(_) => AdministrationError::NotFound(error.to_string()),

@@ -30,8 +30,8 @@ use crate::raft::Group;
 
 /// Limits concurrent dials to other servers. A connection manager sets up 512 connections at a time, and dials to unreachable servers are
 /// slow.
-const DIALS: Budget = Budget { capacity: 512, share: 64 };
-pub(crate) const UNAVAILABLE: Verdict = Verdict::Denied(SaslCondition::TemporaryAuthFailure);
+const DIAL_BUDGET: Budget = Budget { capacity: 512, share: 64 };
+pub(crate) const TEMPORARY_AUTH_FAILURE: Verdict = Verdict::Denied(SaslCondition::TemporaryAuthFailure);
 
 /// The dialers with which a router connects to other routers.
 #[derive(Clone)]
@@ -45,7 +45,7 @@ pub struct Dialers {
 }
 
 /// The components from which a router is built.
-pub struct Parts {
+pub struct RouterParts {
     /// The router's configuration.
     pub config: RouterConfig,
     /// The initial stanza-processing engine.
@@ -94,7 +94,7 @@ pub struct RouterCore {
 }
 
 impl RouterCore {
-    pub(crate) fn new(parts: Parts) -> Arc<Self> {
+    pub(crate) fn new(parts: RouterParts) -> Arc<Self> {
         Arc::new(Self {
             config: parts.config,
             engine: ArcSwap::new(parts.engine),
@@ -110,7 +110,7 @@ impl RouterCore {
             meta: OnceLock::new(),
             leaders: Leaders::default(),
             lanes: Arc::default(),
-            dials: Pool::new(DIALS),
+            dials: Pool::new(DIAL_BUDGET),
         })
     }
 
@@ -143,7 +143,7 @@ impl RouterCore {
     }
 
     /// Installs the `meta` group once the router has joined the cluster. Called once.
-    pub fn enter(&self, meta: Group<MetaMachine>) {
+    pub fn set_meta_group(&self, meta: Group<MetaMachine>) {
         let first = self.meta.set(meta).is_ok();
         debug_assert!(first, "a router joins only one cluster, once");
     }
@@ -174,7 +174,7 @@ impl RouterCore {
     }
 
     /// The other routers of the cluster.
-    pub fn others(&self) -> Vec<RouterInfo> {
+    pub fn other_routers(&self) -> Vec<RouterInfo> {
         let own = self.node();
         self.routers().into_iter().filter(|router| router.node != own).collect()
     }
@@ -186,7 +186,7 @@ impl RouterCore {
 
     /// The oldest protocol version among the routers. Nothing newer may be written to a Raft log.
     pub fn feature_level(&self) -> u32 {
-        self.meta().map_or(0, |meta| meta.read(|machine| machine.0.level()))
+        self.meta().map_or(0, |meta| meta.read(|machine| machine.0.feature_level()))
     }
 
     pub(crate) fn send_verdict(
@@ -196,7 +196,7 @@ impl RouterCore {
         verdict: Verdict,
         generation: Option<Generation>,
     ) {
-        self.metrics.authentication(match &verdict {
+        self.metrics.count_authentication(match &verdict {
             Verdict::Salt { .. } => "salt",
             Verdict::Granted(_) => "accepted",
             Verdict::Denied(condition) => condition.name(),
@@ -207,7 +207,7 @@ impl RouterCore {
 
     /// Returns a session's login data if it can be replicated. Returns empty bytes if the feature level is too low or the data is too
     /// large.
-    pub(crate) fn replicable(&self, login: Bytes) -> Bytes {
+    pub(crate) fn replicable_login(&self, login: Bytes) -> Bytes {
         if self.feature_level() >= LOGIN_VERSION && login.len() <= Slot::BYTES_MAX { login } else { Bytes::new() }
     }
 }

@@ -11,7 +11,7 @@ use vesta_wire::{NodeId, Term};
 
 /// The leadership that an item is sent to. A newer term on the same router is a different destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct Destination {
     /// `None` for this router.
     pub node: Option<NodeId>,
     pub term: Term,
@@ -20,13 +20,13 @@ pub struct Place {
 #[derive(Debug)]
 pub struct Lane<T> {
     /// Items that an ended local leadership has returned. They are older than all other items.
-    left: VecDeque<T>,
+    returned: VecDeque<T>,
     waiting: VecDeque<T>,
     /// The unanswered items, by frame number. All were sent to `destination`.
     in_flight: BTreeMap<u64, T>,
-    at: Place,
+    destination: Destination,
     /// Unanswered local items that no longer block later items.
-    let_go: BTreeMap<u64, T>,
+    non_blocking: BTreeMap<u64, T>,
     refused: BTreeMap<u64, T>,
     /// The routers that have not yet been told that the lane restarts.
     refused_by: SmallVec<[NodeId; 1]>,
@@ -35,11 +35,11 @@ pub struct Lane<T> {
 impl<T> Default for Lane<T> {
     fn default() -> Self {
         Self {
-            left: VecDeque::new(),
+            returned: VecDeque::new(),
             waiting: VecDeque::new(),
             in_flight: BTreeMap::new(),
-            at: Place { node: None, term: Term(0) },
-            let_go: BTreeMap::new(),
+            destination: Destination { node: None, term: Term(0) },
+            non_blocking: BTreeMap::new(),
             refused: BTreeMap::new(),
             refused_by: SmallVec::new(),
         }
@@ -51,39 +51,39 @@ impl<T> Lane<T> {
         self.waiting.push_back(item);
     }
 
-    pub fn push_left(&mut self, item: T) {
-        self.left.push_back(item);
+    pub fn push_returned(&mut self, item: T) {
+        self.returned.push_back(item);
     }
 
     /// The next item, unless `to` must wait for answers first.
-    pub fn next_for(&self, to: Place) -> Option<&T> {
-        self.left.front().or(self.waiting.front()).filter(|_| self.is_free_for(to))
+    pub fn next_for(&self, to: Destination) -> Option<&T> {
+        self.returned.front().or(self.waiting.front()).filter(|_| self.in_flight_allows(to))
     }
 
-    pub fn is_followed(&self) -> bool {
-        !(self.left.is_empty() && self.waiting.is_empty())
+    pub fn has_queued(&self) -> bool {
+        !(self.returned.is_empty() && self.waiting.is_empty())
     }
 
     /// Whether a new item may be sent at once.
-    pub fn is_clear_for(&self, to: Place) -> bool {
-        !self.is_followed() && self.is_free_for(to)
+    pub fn can_send_now(&self, to: Destination) -> bool {
+        !self.has_queued() && self.in_flight_allows(to)
     }
 
-    fn is_free_for(&self, to: Place) -> bool {
-        self.in_flight.is_empty() || (self.at == to && self.refused.is_empty())
+    fn in_flight_allows(&self, to: Destination) -> bool {
+        self.in_flight.is_empty() || (self.destination == to && self.refused.is_empty())
     }
 
     pub fn take_next(&mut self) -> Option<T> {
-        self.left.pop_front().or_else(|| self.waiting.pop_front())
+        self.returned.pop_front().or_else(|| self.waiting.pop_front())
     }
 
     /// The items that are not in flight (refused, returned or waiting), oldest first.
-    pub fn idle(&self) -> impl Iterator<Item = &T> {
-        self.refused.values().chain(&self.left).chain(&self.waiting)
+    pub fn unsent(&self) -> impl Iterator<Item = &T> {
+        self.refused.values().chain(&self.returned).chain(&self.waiting)
     }
 
-    pub fn idle_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.refused.values_mut().chain(&mut self.left).chain(&mut self.waiting)
+    pub fn unsent_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.refused.values_mut().chain(&mut self.returned).chain(&mut self.waiting)
     }
 
     pub fn in_flight(&self) -> impl Iterator<Item = &T> {
@@ -91,79 +91,79 @@ impl<T> Lane<T> {
     }
 
     /// Removes and returns the matching items that are not in flight, oldest first.
-    pub fn take_if(&mut self, is_it: impl Fn(&T) -> bool) -> Vec<T> {
-        if !self.idle().any(&is_it) {
+    pub fn take_if(&mut self, predicate: impl Fn(&T) -> bool) -> Vec<T> {
+        if !self.unsent().any(&predicate) {
             return Vec::new();
         }
         let refused = std::mem::take(&mut self.refused).into_iter();
-        let (taken, kept): (Vec<_>, Vec<_>) = refused.partition(|(_, item)| is_it(item));
+        let (taken, kept): (Vec<_>, Vec<_>) = refused.partition(|(_, item)| predicate(item));
         self.refused = kept.into_iter().collect();
         let mut taken: Vec<T> = taken.into_iter().map(|(_, item)| item).collect();
-        for queue in [&mut self.left, &mut self.waiting] {
-            let (late, kept): (VecDeque<_>, _) = std::mem::take(queue).into_iter().partition(&is_it);
-            taken.extend(late);
+        for queue in [&mut self.returned, &mut self.waiting] {
+            let (matching, kept): (VecDeque<_>, _) = std::mem::take(queue).into_iter().partition(&predicate);
+            taken.extend(matching);
             *queue = kept;
         }
         taken
     }
 
     /// Whether the next frame to this router must say that the lane restarts.
-    pub fn restarts(&self, to: NodeId) -> bool {
+    pub fn needs_restart_flag(&self, to: NodeId) -> bool {
         self.refused_by.contains(&to)
     }
 
-    pub fn sent(&mut self, to: Place, number: u64, item: T) {
-        debug_assert!(self.in_flight.is_empty() || self.at == to, "items in flight to two leaderships");
+    pub fn mark_sent(&mut self, to: Destination, number: u64, item: T) {
+        debug_assert!(self.in_flight.is_empty() || self.destination == to, "items in flight to two leaderships");
         self.refused_by.retain(|it| Some(*it) != to.node);
-        self.at = to;
+        self.destination = to;
         self.in_flight.insert(number, item);
     }
 
     pub fn sent_mut(&mut self, number: u64) -> Option<&mut T> {
-        self.in_flight.get_mut(&number).or_else(|| self.let_go.get_mut(&number))
+        self.in_flight.get_mut(&number).or_else(|| self.non_blocking.get_mut(&number))
     }
 
     pub fn sent_to(&mut self, node: NodeId) -> impl Iterator<Item = &mut T> {
-        let is_there = self.at.node == Some(node);
-        self.in_flight.values_mut().filter(move |_| is_there)
+        let is_destination = self.destination.node == Some(node);
+        self.in_flight.values_mut().filter(move |_| is_destination)
     }
 
     /// Stops a local item from blocking the lane, because it now waits only for the stanzas that it has caused.
-    pub fn let_go(&mut self, number: u64) {
+    pub fn mark_non_blocking(&mut self, number: u64) {
         if let Some(item) = self.in_flight.remove(&number) {
-            self.let_go.insert(number, item);
+            self.non_blocking.insert(number, item);
         }
-        self.restart_when_answered();
+        self.requeue_refused_if_drained();
     }
 
-    pub fn answered(&mut self, number: u64) -> Option<T> {
-        let item = self.in_flight.remove(&number).or_else(|| self.let_go.remove(&number));
-        self.restart_when_answered();
+    pub fn complete(&mut self, number: u64) -> Option<T> {
+        let item = self.in_flight.remove(&number).or_else(|| self.non_blocking.remove(&number));
+        self.requeue_refused_if_drained();
         item
     }
 
-    pub fn refused(&mut self, number: u64) {
-        if let Some(item) = self.let_go.remove(&number) {
-            self.left.push_back(item);
+    pub fn mark_refused(&mut self, number: u64) {
+        if let Some(item) = self.non_blocking.remove(&number) {
+            self.returned.push_back(item);
         } else if let Some(item) = self.in_flight.remove(&number) {
             self.refused.insert(number, item);
-            if let Some(at) = self.at.node.filter(|at| !self.refused_by.contains(at)) {
+            if let Some(at) = self.destination.node.filter(|at| !self.refused_by.contains(at)) {
                 self.refused_by.push(at);
             }
         }
-        self.restart_when_answered();
+        self.requeue_refused_if_drained();
     }
 
     /// Requeues the items in flight to `node` after its link is lost. They may or may not have been processed.
-    pub fn lost(&mut self, node: NodeId) {
+    pub fn on_link_lost(&mut self, node: NodeId) {
         self.refused_by.retain(|it| *it != node);
-        if self.at.node == Some(node) {
+        if self.destination.node == Some(node) {
             self.refused.append(&mut self.in_flight);
-            self.restart_when_answered();
+            self.requeue_refused_if_drained();
         }
     }
 
-    fn restart_when_answered(&mut self) {
+    fn requeue_refused_if_drained(&mut self) {
         if self.in_flight.is_empty() {
             for (_, item) in std::mem::take(&mut self.refused).into_iter().rev() {
                 self.waiting.push_front(item);
@@ -173,8 +173,8 @@ impl<T> Lane<T> {
 
     /// The number of items that are queued or in flight to other routers.
     pub fn pending(&self) -> usize {
-        let elsewhere = if self.at.node.is_some() { self.in_flight.len() } else { 0 };
-        self.left.len() + self.waiting.len() + self.refused.len() + elsewhere
+        let remote_in_flight = if self.destination.node.is_some() { self.in_flight.len() } else { 0 };
+        self.returned.len() + self.waiting.len() + self.refused.len() + remote_in_flight
     }
 }
 
@@ -182,13 +182,13 @@ impl<T> Lane<T> {
 mod tests {
     use super::*;
 
-    const VERONA: NodeId = NodeId(1);
-    const PADUA: NodeId = NodeId(2);
+    const ROUTER_A: NodeId = NodeId(1);
+    const ROUTER_B: NodeId = NodeId(2);
     /// A leadership on this router.
-    const OWN: Place = Place { node: None, term: Term(1) };
+    const LOCAL: Destination = Destination { node: None, term: Term(1) };
 
-    fn at(node: NodeId) -> Place {
-        Place { node: Some(node), term: Term(1) }
+    fn remote(node: NodeId) -> Destination {
+        Destination { node: Some(node), term: Term(1) }
     }
 
     fn filled(count: u64) -> Lane<u64> {
@@ -200,10 +200,10 @@ mod tests {
     /// Sends every item that the lane allows, numbered from `number`.
     fn send(lane: &mut Lane<u64>, to: NodeId, mut number: u64) -> Vec<(u64, bool)> {
         let mut sent = Vec::new();
-        while lane.next_for(at(to)).is_some() {
-            let restarts = lane.restarts(to);
+        while lane.next_for(remote(to)).is_some() {
+            let restarts = lane.needs_restart_flag(to);
             let item = lane.take_next().expect("an item is queued");
-            lane.sent(at(to), number, item);
+            lane.mark_sent(remote(to), number, item);
             sent.push((item, restarts));
             number += 1;
         }
@@ -213,28 +213,28 @@ mod tests {
     #[test]
     fn unacked_items_at_one_router_block_sending_to_another() {
         let mut lane = filled(2);
-        assert_eq!(send(&mut lane, VERONA, 1), [(1, false), (2, false)]);
+        assert_eq!(send(&mut lane, ROUTER_A, 1), [(1, false), (2, false)]);
         lane.push(3);
-        assert_eq!(lane.next_for(at(PADUA)), None);
-        assert_eq!(lane.next_for(OWN), None);
-        assert_eq!(lane.answered(1), Some(1));
-        assert_eq!(lane.answered(2), Some(2));
-        assert_eq!(lane.next_for(OWN), Some(&3));
-        assert_eq!(send(&mut lane, PADUA, 1), [(3, false)]);
+        assert_eq!(lane.next_for(remote(ROUTER_B)), None);
+        assert_eq!(lane.next_for(LOCAL), None);
+        assert_eq!(lane.complete(1), Some(1));
+        assert_eq!(lane.complete(2), Some(2));
+        assert_eq!(lane.next_for(LOCAL), Some(&3));
+        assert_eq!(send(&mut lane, ROUTER_B, 1), [(3, false)]);
     }
 
     /// Router A refuses the second item while it still processes the first, and leads again before it receives the third.
     #[test]
     fn refusal_pauses_sending_until_all_replies_arrive_then_resends_in_order() {
         let mut lane = filled(3);
-        send(&mut lane, VERONA, 1);
+        send(&mut lane, ROUTER_A, 1);
         lane.push(4);
-        lane.refused(2);
-        assert_eq!(send(&mut lane, VERONA, 4), []);
-        assert_eq!(send(&mut lane, PADUA, 1), []);
-        lane.refused(3);
-        lane.refused(1);
-        assert_eq!(send(&mut lane, VERONA, 4), [(1, true), (2, false), (3, false), (4, false)]);
+        lane.mark_refused(2);
+        assert_eq!(send(&mut lane, ROUTER_A, 4), []);
+        assert_eq!(send(&mut lane, ROUTER_B, 1), []);
+        lane.mark_refused(3);
+        lane.mark_refused(1);
+        assert_eq!(send(&mut lane, ROUTER_A, 4), [(1, true), (2, false), (3, false), (4, false)]);
     }
 
     /// This router's own leadership ends while it processes the first item. Nothing may go to router B until that item is answered.
@@ -242,31 +242,31 @@ mod tests {
     fn locally_refused_items_are_resent_in_order() {
         let mut lane = filled(0);
         for number in 1..=3 {
-            assert!(lane.is_clear_for(OWN));
-            lane.sent(OWN, number, number);
+            assert!(lane.can_send_now(LOCAL));
+            lane.mark_sent(LOCAL, number, number);
         }
         assert_eq!(lane.pending(), 0, "nothing is in flight to other routers");
-        lane.refused(3);
-        assert!(!lane.is_clear_for(OWN));
+        lane.mark_refused(3);
+        assert!(!lane.can_send_now(LOCAL));
         lane.push(4);
-        lane.push_left(0);
-        lane.refused(2);
-        assert_eq!(send(&mut lane, PADUA, 1), []);
-        assert_eq!(lane.answered(1), Some(1));
-        assert_eq!(send(&mut lane, PADUA, 1), [(0, false), (2, false), (3, false), (4, false)]);
+        lane.push_returned(0);
+        lane.mark_refused(2);
+        assert_eq!(send(&mut lane, ROUTER_B, 1), []);
+        assert_eq!(lane.complete(1), Some(1));
+        assert_eq!(send(&mut lane, ROUTER_B, 1), [(0, false), (2, false), (3, false), (4, false)]);
     }
 
     /// A router is re-elected while a frame sent to its earlier term is still unanswered.
     #[test]
     fn reelected_leader_gets_nothing_until_its_earlier_term_has_replied() {
-        for again in [OWN, at(VERONA)].map(|first| Place { term: Term(3), ..first }) {
+        for reelected in [LOCAL, remote(ROUTER_A)].map(|first| Destination { term: Term(3), ..first }) {
             let mut lane = filled(0);
-            lane.sent(Place { term: Term(1), ..again }, 101, 1);
-            assert!(!lane.is_clear_for(again));
+            lane.mark_sent(Destination { term: Term(1), ..reelected }, 101, 1);
+            assert!(!lane.can_send_now(reelected));
             lane.push(2);
-            assert_eq!(lane.next_for(again), None);
-            lane.refused(101);
-            assert_eq!(lane.next_for(again), Some(&1));
+            assert_eq!(lane.next_for(reelected), None);
+            lane.mark_refused(101);
+            assert_eq!(lane.next_for(reelected), Some(&1));
         }
     }
 
@@ -274,12 +274,12 @@ mod tests {
     #[test]
     fn item_waiting_on_stanzas_it_produced_does_not_block_the_queue() {
         let mut lane = filled(0);
-        (101..=102).for_each(|number| lane.sent(OWN, number, number));
-        lane.refused(102);
-        assert_eq!(send(&mut lane, PADUA, 1), []);
-        lane.let_go(101);
-        assert_eq!(send(&mut lane, PADUA, 1), [(102, false)]);
-        assert_eq!(lane.answered(101), Some(101));
+        (101..=102).for_each(|number| lane.mark_sent(LOCAL, number, number));
+        lane.mark_refused(102);
+        assert_eq!(send(&mut lane, ROUTER_B, 1), []);
+        lane.mark_non_blocking(101);
+        assert_eq!(send(&mut lane, ROUTER_B, 1), [(102, false)]);
+        assert_eq!(lane.complete(101), Some(101));
         assert_eq!(lane.pending(), 1);
     }
 
@@ -288,49 +288,49 @@ mod tests {
         let mut lane = filled(5);
         for number in 1..=3 {
             let item = lane.take_next().expect("an item is queued");
-            lane.sent(at(VERONA), number, item);
+            lane.mark_sent(remote(ROUTER_A), number, item);
         }
-        lane.refused(2);
+        lane.mark_refused(2);
         assert_eq!(lane.take_if(|item| item % 2 == 1), [5], "router A has yet to answer for 1 and 3");
         assert_eq!(lane.take_if(|item| *item == 2), [2]);
-        lane.push_left(0);
-        lane.refused(3);
-        lane.refused(1);
+        lane.push_returned(0);
+        lane.mark_refused(3);
+        lane.mark_refused(1);
         assert_eq!(lane.take_if(|item| *item > 5), [0; 0]);
-        assert_eq!(send(&mut lane, PADUA, 1), [(0, false), (1, false), (3, false), (4, false)]);
+        assert_eq!(send(&mut lane, ROUTER_B, 1), [(0, false), (1, false), (3, false), (4, false)]);
     }
 
     #[test]
     fn an_answer_that_comes_late_or_twice_changes_nothing() {
         let mut lane = filled(1);
-        send(&mut lane, VERONA, 1);
-        lane.refused(1);
-        send(&mut lane, VERONA, 2);
-        lane.refused(1);
-        assert_eq!(lane.answered(1), None);
-        assert_eq!(lane.answered(2), Some(1));
+        send(&mut lane, ROUTER_A, 1);
+        lane.mark_refused(1);
+        send(&mut lane, ROUTER_A, 2);
+        lane.mark_refused(1);
+        assert_eq!(lane.complete(1), None);
+        assert_eq!(lane.complete(2), Some(1));
         assert_eq!(lane.pending(), 0);
     }
 
     #[test]
     fn lost_link_requeues_in_flight_items_and_clears_the_refusal() {
         let mut lane = filled(3);
-        send(&mut lane, VERONA, 1);
-        lane.refused(2);
-        lane.lost(PADUA);
-        assert_eq!(lane.next_for(at(PADUA)), None, "router A has yet to answer");
-        lane.lost(VERONA);
-        assert_eq!(send(&mut lane, VERONA, 4), [(1, false), (2, false), (3, false)]);
+        send(&mut lane, ROUTER_A, 1);
+        lane.mark_refused(2);
+        lane.on_link_lost(ROUTER_B);
+        assert_eq!(lane.next_for(remote(ROUTER_B)), None, "router A has yet to answer");
+        lane.on_link_lost(ROUTER_A);
+        assert_eq!(send(&mut lane, ROUTER_A, 4), [(1, false), (2, false), (3, false)]);
     }
 
     #[test]
     fn next_item_to_a_router_that_refused_carries_the_restart_flag() {
         let mut lane = filled(1);
-        send(&mut lane, VERONA, 1);
-        lane.refused(1);
-        assert_eq!(send(&mut lane, PADUA, 1), [(1, false)]);
-        lane.answered(1);
+        send(&mut lane, ROUTER_A, 1);
+        lane.mark_refused(1);
+        assert_eq!(send(&mut lane, ROUTER_B, 1), [(1, false)]);
+        lane.complete(1);
         lane.push(2);
-        assert_eq!(send(&mut lane, VERONA, 2), [(2, true)]);
+        assert_eq!(send(&mut lane, ROUTER_A, 2), [(2, true)]);
     }
 }

@@ -24,9 +24,9 @@ pub type AdminReply = oneshot::Sender<Result<Option<Element>, AdminError>>;
 /// A shard's leadership on this router.
 pub trait LocalLeader: Any + Send + Sync {
     /// The leadership's shard and term.
-    fn place(&self) -> (ShardId, Term);
+    fn shard_and_term(&self) -> (ShardId, Term);
     /// Submits a stanza or a broadcast. Returns `false` if the leadership has ended, in which case the stanza goes to the next leader.
-    fn take(self: Arc<Self>, forward: Forward) -> bool;
+    fn submit_forward(self: Arc<Self>, forward: Forward) -> bool;
     /// Queues an administrator's command.
     fn administer(
         self: Arc<Self>,
@@ -40,49 +40,49 @@ pub trait LocalLeader: Any + Send + Sync {
 
 /// This router's view of one shard's leader.
 #[derive(Default)]
-struct Slot {
+struct LeaderSlot {
     local: Option<Arc<dyn LocalLeader>>,
     /// Whether `local` is currently allowed to act as leader.
-    acts: bool,
+    is_active: bool,
     leader: Option<NodeId>,
     term: Term,
 }
 
 #[derive(Default)]
 pub(super) struct Leaders {
-    slots: RwLock<Vec<Slot>>,
+    slots: RwLock<Vec<LeaderSlot>>,
     /// Counts the changes of leaders.
     changed: watch::Sender<u64>,
 }
 
 /// The local leaderships. With `active_only`, suspended and ending leaderships are left out.
 impl RouterCore {
-    pub(crate) fn local_leader(&self, shard: ShardId, must_act: bool) -> Option<Arc<dyn LocalLeader>> {
-        self.leaders.slots.read().get(shard.0 as usize).filter(|slot| slot.acts || !must_act)?.local.clone()
+    pub(crate) fn local_leader(&self, shard: ShardId, active_only: bool) -> Option<Arc<dyn LocalLeader>> {
+        self.leaders.slots.read().get(shard.0 as usize).filter(|slot| slot.is_active || !active_only)?.local.clone()
     }
 
-    pub(crate) fn local_leaders(&self, must_act: bool) -> Vec<Arc<dyn LocalLeader>> {
+    pub(crate) fn local_leaders(&self, active_only: bool) -> Vec<Arc<dyn LocalLeader>> {
         self.leaders
             .slots
             .read()
             .iter()
-            .filter(|slot| slot.acts || !must_act)
+            .filter(|slot| slot.is_active || !active_only)
             .filter_map(|slot| slot.local.clone())
             .collect()
     }
 
     pub(crate) fn set_local_leader(&self, shard: ShardId, local: Option<Arc<dyn LocalLeader>>) {
-        self.with_slot(shard, |slot| (slot.acts, slot.local) = (local.is_some(), local));
+        self.with_slot(shard, |slot| (slot.is_active, slot.local) = (local.is_some(), local));
         self.metrics.led_shards.set(self.local_leaders(true).len() as i64);
-        self.lanes.stir(shard);
+        self.lanes.wake_shard(shard);
     }
 
     /// Sets whether a shard's leadership may act according to Raft. Returns whether the value changed.
-    pub fn set_acts(&self, shard: ShardId, acts: bool) -> bool {
-        let is_change = self.with_slot(shard, |slot| std::mem::replace(&mut slot.acts, acts) != acts);
+    pub fn set_leader_active(&self, shard: ShardId, is_active: bool) -> bool {
+        let is_change = self.with_slot(shard, |slot| std::mem::replace(&mut slot.is_active, is_active) != is_active);
         self.metrics.led_shards.set(self.local_leaders(true).len() as i64);
-        if acts && is_change {
-            self.lanes.stir(shard);
+        if is_active && is_change {
+            self.lanes.wake_shard(shard);
         }
         is_change
     }
@@ -92,8 +92,8 @@ impl RouterCore {
     /// # Errors
     /// [`AdministrationError::NoLeader`]: this router is not the shard's next leader, or not yet.
     pub(crate) fn accept_hand_over(&self, sessions: SessionHandOver) -> Result<Outcome, AdministrationError> {
-        let is_taken = self.local_leader(sessions.shard, false).is_some_and(|leader| leader.accept_hand_over(sessions));
-        is_taken.then_some(Outcome::Done).ok_or(AdministrationError::NoLeader)
+        let is_accepted = self.local_leader(sessions.shard, false).is_some_and(|leader| leader.accept_hand_over(sessions));
+        is_accepted.then_some(Outcome::Done).ok_or(AdministrationError::NoLeader)
     }
 }
 
@@ -101,12 +101,12 @@ impl RouterCore {
 impl RouterCore {
     /// Forgets that a router leads any of the shards that `is_forgotten` selects.
     pub(crate) fn forget_leader_of(&self, node: NodeId, is_forgotten: impl Fn(ShardId) -> bool) {
-        let mut is_news = false;
+        let mut is_update = false;
         for (slot, shard) in self.leaders.slots.write().iter_mut().zip(0..) {
-            is_news |= slot.leader.take_if(|leader| *leader == node && is_forgotten(ShardId(shard))).is_some();
+            is_update |= slot.leader.take_if(|leader| *leader == node && is_forgotten(ShardId(shard))).is_some();
         }
         // Notify outside the lock, because listeners take it.
-        if is_news {
+        if is_update {
             self.leaders.changed.send_modify(|count| *count += 1);
         }
     }
@@ -122,23 +122,23 @@ impl RouterCore {
         self.update_leader(leader, |slot| leader.term > slot.term || (slot.leader.is_none() && leader.node.is_some()));
     }
 
-    fn update_leader(&self, leader: Leader, is_news: impl FnOnce(&Slot) -> bool) {
+    fn update_leader(&self, leader: Leader, is_update: impl FnOnce(&LeaderSlot) -> bool) {
         // Ignore shard numbers that no cluster can have, whichever peer sent them.
         if leader.shard.0 >= SHARDS_MAX {
             return;
         }
         let changed = self.with_slot(leader.shard, |slot| {
-            let is_news = leader.term >= slot.term && is_news(slot);
-            if is_news {
+            let is_update = leader.term >= slot.term && is_update(slot);
+            if is_update {
                 slot.term = leader.term;
                 slot.leader = leader.node;
             }
-            is_news
+            is_update
         });
         if changed {
             let known = self.leader(leader.shard);
             self.managers.links().iter().for_each(|link| link.send(ToManager::Leaders(vec![known])));
-            self.lanes.stir(leader.shard);
+            self.lanes.wake_shard(leader.shard);
             self.leaders.changed.send_modify(|count| *count += 1);
         }
     }
@@ -165,12 +165,12 @@ impl RouterCore {
         (0..self.shards()).map(|shard| self.leader(ShardId(shard))).collect()
     }
 
-    fn with_slot<R>(&self, shard: ShardId, act: impl FnOnce(&mut Slot) -> R) -> R {
+    fn with_slot<R>(&self, shard: ShardId, update: impl FnOnce(&mut LeaderSlot) -> R) -> R {
         let mut slots = self.leaders.slots.write();
         let at = shard.0 as usize;
         if slots.len() <= at {
-            slots.resize_with(at + 1, Slot::default);
+            slots.resize_with(at + 1, LeaderSlot::default);
         }
-        act(&mut slots[at])
+        update(&mut slots[at])
     }
 }

@@ -20,45 +20,45 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, StreamError};
 
 use super::{AckGuard, MessageId};
-use crate::metrics::{Copies, queues};
+use crate::metrics::{BroadcastCopyCounter, queues};
 
 /// The maximum number of control frames queued for one link. Exceeding it closes the link, because its manager is not reading.
 const CONTROL_MAX: usize = 65_536;
 /// The maximum number of stanzas that await a receipt on one link. Exceeding it closes the link.
-const ON_THE_WAY_MAX: usize = 65_536;
+const IN_FLIGHT_MAX: usize = 65_536;
 
 #[derive(Debug)]
 pub struct ManagerHandle {
     pub name: ManagerName,
     pub version: u32,
     sender: mpsc::Sender<ToManager>,
-    waiting: Mutex<Waiting>,
+    send_queue: Mutex<SendQueue>,
     wake: Notify,
     /// Whether the reader is processing a batch of frames. Acceptances are sent at the end of the batch.
     in_batch: AtomicBool,
     /// Cancelled when a limit is exceeded.
-    broken: CancellationToken,
-    gone: AtomicBool,
+    overflowed: CancellationToken,
+    closed: AtomicBool,
     /// The stanzas that await a receipt. `None` in a single process.
-    on_the_way: Option<Mutex<OnTheWay>>,
+    in_flight: Option<Mutex<InFlightQueue>>,
     /// Notified of each receipt, and when the link closes.
-    step: Notify,
-    copies: Copies,
+    receipt_received: Notify,
+    copies: BroadcastCopyCounter,
 }
 
 #[derive(Debug, Default)]
-struct OnTheWay {
+struct InFlightQueue {
     /// The last receipt requested.
-    last: u64,
+    last_requested: u64,
     /// The last receipt received.
-    taken: u64,
+    last_acked: u64,
     refused: u64,
-    stanzas: VecDeque<(u64, OnItsWay)>,
+    stanzas: VecDeque<(u64, InFlightStanza)>,
 }
 
 /// A stanza that awaits its receipt.
 #[derive(Debug)]
-pub struct OnItsWay {
+pub struct InFlightStanza {
     pub shard: ShardId,
     /// The term of the leadership that sent the stanza. The link may outlive that leadership.
     pub term: Term,
@@ -68,14 +68,14 @@ pub struct OnItsWay {
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct SendQueue {
     control: VecDeque<ToManager>,
     accepted: HashMap<SessionId, (Epoch, Sequence)>,
     lagging: VecDeque<SessionId>,
 }
 
 /// The next item for a link's writer to send.
-pub enum Next {
+pub enum NextToSend {
     Frame(ToManager),
     /// The next stanza in this session's outbox.
     Session(SessionId),
@@ -85,140 +85,140 @@ impl ManagerHandle {
     /// With `wants_receipts`, a stanza's guard is held until the manager confirms the stanza, so that two nodes have it before it is acked.
     pub fn new(name: ManagerName, sender: mpsc::Sender<ToManager>, wants_receipts: bool) -> Self {
         Self {
-            on_the_way: wants_receipts.then(Mutex::default),
+            in_flight: wants_receipts.then(Mutex::default),
             name,
             version: VERSION,
             sender,
-            waiting: Mutex::default(),
+            send_queue: Mutex::default(),
             wake: Notify::new(),
             in_batch: AtomicBool::new(false),
-            broken: CancellationToken::new(),
-            gone: AtomicBool::new(false),
-            step: Notify::new(),
-            copies: Copies::default(),
+            overflowed: CancellationToken::new(),
+            closed: AtomicBool::new(false),
+            receipt_received: Notify::new(),
+            copies: BroadcastCopyCounter::default(),
         }
     }
 
     /// Sets the manager's protocol version, and the counter of broadcast messages sent over the link.
-    pub fn with(self, version: u32, copies: Copies) -> Self {
+    pub fn with_version_and_counter(self, version: u32, copies: BroadcastCopyCounter) -> Self {
         Self { version, copies, ..self }
     }
 
     /// The fill level of the queues of frames that await sending or a receipt.
     pub fn level(&self) -> QueueLevel {
-        let unconfirmed = self.on_the_way.as_ref().map_or(0, |it| it.lock().stanzas.len());
-        let unsent = self.waiting.lock().control.len() + vesta_wire::link::fill_level(&self.sender).items;
-        QueueLevel::of(unconfirmed, ON_THE_WAY_MAX).merge(QueueLevel::of(unsent, CONTROL_MAX))
+        let unconfirmed = self.in_flight.as_ref().map_or(0, |it| it.lock().stanzas.len());
+        let unsent = self.send_queue.lock().control.len() + vesta_wire::link::fill_level(&self.sender).items;
+        QueueLevel::of(unconfirmed, IN_FLIGHT_MAX).merge(QueueLevel::of(unsent, CONTROL_MAX))
     }
 
     fn overflow(&self) {
         queues::MANAGER_LINK.record_overflow();
-        self.broken.cancel();
+        self.overflowed.cancel();
     }
 
     /// Marks the link as closed, which must happen before its sessions are looked up. Returns the stanzas that may not have arrived.
-    pub fn set_gone(&self) -> Vec<OnItsWay> {
-        self.gone.store(true, Ordering::SeqCst);
-        self.step.notify_waiters();
-        let Some(on_the_way) = &self.on_the_way else { return Vec::new() };
-        std::mem::take(&mut on_the_way.lock().stanzas).into_iter().map(|(_, stanza)| stanza).collect()
+    pub fn mark_closed(&self) -> Vec<InFlightStanza> {
+        self.closed.store(true, Ordering::SeqCst);
+        self.receipt_received.notify_waiters();
+        let Some(in_flight) = &self.in_flight else { return Vec::new() };
+        std::mem::take(&mut in_flight.lock().stanzas).into_iter().map(|(_, stanza)| stanza).collect()
     }
 
     /// Completes the stanzas up to `receipt`, and returns the `refused` ones.
-    pub fn taken(&self, receipt: u64, refused: &[u64]) -> Vec<OnItsWay> {
-        let mut undone = Vec::new();
-        let Some(on_the_way) = &self.on_the_way else { return undone };
-        let come: SmallVec<[(u64, OnItsWay); 4]> = {
-            let mut on_the_way = on_the_way.lock();
-            on_the_way.taken = receipt;
-            on_the_way.refused += refused.len() as u64;
-            let count = on_the_way.stanzas.partition_point(|(number, _)| *number <= receipt);
-            on_the_way.stanzas.drain(..count).collect()
+    pub fn handle_receipt(&self, receipt: u64, refused: &[u64]) -> Vec<InFlightStanza> {
+        let mut refused_stanzas = Vec::new();
+        let Some(in_flight) = &self.in_flight else { return refused_stanzas };
+        let acked: SmallVec<[(u64, InFlightStanza); 4]> = {
+            let mut in_flight = in_flight.lock();
+            in_flight.last_acked = receipt;
+            in_flight.refused += refused.len() as u64;
+            let count = in_flight.stanzas.partition_point(|(number, _)| *number <= receipt);
+            in_flight.stanzas.drain(..count).collect()
         };
-        self.step.notify_waiters();
+        self.receipt_received.notify_waiters();
         // Outside the lock, because a completed frame may deliver its answer.
-        for (number, stanza) in come {
+        for (number, stanza) in acked {
             match refused.contains(&number) {
-                true => undone.push(stanza),
+                true => refused_stanzas.push(stanza),
                 false => stanza.guard.done(),
             }
         }
-        undone
+        refused_stanzas
     }
 
     /// Waits for the receipts of all stanzas sent so far. Returns `false` if the manager refused one or the link has closed.
-    pub async fn all_taken(&self) -> bool {
-        let Some(on_the_way) = &self.on_the_way else { return !self.is_gone() };
-        let look = || {
-            let on_the_way = on_the_way.lock();
-            (on_the_way.last, on_the_way.taken, on_the_way.refused)
+    pub async fn wait_for_receipts(&self) -> bool {
+        let Some(in_flight) = &self.in_flight else { return !self.is_closed() };
+        let counters = || {
+            let in_flight = in_flight.lock();
+            (in_flight.last_requested, in_flight.last_acked, in_flight.refused)
         };
-        let (last, _, refused_before) = look();
+        let (last, _, refused_before) = counters();
         loop {
-            let mut step = std::pin::pin!(self.step.notified());
-            step.as_mut().enable();
-            if self.is_gone() {
+            let mut receipt_received = std::pin::pin!(self.receipt_received.notified());
+            receipt_received.as_mut().enable();
+            if self.is_closed() {
                 return false;
             }
-            let (_, taken, refused) = look();
+            let (_, taken, refused) = counters();
             if taken >= last {
                 return refused == refused_before;
             }
-            step.await;
+            receipt_received.await;
         }
     }
 
     /// Joins `guard` to a message in flight, so that the guard also waits for that message's receipt.
-    pub fn await_message(&self, shard: ShardId, message: MessageId, guard: &AckGuard) {
-        let Some(on_the_way) = &self.on_the_way else { return };
-        let mut on_the_way = on_the_way.lock();
-        let is_it = |it: &&mut OnItsWay| it.shard == shard && message.is(&it.stanza);
-        on_the_way.stanzas.iter_mut().map(|(_, stanza)| stanza).filter(is_it).for_each(|it| it.guard.join(guard));
+    pub fn join_guard_to_message(&self, shard: ShardId, message: MessageId, guard: &AckGuard) {
+        let Some(in_flight) = &self.in_flight else { return };
+        let mut in_flight = in_flight.lock();
+        let is_match = |it: &&mut InFlightStanza| it.shard == shard && message.matches(&it.stanza);
+        in_flight.stanzas.iter_mut().map(|(_, stanza)| stanza).filter(is_match).for_each(|it| it.guard.join(guard));
     }
 
     /// Joins `guard` to a session's last stanza in flight, so that the guard also waits for that stanza's receipt.
-    pub fn await_last(&self, session: SessionId, guard: &AckGuard) {
-        let Some(on_the_way) = &self.on_the_way else { return };
-        let is_to_it =
-            |it: &OnItsWay| it.shard == session.shard && it.targets.iter().any(|to| to.session == session.number);
-        if let Some((_, last)) = on_the_way.lock().stanzas.iter_mut().rfind(|(_, it)| is_to_it(it)) {
+    pub fn join_guard_to_last_stanza(&self, session: SessionId, guard: &AckGuard) {
+        let Some(in_flight) = &self.in_flight else { return };
+        let is_for_session =
+            |it: &InFlightStanza| it.shard == session.shard && it.targets.iter().any(|to| to.session == session.number);
+        if let Some((_, last)) = in_flight.lock().stanzas.iter_mut().rfind(|(_, it)| is_for_session(it)) {
             last.guard.join(guard);
         }
     }
 
-    pub fn on_its_way_to(&self, session: SessionId, mut see: impl FnMut(Sequence, &OnItsWay)) {
-        let Some(on_the_way) = &self.on_the_way else { return };
-        for (_, stanza) in on_the_way.lock().stanzas.iter().filter(|(_, it)| it.shard == session.shard) {
-            let places = stanza.targets.iter().filter(|target| target.session == session.number);
-            places.for_each(|target| see(target.sequence, stanza));
+    pub fn for_each_in_flight(&self, session: SessionId, mut visit: impl FnMut(Sequence, &InFlightStanza)) {
+        let Some(in_flight) = &self.in_flight else { return };
+        for (_, stanza) in in_flight.lock().stanzas.iter().filter(|(_, it)| it.shard == session.shard) {
+            let targets = stanza.targets.iter().filter(|target| target.session == session.number);
+            targets.for_each(|target| visit(target.sequence, stanza));
         }
     }
 
-    pub fn is_gone(&self) -> bool {
-        self.gone.load(Ordering::SeqCst)
+    pub fn is_closed(&self) -> bool {
+        self.closed.load(Ordering::SeqCst)
     }
 
     /// Sends a control frame, in order with other control frames and never behind a later stanza.
     pub fn send(&self, frame: ToManager) {
-        let mut waiting = self.waiting.lock();
-        if waiting.control.is_empty() {
+        let mut send_queue = self.send_queue.lock();
+        if send_queue.control.is_empty() {
             match self.sender.try_send(frame) {
                 Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => return,
-                Err(mpsc::error::TrySendError::Full(frame)) => waiting.control.push_back(frame),
+                Err(mpsc::error::TrySendError::Full(frame)) => send_queue.control.push_back(frame),
             }
-        } else if waiting.control.len() < CONTROL_MAX {
-            waiting.control.push_back(frame);
+        } else if send_queue.control.len() < CONTROL_MAX {
+            send_queue.control.push_back(frame);
         } else {
             self.overflow();
         }
-        drop(waiting);
+        drop(send_queue);
         self.wake.notify_one();
     }
 
     /// Sends a stanza unless the link is full or closed. If this returns `false`, the stanza must stay in its outbox.
     pub fn try_deliver(&self, frame: ToManager, guard: &AckGuard) -> bool {
-        let waiting = self.waiting.lock();
-        if !waiting.control.is_empty() {
+        let send_queue = self.send_queue.lock();
+        if !send_queue.control.is_empty() {
             return false;
         }
         let Ok(permit) = self.sender.try_reserve() else { return false };
@@ -229,24 +229,24 @@ impl ManagerHandle {
     pub fn deliver(&self, permit: mpsc::Permit<'_, ToManager>, mut frame: ToManager, guard: &AckGuard) -> bool {
         if let ToManager::Deliver { stanza, trace, .. } = &mut frame {
             *trace = guard.trace();
-            self.copies.sent(stanza);
+            self.copies.count_sent(stanza);
         }
-        if let (Some(on_the_way), ToManager::Deliver { shard, term, targets, stanza, receipt, .. }) =
-            (&self.on_the_way, &mut frame)
+        if let (Some(in_flight), ToManager::Deliver { shard, term, targets, stanza, receipt, .. }) =
+            (&self.in_flight, &mut frame)
         {
-            let mut on_the_way = on_the_way.lock();
+            let mut in_flight = in_flight.lock();
             // `mark_closed` sets the flag before it takes the stanzas, so a stanza that passes this check is never missed.
-            if self.is_gone() {
+            if self.is_closed() {
                 return false;
             }
-            on_the_way.last += 1;
-            *receipt = on_the_way.last;
+            in_flight.last_requested += 1;
+            *receipt = in_flight.last_requested;
             if guard.is_awaited() {
                 let targets = targets.iter().cloned().collect();
                 let (shard, term, stanza, guard) = (*shard, *term, stanza.clone(), guard.clone());
-                let stanza = OnItsWay { shard, term, stanza, targets, guard };
-                on_the_way.stanzas.push_back((*receipt, stanza));
-                if on_the_way.stanzas.len() > ON_THE_WAY_MAX {
+                let stanza = InFlightStanza { shard, term, stanza, targets, guard };
+                in_flight.stanzas.push_back((*receipt, stanza));
+                if in_flight.stanzas.len() > IN_FLIGHT_MAX {
                     self.overflow();
                 }
             }
@@ -264,14 +264,14 @@ impl ManagerHandle {
     }
 
     /// Marks a session as lagging, so that the link's writer drains its outbox.
-    pub fn lag(&self, session: SessionId) {
-        self.waiting.lock().lagging.push_back(session);
+    pub fn mark_lagging(&self, session: SessionId) {
+        self.send_queue.lock().lagging.push_back(session);
         self.wake.notify_one();
     }
 
     /// Queues an acceptance of a session's frames up to `sequence`.
     pub fn accept(&self, session: SessionId, epoch: Epoch, sequence: Sequence) {
-        self.waiting.lock().accepted.insert(session, (epoch, sequence));
+        self.send_queue.lock().accepted.insert(session, (epoch, sequence));
         // The reader clears the flag before it flushes: either it sees the entry, or this sees the flag cleared.
         if !self.in_batch.load(Ordering::SeqCst) {
             self.wake.notify_one();
@@ -285,11 +285,11 @@ impl ManagerHandle {
     /// Sends the batch's acceptances.
     pub fn end_batch(&self) {
         self.in_batch.store(false, Ordering::SeqCst);
-        let mut waiting = self.waiting.lock();
-        if !waiting.control.is_empty() {
+        let mut send_queue = self.send_queue.lock();
+        if !send_queue.control.is_empty() {
             return;
         }
-        let Waiting { accepted, .. } = &mut *waiting;
+        let SendQueue { accepted, .. } = &mut *send_queue;
         let mut full = false;
         accepted.retain(|&session, &mut (epoch, sequence)| {
             full = full || self.sender.try_send(ToManager::Accepted { session, epoch, sequence }).is_err();
@@ -301,11 +301,11 @@ impl ManagerHandle {
     }
 
     /// Waits for a frame and for capacity to send it. Returns `None` if the link must close.
-    pub async fn next(&self) -> Option<(mpsc::Permit<'_, ToManager>, Next)> {
-        self.broken.run_until_cancelled(self.next_of_link()).await?
+    pub async fn next(&self) -> Option<(mpsc::Permit<'_, ToManager>, NextToSend)> {
+        self.overflowed.run_until_cancelled(self.wait_for_next()).await?
     }
 
-    async fn next_of_link(&self) -> Option<(mpsc::Permit<'_, ToManager>, Next)> {
+    async fn wait_for_next(&self) -> Option<(mpsc::Permit<'_, ToManager>, NextToSend)> {
         loop {
             let notified = self.wake.notified();
             if self.is_idle() {
@@ -315,7 +315,7 @@ impl ManagerHandle {
                 }
             }
             let permit = self.sender.reserve().await.ok()?;
-            if let Some(next) = self.take() {
+            if let Some(next) = self.pop_next() {
                 return Some((permit, next));
             }
         }
@@ -323,36 +323,36 @@ impl ManagerHandle {
 
     #[cfg(test)]
     pub fn lagging(&self) -> usize {
-        self.waiting.lock().lagging.len()
+        self.send_queue.lock().lagging.len()
     }
 
     fn is_idle(&self) -> bool {
-        let waiting = self.waiting.lock();
-        waiting.control.is_empty() && waiting.accepted.is_empty() && waiting.lagging.is_empty()
+        let send_queue = self.send_queue.lock();
+        send_queue.control.is_empty() && send_queue.accepted.is_empty() && send_queue.lagging.is_empty()
     }
 
-    fn take(&self) -> Option<Next> {
-        let mut waiting = self.waiting.lock();
-        if let Some(frame) = waiting.control.pop_front() {
-            return Some(Next::Frame(frame));
+    fn pop_next(&self) -> Option<NextToSend> {
+        let mut send_queue = self.send_queue.lock();
+        if let Some(frame) = send_queue.control.pop_front() {
+            return Some(NextToSend::Frame(frame));
         }
-        if let Some(&session) = waiting.accepted.keys().next()
-            && let Some((epoch, sequence)) = waiting.accepted.remove(&session)
+        if let Some(&session) = send_queue.accepted.keys().next()
+            && let Some((epoch, sequence)) = send_queue.accepted.remove(&session)
         {
-            return Some(Next::Frame(ToManager::Accepted { session, epoch, sequence }));
+            return Some(NextToSend::Frame(ToManager::Accepted { session, epoch, sequence }));
         }
-        waiting.lagging.pop_front().map(Next::Session)
+        send_queue.lagging.pop_front().map(NextToSend::Session)
     }
 }
 
 /// The linked connection managers, and those lost recently.
 #[derive(Debug, Default)]
 pub struct Managers {
-    known: Mutex<HashMap<ManagerName, Known>>,
+    known: Mutex<HashMap<ManagerName, KnownManager>>,
 }
 
 #[derive(Debug)]
-struct Known {
+struct KnownManager {
     /// Whether a process with the same name has attached since this one.
     is_superseded: bool,
     /// The manager's links, newest last. There is usually one. A manager that reaches this router under two names drops one link.
@@ -371,7 +371,7 @@ impl Managers {
                 tracing::warn!(manager = %link.name, "two linked connection managers have the same name; give each its own");
             }
         }
-        let new = || Known { is_superseded: false, links: SmallVec::new(), since: now };
+        let new = || KnownManager { is_superseded: false, links: SmallVec::new(), since: now };
         let known = known.entry(link.name.clone()).or_insert_with(new);
         known.links.push(link);
         known.since = now;
@@ -434,11 +434,11 @@ impl Managers {
     /// Whether a manager process is gone: it has no link, and either `grace` has passed or a process with the same name has attached.
     /// For one that never attached, `grace` counts from `since`.
     pub fn is_lost(&self, name: &ManagerName, since: Instant, now: Instant, grace: Duration) -> bool {
-        let away = |from: Instant| now.saturating_duration_since(from) > grace;
+        let has_timed_out = |from: Instant| now.saturating_duration_since(from) > grace;
         let all = self.known.lock();
         match all.get(name) {
-            Some(known) => known.links.is_empty() && (known.is_superseded || away(known.since.max(since))),
-            None => away(since) || all.keys().any(|other| other.name == name.name),
+            Some(known) => known.links.is_empty() && (known.is_superseded || has_timed_out(known.since.max(since))),
+            None => has_timed_out(since) || all.keys().any(|other| other.name == name.name),
         }
     }
 }
@@ -455,8 +455,8 @@ mod tests {
         ManagerName { name: "cm-1".into(), incarnation }
     }
 
-    fn handle(source: usize) -> (Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
-        let (sender, receiver) = mpsc::channel(source);
+    fn handle(capacity: usize) -> (Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
+        let (sender, receiver) = mpsc::channel(capacity);
         (Arc::new(ManagerHandle::new(name(1), sender, true)), receiver)
     }
 
@@ -489,7 +489,7 @@ mod tests {
             }
             if shards.len() < 3 {
                 let (permit, next) = link.next().await.expect("the link is up");
-                let Next::Frame(frame) = next else { panic!("no session lags") };
+                let NextToSend::Frame(frame) = next else { panic!("no session lags") };
                 permit.send(frame);
             }
         }
@@ -544,12 +544,12 @@ mod tests {
 
     /// P1: an offline message is removed from the store's queue once a manager has acked it.
     #[tokio::test]
-    async fn all_taken_is_false_when_the_manager_refuses_a_delivery() {
+    async fn wait_for_receipts_is_false_when_the_manager_refuses_a_delivery() {
         let (link, _receiver) = handle(8);
         let receipts: [(u64, &[u64], bool); 3] = [(1, &[], true), (2, &[2], false), (3, &[], true)];
         for (receipt, refused, is_all_taken) in receipts {
             assert!(link.try_deliver(message(), &AckGuard::none()));
-            let (all_taken, _) = tokio::join!(link.all_taken(), async { link.taken(receipt, refused) });
+            let (all_taken, _) = tokio::join!(link.wait_for_receipts(), async { link.handle_receipt(receipt, refused) });
             assert_eq!(all_taken, is_all_taken, "{receipt}");
         }
     }
@@ -557,10 +557,10 @@ mod tests {
     /// P7: otherwise only the senders' own limits would bound the unacked deliveries.
     #[tokio::test]
     async fn manager_that_never_acks_deliveries_is_disconnected() {
-        let (link, _receiver) = handle(ON_THE_WAY_MAX + 1);
+        let (link, _receiver) = handle(IN_FLIGHT_MAX + 1);
         let mut awaited = AckGuard::none();
         awaited.join(&AckGuard::none());
-        for _ in 0..=ON_THE_WAY_MAX {
+        for _ in 0..=IN_FLIGHT_MAX {
             assert!(link.try_deliver(message(), &awaited));
         }
         assert!(link.next().await.is_none());

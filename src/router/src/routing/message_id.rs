@@ -8,26 +8,26 @@ use vesta_xmpp::{Envelope, Flags, DedupKey};
 #[derive(Clone, Copy, Debug)]
 pub enum MessageId {
     /// The message's id in the recipient's message store.
-    Logged(u64),
+    Stored(u64),
     /// The deduplication key of a message that is not stored.
-    Unlogged(DedupKey),
+    Unstored(DedupKey),
     /// The message's id in the sending entity's message store.
     Broadcast(BroadcastEntry),
 }
 
 impl MessageId {
     /// The id of a message to an account. `None` for a broadcast, and for a message without an id.
-    pub fn to_account(stanza: &Envelope) -> Option<Self> {
+    pub fn of_account_message(stanza: &Envelope) -> Option<Self> {
         match stanza.account_stored_id() {
-            0 => stanza.unstored_dedup_key().map(Self::Unlogged),
-            entry => Some(Self::Logged(entry)),
+            0 => stanza.unstored_dedup_key().map(Self::Unstored),
+            entry => Some(Self::Stored(entry)),
         }
     }
 
-    pub fn is(self, stanza: &Envelope) -> bool {
+    pub fn matches(self, stanza: &Envelope) -> bool {
         match self {
-            Self::Logged(entry) => stanza.account_stored_id() == entry,
-            Self::Unlogged(postmark) => stanza.unstored_dedup_key().is_some_and(|it| it.matches(postmark)),
+            Self::Stored(entry) => stanza.account_stored_id() == entry,
+            Self::Unstored(dedup_key) => stanza.unstored_dedup_key().is_some_and(|it| it.matches(dedup_key)),
             // Compare the stored id first, because comparing the source requires computing a hash.
             Self::Broadcast(entry) => stanza.logged == entry.stored_id && BroadcastEntry::of(stanza) == Some(entry),
         }
@@ -35,7 +35,7 @@ impl MessageId {
 }
 
 /// Marks a stanza as a possible duplicate.
-pub fn again(mut stanza: Arc<Envelope>) -> Arc<Envelope> {
+pub fn with_duplicate_flag(mut stanza: Arc<Envelope>) -> Arc<Envelope> {
     // Only stored messages need the flag: the deduplication key of an unstored one is always checked.
     if stanza.logged > 0 && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
         Arc::make_mut(&mut stanza).flags.set(Flags::MAYBE_DELIVERED);

@@ -22,11 +22,11 @@ mod message_id;
 pub mod queued;
 mod stanzas;
 
-pub use self::ack_guard::{AckGuard, Arrived, FrameOwner};
+pub use self::ack_guard::{AckGuard, RoutedStanza, FrameOwner};
 pub use self::broadcast::Broadcast;
-pub(crate) use self::core::UNAVAILABLE;
-pub use self::core::{Dialers, Parts, RouterCore};
+pub(crate) use self::core::TEMPORARY_AUTH_FAILURE;
+pub use self::core::{Dialers, RouterParts, RouterCore};
 pub use self::leaders::{AdminReply, LocalLeader, SHARDS_MAX};
-pub use self::message_id::{MessageId, again};
+pub use self::message_id::{MessageId, with_duplicate_flag};
 pub use self::queued::Forward;
 pub use self::stanzas::overloaded;

@@ -7,7 +7,7 @@ use vesta_xmpp::hash::HashSet;
 use vesta_xmpp::{BareJid, Flags, Jid, StanzaError, StanzaType};
 
 use super::lane::Lane;
-use super::{AckGuard, Arrived, Broadcast, RouterCore};
+use super::{AckGuard, RoutedStanza, Broadcast, RouterCore};
 use crate::clock;
 
 /// How long a stanza waits for a leader before it is bounced. The timer pauses while the stanza is in flight. It also pauses while the
@@ -19,7 +19,7 @@ const BROADCAST_TIMEOUT: Duration = Duration::from_secs(120);
 pub const BROADCASTS_MAX: usize = 1_000;
 
 #[derive(Debug)]
-pub struct Pending {
+pub struct QueuedForward {
     pub forward: Forward,
     /// When the stanza was last queued. Meaningless while it is in flight.
     since: Instant,
@@ -27,26 +27,26 @@ pub struct Pending {
     waited: Duration,
 }
 
-impl Pending {
+impl QueuedForward {
     pub fn new(forward: Forward) -> Self {
         Self { forward, since: clock::instant(), waited: Duration::ZERO }
     }
 
     fn has_waited(&self, time: Duration, now: Instant) -> bool {
         self.waited + now.saturating_duration_since(self.since) >= time
-            && self.forward.guard().origin_acts_for(STANZA_TIMEOUT, now)
+            && self.forward.guard().has_origin_been_active_for(STANZA_TIMEOUT, now)
     }
 
-    fn waits_too_long(&self, now: Instant, is_crowded: bool) -> bool {
+    fn has_timed_out(&self, now: Instant, is_congested: bool) -> bool {
         let is_broadcast = matches!(self.forward, Forward::Broadcast(_));
-        self.has_waited(if is_broadcast && !is_crowded { BROADCAST_TIMEOUT } else { STANZA_TIMEOUT }, now)
+        self.has_waited(if is_broadcast && !is_congested { BROADCAST_TIMEOUT } else { STANZA_TIMEOUT }, now)
     }
 
     /// Copies the stanza for the leader, with `guard` in place of its own guard.
     pub fn for_leader(&self, guard: AckGuard) -> Forward {
         match &self.forward {
-            Forward::One(Arrived { stanza, ingress, .. }) => {
-                Forward::One(Arrived { stanza: stanza.clone(), ingress: *ingress, guard })
+            Forward::Single(RoutedStanza { stanza, ingress, .. }) => {
+                Forward::Single(RoutedStanza { stanza: stanza.clone(), ingress: *ingress, guard })
             }
             Forward::Broadcast(Broadcast { stanza, recipients, term, .. }) => {
                 let (stanza, recipients, term) = (stanza.clone(), recipients.clone(), *term);
@@ -56,18 +56,18 @@ impl Pending {
     }
 
     /// Records that the stanza is sent to a leader, which pauses its timeout.
-    pub fn leaves(mut self) -> Self {
+    pub fn mark_sent(mut self) -> Self {
         self.waited += clock::instant().saturating_duration_since(self.since);
         // If the broadcast is requeued later, some recipients may already have it.
         if let Forward::Broadcast(broadcast) = &mut self.forward {
-            broadcast.mark_again();
+            broadcast.mark_possible_duplicate();
         }
         self
     }
 
     /// Records that the stanza is queued again and may have been partly processed. Its timeout resumes.
-    pub fn comes_back(&mut self) {
-        if let Forward::One(Arrived { stanza, .. }) = &mut self.forward {
+    pub fn mark_requeued(&mut self) {
+        if let Forward::Single(RoutedStanza { stanza, .. }) = &mut self.forward {
             Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED);
         }
         self.since = clock::instant();
@@ -76,36 +76,36 @@ impl Pending {
 
 #[derive(Debug)]
 pub enum Forward {
-    One(Arrived),
+    Single(RoutedStanza),
     Broadcast(Broadcast),
 }
 
 impl Forward {
     /// The sender and the recipient account, between which the order is kept.
-    fn way(&self) -> Option<(Jid, BareJid)> {
+    fn sender_and_recipient(&self) -> Option<(Jid, BareJid)> {
         match self {
-            Forward::One(Arrived { stanza, .. }) => Some((stanza.from.clone()?, stanza.to.as_ref()?.to_bare())),
+            Forward::Single(RoutedStanza { stanza, .. }) => Some((stanza.from.clone()?, stanza.to.as_ref()?.to_bare())),
             Forward::Broadcast(_) => None,
         }
     }
 
     fn is_broadcast_message(&self) -> bool {
         match self {
-            Forward::One(_) => false,
+            Forward::Single(_) => false,
             Forward::Broadcast(broadcast) => matches!(broadcast.stanza.kind, StanzaType::Message(_)),
         }
     }
 
     pub fn guard(&self) -> &AckGuard {
         match self {
-            Forward::One(arrived) => &arrived.guard,
+            Forward::Single(arrived) => &arrived.guard,
             Forward::Broadcast(broadcast) => &broadcast.guard,
         }
     }
 
     pub fn into_guard(self) -> AckGuard {
         match self {
-            Forward::One(arrived) => arrived.guard,
+            Forward::Single(arrived) => arrived.guard,
             Forward::Broadcast(broadcast) => broadcast.guard,
         }
     }
@@ -117,7 +117,7 @@ impl Forward {
     /// Bounces a stanza, or drops a broadcast, which some recipients may have already.
     pub fn fail(self, router: &Arc<RouterCore>, error: &StanzaError) {
         match self {
-            Forward::One(arrived) => router.fail(arrived, error),
+            Forward::Single(arrived) => router.fail(arrived, error),
             Forward::Broadcast(broadcast) => {
                 tracing::warn!(%error, recipients = broadcast.recipients.len(), "broadcast dropped for some recipients; check `vesta ctl cluster status`");
                 broadcast.guard.done();
@@ -127,31 +127,31 @@ impl Forward {
 }
 
 /// Takes the guards of overdue broadcasts, which stay queued while their senders are released.
-pub fn release(lane: &mut Lane<Pending>, now: Instant) -> Vec<AckGuard> {
-    let late = lane.idle_mut().filter(|it| it.has_waited(STANZA_TIMEOUT, now));
+pub fn take_overdue_guards(lane: &mut Lane<QueuedForward>, now: Instant) -> Vec<AckGuard> {
+    let late = lane.unsent_mut().filter(|it| it.has_waited(STANZA_TIMEOUT, now));
     let guards = late.filter_map(|it| match &mut it.forward {
         Forward::Broadcast(broadcast) => Some(std::mem::take(&mut broadcast.guard)),
-        Forward::One(_) => None,
+        Forward::Single(_) => None,
     });
     guards.filter(AckGuard::is_awaited).collect()
 }
 
 /// Removes the stanzas that have timed out, with all later stanzas between the same addresses (P3), unless some of those are still in
 /// flight. If `is_congested`, broadcasts get the same short timeout as other stanzas.
-pub fn give_up(lane: &mut Lane<Pending>, now: Instant, is_crowded: bool) -> Vec<Pending> {
-    let are_too_many = lane.idle().filter(|it| it.forward.is_broadcast_message()).count() > BROADCASTS_MAX;
+pub fn take_expired(lane: &mut Lane<QueuedForward>, now: Instant, is_congested: bool) -> Vec<QueuedForward> {
+    let are_too_many = lane.unsent().filter(|it| it.forward.is_broadcast_message()).count() > BROADCASTS_MAX;
     let is_late =
-        |it: &Pending| it.waits_too_long(now, is_crowded || (are_too_many && it.forward.is_broadcast_message()));
-    let late: Vec<_> = lane.idle().filter(|it| is_late(it)).map(|it| it.forward.way()).collect();
+        |it: &QueuedForward| it.has_timed_out(now, is_congested || (are_too_many && it.forward.is_broadcast_message()));
+    let late: Vec<_> = lane.unsent().filter(|it| is_late(it)).map(|it| it.forward.sender_and_recipient()).collect();
     if late.is_empty() {
         return Vec::new();
     }
-    let mut ways: HashSet<_> = late.into_iter().flatten().collect();
-    for way in lane.in_flight().filter_map(|it| it.forward.way()) {
-        ways.remove(&way);
+    let mut address_pairs: HashSet<_> = late.into_iter().flatten().collect();
+    for sender_and_recipient in lane.in_flight().filter_map(|it| it.forward.sender_and_recipient()) {
+        address_pairs.remove(&sender_and_recipient);
     }
-    lane.take_if(|it| match it.forward.way() {
-        Some(way) => ways.contains(&way),
+    lane.take_if(|it| match it.forward.sender_and_recipient() {
+        Some(sender_and_recipient) => address_pairs.contains(&sender_and_recipient),
         None => is_late(it),
     })
 }
@@ -161,22 +161,22 @@ mod tests {
     use vesta_wire::{NodeId, Term};
     use vesta_xmpp::{Envelope, MessageType, PresenceType};
 
-    use super::super::lane::Place;
+    use super::super::lane::Destination;
     use super::*;
 
-    const VERONA: Place = Place { node: Some(NodeId(1)), term: Term(1) };
+    const REMOTE: Destination = Destination { node: Some(NodeId(1)), term: Term(1) };
 
-    fn from(name: &str, id: &str) -> Pending {
+    fn message_from(name: &str, id: &str) -> QueuedForward {
         let jid = |text: &str| Some(Jid::parse(text).expect("a JID"));
         let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
         (stanza.from, stanza.to) = (jid(&format!("{name}@example.com/phone")), jid("juliet@example.com"));
         stanza.id = Some(id.into());
-        Pending::new(Forward::One(Arrived { stanza: Arc::new(stanza), ingress: None, guard: AckGuard::none() }))
+        QueuedForward::new(Forward::Single(RoutedStanza { stanza: Arc::new(stanza), ingress: None, guard: AckGuard::none() }))
     }
 
-    fn ids(pending: Vec<Pending>) -> Vec<String> {
-        let id = |it: &Pending| match &it.forward {
-            Forward::One(arrived) => arrived.stanza.id.as_deref().unwrap_or_default().to_owned(),
+    fn ids(pending: Vec<QueuedForward>) -> Vec<String> {
+        let id = |it: &QueuedForward| match &it.forward {
+            Forward::Single(arrived) => arrived.stanza.id.as_deref().unwrap_or_default().to_owned(),
             Forward::Broadcast(_) => panic!("unexpected broadcast"),
         };
         pending.iter().map(id).collect()
@@ -186,18 +186,18 @@ mod tests {
     fn expiring_a_stanza_cannot_reorder_its_senders_other_stanzas() {
         let mut lane = Lane::default();
         for (number, (name, id)) in (1..).zip([("romeo", "1"), ("tybalt", "a"), ("romeo", "2"), ("tybalt", "b")]) {
-            lane.sent(VERONA, number, from(name, id));
+            lane.mark_sent(REMOTE, number, message_from(name, id));
         }
         for refused in [1, 2, 4] {
-            lane.refused(refused);
+            lane.mark_refused(refused);
         }
         let now = clock::instant();
-        assert_eq!(ids(give_up(&mut lane, now, false)), [""; 0]);
+        assert_eq!(ids(take_expired(&mut lane, now, false)), [""; 0]);
         let late = now + STANZA_TIMEOUT;
-        assert_eq!(ids(give_up(&mut lane, late, false)), ["a", "b"], "Romeo's second stanza is still in flight");
-        lane.refused(3);
-        lane.push(from("romeo", "3"));
-        assert_eq!(ids(give_up(&mut lane, late, false)), ["1", "2", "3"]);
+        assert_eq!(ids(take_expired(&mut lane, late, false)), ["a", "b"], "Romeo's second stanza is still in flight");
+        lane.mark_refused(3);
+        lane.push(message_from("romeo", "3"));
+        assert_eq!(ids(take_expired(&mut lane, late, false)), ["1", "2", "3"]);
     }
 
     /// P3: the room may have a new leader by the time the broadcast arrives, however short the delay.
@@ -205,7 +205,7 @@ mod tests {
     fn room_broadcast_carries_its_leaders_term() {
         let stanza = Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Unavailable)));
         let broadcast = Broadcast { stanza, recipients: Arc::default(), guard: AckGuard::none(), term: Term(7) };
-        let forward = Pending::new(Forward::Broadcast(broadcast)).for_leader(AckGuard::none());
+        let forward = QueuedForward::new(Forward::Broadcast(broadcast)).for_leader(AckGuard::none());
         assert!(matches!(forward, Forward::Broadcast(Broadcast { term: Term(7), .. })), "{forward:?}");
     }
 
@@ -214,20 +214,20 @@ mod tests {
     fn room_messages_stay_queued_longer_than_other_stanzas() {
         let of_room = |kind| {
             let (stanza, recipients, guard) = (Arc::new(Envelope::new(kind)), Arc::default(), AckGuard::none());
-            Pending::new(Forward::Broadcast(Broadcast { stanza, recipients, guard, term: Term(1) }))
+            QueuedForward::new(Forward::Broadcast(Broadcast { stanza, recipients, guard, term: Term(1) }))
         };
-        let said = || of_room(StanzaType::Message(MessageType::Groupchat));
+        let groupchat = || of_room(StanzaType::Message(MessageType::Groupchat));
         let mut lane = Lane::default();
-        lane.push(said());
-        lane.push(from("romeo", "1"));
+        lane.push(groupchat());
+        lane.push(message_from("romeo", "1"));
         let late = clock::instant() + STANZA_TIMEOUT;
-        assert_eq!(ids(give_up(&mut lane, late, false)), ["1"]);
-        assert_eq!(give_up(&mut lane, late, true).len(), 1);
-        lane.push(said());
-        assert_eq!(give_up(&mut lane, clock::instant() + BROADCAST_TIMEOUT, false).len(), 1);
+        assert_eq!(ids(take_expired(&mut lane, late, false)), ["1"]);
+        assert_eq!(take_expired(&mut lane, late, true).len(), 1);
+        lane.push(groupchat());
+        assert_eq!(take_expired(&mut lane, clock::instant() + BROADCAST_TIMEOUT, false).len(), 1);
         lane.push(of_room(StanzaType::Presence(PresenceType::Unavailable)));
-        (0..=BROADCASTS_MAX).for_each(|_| lane.push(said()));
-        assert_eq!(give_up(&mut lane, clock::instant() + STANZA_TIMEOUT, false).len(), BROADCASTS_MAX + 1);
+        (0..=BROADCASTS_MAX).for_each(|_| lane.push(groupchat()));
+        assert_eq!(take_expired(&mut lane, clock::instant() + STANZA_TIMEOUT, false).len(), BROADCASTS_MAX + 1);
         assert_eq!(lane.pending(), 1, "the unavailable presence stays queued");
     }
 }

@@ -10,11 +10,11 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, Jid, DedupKey, PresenceType, StanzaError, StanzaType};
 
-use super::{AckGuard, Arrived, Broadcast, Forward, MessageId, RouterCore, again};
+use super::{AckGuard, RoutedStanza, Broadcast, Forward, MessageId, RouterCore, with_duplicate_flag};
 
 impl RouterCore {
     /// Routes a stanza to the shard of its `to` address, or bounces it if it cannot be routed.
-    pub fn route(self: &Arc<Self>, arrived: Arrived) {
+    pub fn route(self: &Arc<Self>, arrived: RoutedStanza) {
         if arrived.stanza.to.is_none() {
             tracing::error!(kind = ?arrived.stanza.kind, "dropped a stanza that has no recipient address; report this bug");
             return arrived.guard.done();
@@ -22,41 +22,41 @@ impl RouterCore {
         let Some(to) = self.engine().recipient(&arrived.stanza) else {
             return self.fail(arrived, &Condition::RemoteServerNotFound.into());
         };
-        self.metrics.routed();
+        self.metrics.count_routed();
         let shard = shard_of(to.bare_str(), self.shards());
-        self.send(shard, Forward::One(arrived));
+        self.send(shard, Forward::Single(arrived));
     }
 
     /// Routes a stanza that a plug-in or a rule has made. Nobody retransmits it if this router fails.
     pub fn send_generated(self: &Arc<Self>, stanza: Arc<Envelope>) {
-        self.route(Arrived { stanza, ingress: None, guard: AckGuard::none() });
+        self.route(RoutedStanza { stanza, ingress: None, guard: AckGuard::none() });
     }
 
     /// Routes a stanza that needs no ack, or drops it if the lanes are congested.
     pub fn route_best_effort(self: &Arc<Self>, stanza: Arc<Envelope>) {
-        match self.lanes.is_crowded() {
+        match self.lanes.is_congested() {
             true => self.metrics.best_effort_dropped(),
-            false => self.route(Arrived { stanza, ingress: None, guard: AckGuard::none() }),
+            false => self.route(RoutedStanza { stanza, ingress: None, guard: AckGuard::none() }),
         }
     }
 
     fn send(self: &Arc<Self>, shard: ShardId, forward: Forward) {
         // Queued stanzas go first (P3). An ending leadership still accepts stanzas, so that they stay ordered after the events that it
         // forwards to its successor.
-        let leading = if self.lanes.is_idle(shard) { self.local_leader(shard, false) } else { None };
-        let Some(leading) = leading else { return self.forward(shard, forward) };
+        let leader = if self.lanes.is_idle(shard) { self.local_leader(shard, false) } else { None };
+        let Some(leader) = leader else { return self.forward(shard, forward) };
         // A single process never has to forward.
-        let forward = if self.config.is_alone() { Ok(forward) } else { self.lanes.pass(&*leading, forward) };
+        let forward = if self.config.is_single_node() { Ok(forward) } else { self.lanes.try_send_local(&*leader, forward) };
         match forward {
-            Ok(forward) => drop(leading.take(forward)),
+            Ok(forward) => drop(leader.submit_forward(forward)),
             Err(forward) => self.forward(shard, forward),
         }
     }
 
     /// Sends a stanza without `to` to these addresses, once per shard. `term` is the term of the sending entity's leader.
     pub fn broadcast(self: &Arc<Self>, stanza: &Arc<Envelope>, to: &[Jid], term: Term, guard: AckGuard) {
-        self.metrics.broadcast(stanza);
-        self.metrics.fan_out(stanza.kind, to.len());
+        self.metrics.count_broadcast(stanza);
+        self.metrics.observe_fan_out(stanza.kind, to.len());
         let mut by_shard: HashMap<ShardId, Vec<Jid>> = HashMap::default();
         for to in to {
             if self.engine().routes().is_local(to.domain()) {
@@ -64,11 +64,11 @@ impl RouterCore {
             } else {
                 // Outside the shards there is no fan-out: each recipient gets a stanza of its own.
                 let stanza = Arc::new(Envelope::clone(stanza).with_to(to.clone()));
-                self.route(Arrived { stanza, ingress: None, guard: guard.clone() });
+                self.route(RoutedStanza { stanza, ingress: None, guard: guard.clone() });
             }
         }
         for (shard, recipients) in by_shard {
-            self.metrics.routed();
+            self.metrics.count_routed();
             let (stanza, recipients, guard) = (stanza.clone(), recipients.into(), guard.clone());
             self.send(shard, Forward::Broadcast(Broadcast { stanza, recipients, guard, term }));
         }
@@ -76,18 +76,18 @@ impl RouterCore {
     }
 
     /// The deduplication key by which the recipient's session recognises a retransmitted frame. A single process needs none.
-    pub fn postmark(&self, IngressId { session, sequence, .. }: IngressId) -> Option<DedupKey> {
+    pub fn dedup_key(&self, IngressId { session, sequence, .. }: IngressId) -> Option<DedupKey> {
         let sender = || session.number.wrapping_mul(self.shards().into()).wrapping_add(session.shard.0.into());
-        (!self.config.is_alone()).then(|| DedupKey { sender: sender(), sequence: sequence.0, origin: 0 })
+        (!self.config.is_single_node()).then(|| DedupKey { sender: sender(), sequence: sequence.0, origin: 0 })
     }
 
     /// Sends a presence probe from `from` to `to` (RFC 6121 §4.3), or defers it if the lanes are congested.
     pub fn probe(self: &Arc<Self>, from: impl Into<Jid>, to: impl Into<Jid>) {
-        if self.lanes.is_crowded() {
-            return self.lanes.put_off(from.into(), to.into());
+        if self.lanes.is_congested() {
+            return self.lanes.defer_probe(from.into(), to.into());
         }
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(from).with_to(to);
-        self.route(Arrived {
+        self.route(RoutedStanza {
             stanza: Arc::new(Envelope { flags: Flags::MAYBE_APPLIED, ..probe }),
             ingress: None,
             guard: AckGuard::none(),
@@ -96,12 +96,12 @@ impl RouterCore {
 
     /// Handles an unconfirmed message whose delivering leadership has ended. The router that sent the message must retransmit it, so it is
     /// requeued here if this router leads the sender's session.
-    pub fn return_undone(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, guard: AckGuard) {
+    pub fn requeue_unconfirmed(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, guard: AckGuard) {
         match guard.session_frame() {
             // A missed broadcast is in its source's archive.
-            Some(_) if MessageId::to_account(&stanza).is_none() => guard.done(),
+            Some(_) if MessageId::of_account_message(&stanza).is_none() => guard.done(),
             Some(ingress) => {
-                self.forward(shard, Forward::One(Arrived { stanza: again(stanza), ingress: Some(ingress), guard }));
+                self.forward(shard, Forward::Single(RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: Some(ingress), guard }));
             }
             None => {}
         }
@@ -117,23 +117,23 @@ impl RouterCore {
     }
 
     /// Bounces a stanza that cannot be routed. The error becomes the response to the client's frame, if there is one.
-    pub fn fail(self: &Arc<Self>, Arrived { stanza, ingress, guard }: Arrived, error: &StanzaError) {
-        if guard.is_left_to_others() {
+    pub fn fail(self: &Arc<Self>, RoutedStanza { stanza, ingress, guard }: RoutedStanza, error: &StanzaError) {
+        if guard.has_origin_leader_ended() {
             return;
         }
-        guard.fail(error.condition);
+        guard.record_error(error.condition);
         // A probe that the server generated needs no error reply.
         if ingress.is_none() && stanza.kind == StanzaType::Presence(PresenceType::Probe) {
             return guard.done();
         }
-        let is_kept = |answer: Envelope| {
+        let is_deferred = |answer: Envelope| {
             // Without an ingress id the stanza is from someone else, such as an entity.
             let frame = guard.session_frame().filter(|_| ingress.is_some());
             let Some(IngressId { session, epoch, .. }) = frame else { return false };
-            guard.answer(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
+            guard.defer_response(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
         };
-        match stanza.error(error).is_some_and(is_kept) {
-            true => self.metrics.bounced(),
+        match stanza.error(error).is_some_and(is_deferred) {
+            true => self.metrics.count_bounced(),
             false => self.bounce(&stanza, error),
         }
         guard.done();
@@ -141,10 +141,10 @@ impl RouterCore {
 
     /// Answers a stanza with an error, unless it is a response itself.
     pub fn bounce(self: &Arc<Self>, stanza: &Envelope, error: &StanzaError) {
-        self.metrics.bounced();
+        self.metrics.count_bounced();
         let Some(answer) = stanza.error(error) else { return };
         if self.engine().recipient(&answer).is_some() {
-            self.route(Arrived { stanza: Arc::new(answer), ingress: None, guard: AckGuard::none() });
+            self.route(RoutedStanza { stanza: Arc::new(answer), ingress: None, guard: AckGuard::none() });
         }
     }
 }

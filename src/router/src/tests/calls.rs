@@ -13,12 +13,12 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, IqType, Secret, StanzaType};
 
 use super::manager::Manager;
-use super::world::{NAMES, World, soon};
+use super::world::{ROUTER_NAMES, World, eventually};
 use crate::administration::RouterAdministration;
 use crate::{Acceptor, Router};
 
 fn administration(world: &World, router: &str) -> RouterAdministration {
-    RouterAdministration { router: world.router(router), database_note: Arc::new(String::new) }
+    RouterAdministration { router: world.router(router), database_description: Arc::new(String::new) }
 }
 
 async fn administer(
@@ -32,54 +32,54 @@ async fn administer(
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_administrator_s_command_reaches_the_leader_of_the_account_from_any_router() {
-    let world = World::of_three().await;
+async fn admin_command_reaches_the_account_leader_from_any_router() {
+    let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_at(NAMES[2]).await;
-    let session = manager.online(&account, "phone").await;
-    for router in NAMES {
+    let account = world.account_at(ROUTER_NAMES[2]).await;
+    let session = manager.bind_available(&account, "phone").await;
+    for router in ROUTER_NAMES {
         let sessions = administration(&world, router).sessions(None, 10).await.expect("a list");
         assert_eq!(sessions.iter().map(|row| row.jid.as_str()).collect::<Vec<_>>(), [manager.jid(session).as_str()]);
     }
     let create = AccountAction::Create { password: Secret::from("secret") };
-    assert_eq!(administer(&world, NAMES[0], &account, create).await, Err(AdministrationError::Exists));
+    assert_eq!(administer(&world, ROUTER_NAMES[0], &account, create).await, Err(AdministrationError::Exists));
     let close = || AccountAction::CloseSessions { resource: Some("phone".into()) };
-    assert_eq!(administer(&world, NAMES[1], &account, close()).await, Ok(Outcome::Done));
-    assert_eq!(manager.closed(session).await, StreamCondition::UndefinedCondition);
-    let gone = administer(&world, NAMES[0], &account, close()).await;
+    assert_eq!(administer(&world, ROUTER_NAMES[1], &account, close()).await, Ok(Outcome::Done));
+    assert_eq!(manager.wait_closed(session).await, StreamCondition::UndefinedCondition);
+    let gone = administer(&world, ROUTER_NAMES[0], &account, close()).await;
     assert!(matches!(gone, Err(AdministrationError::NotFound(_))), "{gone:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_command_waits_for_the_next_leader_of_its_account() {
-    let world = World::of_three().await;
+    let world = World::three_routers().await;
     let _manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_at(NAMES[2]).await;
-    world.kill(NAMES[2]);
-    assert_eq!(administer(&world, NAMES[0], &account, AccountAction::Remove).await, Ok(Outcome::Done));
+    let account = world.account_at(ROUTER_NAMES[2]).await;
+    world.kill(ROUTER_NAMES[2]);
+    assert_eq!(administer(&world, ROUTER_NAMES[0], &account, AccountAction::Remove).await, Ok(Outcome::Done));
 }
 
 #[tokio::test(start_paused = true)]
 async fn admin_command_times_out_without_a_leader() {
-    let world = World::of_three().await;
+    let world = World::three_routers().await;
     let _manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_at(NAMES[2]).await;
-    world.kill(NAMES[1]);
-    world.kill(NAMES[2]);
-    let refused = administer(&world, NAMES[0], &account, AccountAction::Remove).await;
+    let account = world.account_at(ROUTER_NAMES[2]).await;
+    world.kill(ROUTER_NAMES[1]);
+    world.kill(ROUTER_NAMES[2]);
+    let refused = administer(&world, ROUTER_NAMES[0], &account, AccountAction::Remove).await;
     assert_eq!(refused, Err(AdministrationError::NoLeader));
 }
 
 /// XEP-0077: registration happens before authentication.
 #[tokio::test(start_paused = true)]
 async fn a_registration_reaches_the_leader_of_the_account() {
-    let world = World::of_three().await;
+    let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    for router in NAMES {
+    for router in ROUTER_NAMES {
         let account = world.account_at(router).await;
         let stanza = Arc::new(Envelope::iq(IqType::Get, "reg", Some(&Element::new("jabber:iq:register", "query"))));
         let register = |request| ToRouter::Register { request, account: account.clone(), stanza: stanza.clone() };
-        let reply = manager.ask(&account, register).await;
+        let reply = manager.request(&account, register).await;
         let ToManager::Registered { stanza, .. } = reply else { panic!("{reply:?}") };
         assert_eq!(stanza.kind, StanzaType::Iq(IqType::Result));
     }
@@ -88,43 +88,43 @@ async fn a_registration_reaches_the_leader_of_the_account() {
 /// A router that is only starting must not be taken for one with an empty disk.
 #[tokio::test(start_paused = true)]
 async fn router_does_not_identify_itself_before_reading_its_disk() {
-    let world = World::of_one().await;
-    let node = world.make("padua");
+    let world = World::single_router().await;
+    let node = world.new_node("padua");
     let acceptor = Acceptor(node.router.clone());
     let asked = tokio::time::timeout(std::time::Duration::from_secs(60), acceptor.identify()).await;
     assert!(asked.is_err());
     node.router.set_membership(None);
-    assert_eq!(soon("an answer", acceptor.identify()).await.member, None);
+    assert_eq!(eventually("an answer", acceptor.identify()).await.member, None);
 }
 
 /// D3: terms restart in each new cluster, so the database needs the generation to tell them apart.
 #[tokio::test(start_paused = true)]
 async fn new_cluster_on_the_same_database_uses_a_higher_generation() {
-    let world = World::of_one().await;
-    let router = world.router(NAMES[0]);
-    soon("the cluster is bootstrapped", router.founded()).await;
+    let world = World::single_router().await;
+    let router = world.router(ROUTER_NAMES[0]);
+    eventually("the cluster is bootstrapped", router.wait_until_bootstrapped()).await;
     let generation = |router: &Router| {
         let meta = router.meta().expect("it is in a cluster");
         meta.read(|machine| machine.0.placement(ShardId(0)).expect("a shard").generation)
     };
     let first = generation(&router);
-    world.router(NAMES[0]).stop().await;
-    world.start(NAMES[0]).await.expect("the cluster is bootstrapped again");
-    let router = world.router(NAMES[0]);
-    soon("the cluster is bootstrapped", router.founded()).await;
+    world.router(ROUTER_NAMES[0]).stop().await;
+    world.start(ROUTER_NAMES[0]).await.expect("the cluster is bootstrapped again");
+    let router = world.router(ROUTER_NAMES[0]);
+    eventually("the cluster is bootstrapped", router.wait_until_bootstrapped()).await;
     assert!(first > 0 && generation(&router) > first);
 }
 
 /// The frames of a version that is too old may have a different meaning by now.
 #[tokio::test(start_paused = true)]
-async fn a_peer_that_speaks_too_old_a_version_is_refused() {
-    let world = World::of_three().await;
+async fn peer_with_too_old_protocol_version_is_refused() {
+    let world = World::three_routers().await;
     let version = OLDEST_VERSION - 1;
-    let mut manager = world.wires.attach("cm-old", NAMES[0]).expect("it can be reached");
+    let mut manager = world.network.attach("cm-old", ROUTER_NAMES[0]).expect("it can be reached");
     let name = ManagerName { name: "cm-old".into(), incarnation: 1 };
     manager.sender.send(ToRouter::Hello { manager: name, version }).await.expect("a new link has room");
-    assert!(soon("the manager's link ends", manager.receiver.recv()).await.is_none());
-    let mut router = world.wires.forward("sr-old", NAMES[0]).expect("it can be reached");
+    assert!(eventually("the manager's link ends", manager.receiver.recv()).await.is_none());
+    let mut router = world.network.forward("sr-old", ROUTER_NAMES[0]).expect("it can be reached");
     router.sender.send(ToOwner::Hello { node: NodeId(9), version }).await.expect("a new link has room");
-    assert!(soon("the router's link ends", router.receiver.recv()).await.is_none());
+    assert!(eventually("the router's link ends", router.receiver.recv()).await.is_none());
 }

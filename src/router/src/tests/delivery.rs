@@ -11,62 +11,62 @@ use vesta_wire::attach::Digest;
 use vesta_xmpp::{BareJid, Envelope, StanzaType};
 
 use super::manager::{Manager, chat};
-use super::world::{NAMES, World, shard};
+use super::world::{ROUTER_NAMES, World, shard};
 
 #[tokio::test(start_paused = true)]
 async fn message_between_routers_is_delivered_once_and_then_accepted() {
-    let world = World::of_three().await;
+    let world = World::three_routers().await;
     let mut one = Manager::attach(&world, "cm-1").await;
     let mut other = Manager::attach(&world, "cm-2").await;
     for (from, to) in [(0, 1), (1, 2), (2, 2)] {
-        let sender = world.account_at(NAMES[from]).await;
-        let recipient = world.accounts_at(NAMES[to]).await.pop().expect("an account");
+        let sender = world.account_at(ROUTER_NAMES[from]).await;
+        let recipient = world.accounts_at(ROUTER_NAMES[to]).await.pop().expect("an account");
         let sending = one.bind_as(&sender, None).await;
-        let receiving = other.online(&recipient, "phone").await;
-        one.says(sending, &chat(&recipient, "hello"));
+        let receiving = other.bind_available(&recipient, "phone").await;
+        one.send_xml(sending, &chat(&recipient, "hello"));
         assert_eq!(other.next_ids(receiving, 1).await, ["hello"]);
-        one.all_accepted(sending).await;
-        other.nothing_more(receiving).await;
-        other.leaves(receiving);
+        one.wait_all_accepted(sending).await;
+        other.assert_no_stanzas(receiving).await;
+        other.close_stream(receiving);
     }
 }
 
 /// P3: stanzas queued for a link that breaks repeatedly are retransmitted in order and deduplicated.
 #[tokio::test(start_paused = true)]
 async fn stanzas_arrive_once_and_in_order_while_router_links_break() {
-    let world = World::of_three().await;
+    let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let sender = world.account_at(NAMES[0]).await;
-    let recipient = world.account_at(NAMES[1]).await;
+    let sender = world.account_at(ROUTER_NAMES[0]).await;
+    let recipient = world.account_at(ROUTER_NAMES[1]).await;
     let sending = manager.bind_as(&sender, None).await;
-    let receiving = manager.online(&recipient, "phone").await;
+    let receiving = manager.bind_available(&recipient, "phone").await;
     let ids: Vec<String> = (0..100).map(|number| number.to_string()).collect();
     for (number, id) in ids.iter().enumerate() {
-        manager.says(sending, &chat(&recipient, id));
+        manager.send_xml(sending, &chat(&recipient, id));
         if number % 30 == 10 {
-            world.wires.break_links(NAMES[1]);
+            world.network.break_links(ROUTER_NAMES[1]);
         }
         tokio::task::yield_now().await;
     }
     assert_eq!(manager.next_ids(receiving, ids.len()).await, ids);
-    manager.all_accepted(sending).await;
-    manager.nothing_more(receiving).await;
+    manager.wait_all_accepted(sending).await;
+    manager.assert_no_stanzas(receiving).await;
 }
 
 /// RFC 6121 §8.5.2.2.1, RFC 6120 §10.5.3: a stanza to an unknown account or an unserved domain bounces, from any shard.
 #[tokio::test(start_paused = true)]
 async fn undeliverable_stanza_bounces_with_an_error() {
-    let world = World::of_three().await;
+    let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let sender = world.account_at(NAMES[0]).await;
+    let sender = world.account_at(ROUTER_NAMES[0]).await;
     let sending = manager.bind_as(&sender, None).await;
     for to in ["nobody1@example.com", "nobody2@example.com", "nobody3@example.com", "romeo@elsewhere.example"] {
         let to = vesta_xmpp::BareJid::parse(to).expect("a JID");
-        manager.says(sending, &chat(&to, "anybody"));
-        let answer = manager.next(sending).await;
+        manager.send_xml(sending, &chat(&to, "anybody"));
+        let answer = manager.next_stanza(sending).await;
         assert!(answer.kind.is_error() && answer.id.as_deref() == Some("anybody"));
     }
-    manager.all_accepted(sending).await;
+    manager.wait_all_accepted(sending).await;
 }
 
 fn is_message(stanza: &Envelope) -> bool {
@@ -76,46 +76,46 @@ fn is_message(stanza: &Envelope) -> bool {
 /// Juliet's account, with 300 large offline messages from one sender.
 struct Backlog {
     manager: Manager,
-    sending: SessionId,
+    sender_session: SessionId,
     recipient: BareJid,
     ids: Vec<String>,
     world: World,
 }
 
 impl Backlog {
-    async fn gather() -> Self {
+    async fn new() -> Self {
         let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
         let mut manager = Manager::attach(&world, "cm-1").await;
-        let (sender, recipient) = (world.account_at(NAMES[0]).await, world.account_at(NAMES[1]).await);
-        let sending = manager.bind_as(&sender, None).await;
+        let (sender, recipient) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+        let sender_session = manager.bind_as(&sender, None).await;
         let large = format!("<subject>{}</subject></message>", "x".repeat(40_000));
         let ids: Vec<_> = (0..300).map(|number| number.to_string()).collect();
         for id in &ids {
-            manager.says(sending, &chat(&recipient, id).replace("</message>", &large));
+            manager.send_xml(sender_session, &chat(&recipient, id).replace("</message>", &large));
         }
-        manager.all_accepted(sending).await;
-        Self { manager, sending, recipient, ids, world }
+        manager.wait_all_accepted(sender_session).await;
+        Self { manager, sender_session, recipient, ids, world }
     }
 
     /// Binds a session with stream management that becomes available and acknowledges nothing.
-    async fn comes(&mut self, resource: &str, digest: Digest) -> SessionId {
+    async fn connect(&mut self, resource: &str, digest: Digest) -> SessionId {
         let session = self.manager.bind_as(&self.recipient, Some(resource)).await;
-        self.manager.counts(session, digest).await;
-        self.manager.says(session, "<presence/>");
-        self.manager.take_frames_for(Duration::from_secs(1)).await;
+        self.manager.enable_resumption(session, digest).await;
+        self.manager.send_xml(session, "<presence/>");
+        self.manager.process_frames_until_idle(Duration::from_secs(1)).await;
         session
     }
 
     /// Reads and acknowledges batches until the session has received all messages.
-    async fn reads_all(&mut self, session: SessionId) -> Vec<String> {
+    async fn read_all(&mut self, session: SessionId) -> Vec<String> {
         let mut received = Vec::new();
         while received.len() < self.ids.len() {
-            let came = self.manager.take_inbox(session);
-            assert!(!came.is_empty() && came.len() < 100, "{} at once, after {}", came.len(), received.len());
-            let messages = came.into_iter().filter(|stanza| matches!(stanza.kind, StanzaType::Message(_)));
+            let batch = self.manager.take_inbox(session);
+            assert!(!batch.is_empty() && batch.len() < 100, "{} at once, after {}", batch.len(), received.len());
+            let messages = batch.into_iter().filter(|stanza| matches!(stanza.kind, StanzaType::Message(_)));
             received.extend(messages.map(|stanza| stanza.id.as_deref().unwrap_or_default().to_owned()));
-            self.manager.acknowledges_all(session);
-            self.manager.take_frames_for(Duration::from_secs(1)).await;
+            self.manager.acknowledge_all(session);
+            self.manager.process_frames_until_idle(Duration::from_secs(1)).await;
         }
         received
     }
@@ -124,26 +124,26 @@ impl Backlog {
 /// P1, P7: the offline messages exceed a session's limit of unacked stanzas. A new message from the same sender arrives after them.
 #[tokio::test(start_paused = true)]
 async fn offline_messages_are_flushed_as_fast_as_the_client_reads() {
-    let mut it = Backlog::gather().await;
-    let receiving = it.comes("phone", Digest([7; 32])).await;
+    let mut it = Backlog::new().await;
+    let receiving = it.connect("phone", Digest([7; 32])).await;
     it.ids.push("meanwhile".into());
-    it.manager.says(it.sending, &chat(&it.recipient, "meanwhile"));
-    it.manager.take_frames_for(Duration::from_secs(1)).await;
-    assert_eq!(it.reads_all(receiving).await, it.ids);
-    it.manager.all_accepted(it.sending).await;
-    it.manager.nothing_more(receiving).await;
+    it.manager.send_xml(it.sender_session, &chat(&it.recipient, "meanwhile"));
+    it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
+    assert_eq!(it.read_all(receiving).await, it.ids);
+    it.manager.wait_all_accepted(it.sender_session).await;
+    it.manager.assert_no_stanzas(receiving).await;
 }
 
 /// P1, P2: the leader is killed after some of the offline messages have arrived. The next leader continues unprompted.
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_under_the_next_leader() {
-    let mut it = Backlog::gather().await;
-    let receiving = it.comes("phone", Digest([7; 32])).await;
-    it.world.kill(NAMES[1]);
-    it.manager.leader_but(shard(&it.recipient), NAMES[1]).await;
-    it.manager.take_frames_for(Duration::from_secs(1)).await;
-    assert_eq!(it.reads_all(receiving).await, it.ids);
-    it.manager.nothing_more(receiving).await;
+    let mut it = Backlog::new().await;
+    let receiving = it.connect("phone", Digest([7; 32])).await;
+    it.world.kill(ROUTER_NAMES[1]);
+    it.manager.wait_for_new_leader(shard(&it.recipient), ROUTER_NAMES[1]).await;
+    it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
+    assert_eq!(it.read_all(receiving).await, it.ids);
+    it.manager.assert_no_stanzas(receiving).await;
 }
 
 /// Juliet's phone, which is not available yet and has 100 offline messages.
@@ -156,55 +156,55 @@ struct Phone {
 }
 
 impl Phone {
-    async fn aside() -> Self {
+    async fn with_negative_priority() -> Self {
         let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
         let mut manager = Manager::attach(&world, "cm-1").await;
-        let (sender, recipient) = (world.account_at(NAMES[0]).await, world.account_at(NAMES[1]).await);
+        let (sender, recipient) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
         let sending = manager.bind_as(&sender, None).await;
         let session = manager.bind_as(&recipient, Some("phone")).await;
-        manager.says(session, "<presence><priority>-1</priority></presence>");
-        manager.all_accepted(session).await;
+        manager.send_xml(session, "<presence><priority>-1</priority></presence>");
+        manager.wait_all_accepted(session).await;
         let ids: Vec<_> = (0..100).map(|number| number.to_string()).collect();
-        ids.iter().for_each(|id| manager.says(sending, &chat(&recipient, id)));
-        manager.all_accepted(sending).await;
+        ids.iter().for_each(|id| manager.send_xml(sending, &chat(&recipient, id)));
+        manager.wait_all_accepted(sending).await;
         Self { manager, session, recipient, ids, world }
     }
 
     /// Makes the phone available and kills its shard's leader during the flush. Each message must arrive once, in order.
-    async fn comes_to_a_leader_that_dies(mut self) {
-        self.manager.says(self.session, "<presence/>");
-        self.manager.take_frames_for(Duration::from_secs(1)).await;
-        self.world.kill(NAMES[1]);
-        self.manager.leader_but(shard(&self.recipient), NAMES[1]).await;
-        self.manager.set_deaf(false);
-        self.receives_all().await;
+    async fn assert_flush_survives_leader_kill(mut self) {
+        self.manager.send_xml(self.session, "<presence/>");
+        self.manager.process_frames_until_idle(Duration::from_secs(1)).await;
+        self.world.kill(ROUTER_NAMES[1]);
+        self.manager.wait_for_new_leader(shard(&self.recipient), ROUTER_NAMES[1]).await;
+        self.manager.set_drop_deliveries(false);
+        self.assert_receives_all().await;
     }
 
-    async fn receives_all(&mut self) {
+    async fn assert_receives_all(&mut self) {
         for id in &self.ids {
-            assert_eq!(self.manager.until(self.session, is_message).await.id.as_deref(), Some(id.as_str()));
+            assert_eq!(self.manager.receive_until(self.session, is_message).await.id.as_deref(), Some(id.as_str()));
         }
-        self.manager.nothing_more_but_presence(self.session).await;
+        self.manager.assert_only_presence(self.session).await;
     }
 }
 
 /// P2: the message store has not recorded which offline messages were flushed.
 #[tokio::test(start_paused = true)]
 async fn flushed_offline_messages_still_in_the_store_are_not_duplicated() {
-    let it = Phone::aside().await;
+    let it = Phone::with_negative_priority().await;
     // The store now refuses the leader's writes.
-    let fence = it.world.router(NAMES[1]).leading(shard(&it.recipient)).expect("it leads the shard").state.fence;
+    let fence = it.world.router(ROUTER_NAMES[1]).active_shard_leader(shard(&it.recipient)).expect("it leads the shard").state.fence;
     let successor = Fence { term: fence.term + 1, ..fence };
     it.world.store.log_state(successor, &it.recipient, 1).await.expect("it has a successor");
-    it.comes_to_a_leader_that_dies().await;
+    it.assert_flush_survives_leader_kill().await;
 }
 
 /// P1: the flushed messages have not left the leader when it dies.
 #[tokio::test(start_paused = true)]
 async fn flushed_but_undelivered_offline_messages_survive_leader_failure() {
-    let mut it = Phone::aside().await;
-    it.manager.set_deaf(true);
-    it.comes_to_a_leader_that_dies().await;
+    let mut it = Phone::with_negative_priority().await;
+    it.manager.set_drop_deliveries(true);
+    it.assert_flush_survives_leader_kill().await;
 }
 
 /// P1: one offline message is for the desktop only, whose manager has not received it when the leader is killed. The phone has received
@@ -214,28 +214,28 @@ async fn offline_message_for_one_device_is_kept_until_that_device_has_it() {
     let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
     let mut first = Manager::attach(&world, "cm-1").await;
     let mut second = Manager::attach(&world, "cm-2").await;
-    let (sender, recipient) = (world.account_at(NAMES[0]).await, world.account_at(NAMES[1]).await);
+    let (sender, recipient) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
     let sending = first.bind_as(&sender, None).await;
-    first.says(sending, &chat(&recipient, "1"));
-    first.says(sending, &chat(&recipient, "2").replace(recipient.as_str(), &format!("{recipient}/desktop")));
-    first.all_accepted(sending).await;
+    first.send_xml(sending, &chat(&recipient, "1"));
+    first.send_xml(sending, &chat(&recipient, "2").replace(recipient.as_str(), &format!("{recipient}/desktop")));
+    first.wait_all_accepted(sending).await;
     let desktop = second.bind_as(&recipient, Some("desktop")).await;
 
-    second.set_deaf(true);
+    second.set_drop_deliveries(true);
     let phone = first.bind_as(&recipient, Some("phone")).await;
-    first.says(phone, "<presence/>");
-    assert_eq!(first.until(phone, is_message).await.id.as_deref(), Some("1"));
-    first.take_frames_for(Duration::from_secs(1)).await;
-    second.take_frames_for(Duration::from_secs(1)).await;
-    world.kill(NAMES[1]);
-    second.set_deaf(false);
+    first.send_xml(phone, "<presence/>");
+    assert_eq!(first.receive_until(phone, is_message).await.id.as_deref(), Some("1"));
+    first.process_frames_until_idle(Duration::from_secs(1)).await;
+    second.process_frames_until_idle(Duration::from_secs(1)).await;
+    world.kill(ROUTER_NAMES[1]);
+    second.set_drop_deliveries(false);
     for manager in [&mut first, &mut second] {
-        manager.leader_but(shard(&recipient), NAMES[1]).await;
-        manager.take_frames_for(Duration::from_secs(1)).await;
+        manager.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[1]).await;
+        manager.process_frames_until_idle(Duration::from_secs(1)).await;
     }
-    assert_eq!(second.until(desktop, is_message).await.id.as_deref(), Some("2"));
-    second.nothing_more(desktop).await;
-    first.nothing_more_but_presence(phone).await;
+    assert_eq!(second.receive_until(desktop, is_message).await.id.as_deref(), Some("2"));
+    second.assert_no_stanzas(desktop).await;
+    first.assert_only_presence(phone).await;
 }
 
 /// The desktop's manager is slow to send receipts. Meanwhile the phone gets all offline messages, and new ones too.
@@ -244,60 +244,60 @@ async fn slow_device_does_not_block_the_offline_flush_to_another() {
     let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
     let mut first = Manager::attach(&world, "cm-1").await;
     let mut second = Manager::attach(&world, "cm-2").await;
-    let (sender, recipient) = (world.account_at(NAMES[0]).await, world.account_at(NAMES[1]).await);
+    let (sender, recipient) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
     let sending = first.bind_as(&sender, None).await;
     // More than one flush batch.
     let mut ids: Vec<_> = (0..100).map(|number| number.to_string()).collect();
-    ids.iter().for_each(|id| first.says(sending, &chat(&recipient, id)));
-    first.all_accepted(sending).await;
+    ids.iter().for_each(|id| first.send_xml(sending, &chat(&recipient, id)));
+    first.wait_all_accepted(sending).await;
 
     second.withhold_receipts();
     let desktop = second.bind_as(&recipient, Some("desktop")).await;
-    second.says(desktop, "<presence/>");
-    second.take_frames_for(Duration::from_secs(1)).await;
+    second.send_xml(desktop, "<presence/>");
+    second.process_frames_until_idle(Duration::from_secs(1)).await;
     let phone = first.bind_as(&recipient, Some("phone")).await;
-    first.says(phone, "<presence/>");
+    first.send_xml(phone, "<presence/>");
     ids.push("now".into());
-    first.says(sending, &chat(&recipient, "now"));
+    first.send_xml(sending, &chat(&recipient, "now"));
     for id in &ids {
-        assert_eq!(first.until(phone, is_message).await.id.as_deref(), Some(id.as_str()));
+        assert_eq!(first.receive_until(phone, is_message).await.id.as_deref(), Some(id.as_str()));
     }
-    second.give_receipts();
+    second.release_receipts();
     for id in &ids {
-        assert_eq!(second.until(desktop, is_message).await.id.as_deref(), Some(id.as_str()));
+        assert_eq!(second.receive_until(desktop, is_message).await.id.as_deref(), Some(id.as_str()));
     }
-    first.all_accepted(sending).await;
-    first.nothing_more_but_presence(phone).await;
-    second.nothing_more_but_presence(desktop).await;
+    first.wait_all_accepted(sending).await;
+    first.assert_only_presence(phone).await;
+    second.assert_only_presence(desktop).await;
 }
 
 /// P1: the store fails during the flush, and no later stanza triggers a retry.
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_when_the_store_recovers() {
-    let mut it = Phone::aside().await;
+    let mut it = Phone::with_negative_priority().await;
     it.world.store.set_unavailable(true);
-    it.manager.says(it.session, "<presence/>");
-    it.manager.take_frames_for(Duration::from_secs(2)).await;
+    it.manager.send_xml(it.session, "<presence/>");
+    it.manager.process_frames_until_idle(Duration::from_secs(2)).await;
     it.world.store.set_unavailable(false);
-    it.receives_all().await;
+    it.assert_receives_all().await;
 }
 
 /// P7: messages in flight to an overloaded manager are not read from the store again.
 #[tokio::test(start_paused = true)]
 async fn in_flight_offline_messages_are_not_reread_from_the_store() {
-    let mut it = Phone::aside().await;
-    it.manager.set_deaf(true);
-    it.manager.says(it.session, "<presence/>");
-    it.manager.take_frames_for(Duration::from_secs(1)).await;
+    let mut it = Phone::with_negative_priority().await;
+    it.manager.set_drop_deliveries(true);
+    it.manager.send_xml(it.session, "<presence/>");
+    it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
     assert!(it.world.store.take_calls().contains(&"log_page"));
-    it.manager.take_frames_for(Duration::from_secs(2)).await;
+    it.manager.process_frames_until_idle(Duration::from_secs(2)).await;
     assert!(!it.world.store.take_calls().contains(&"log_page"));
 }
 
 /// P7: the cost of a message to an offline account does not grow with the number of earlier ones.
 #[tokio::test(start_paused = true)]
 async fn store_state_of_an_offline_account_is_read_once() {
-    let it = Backlog::gather().await;
+    let it = Backlog::new().await;
     let asked = it.world.store.take_calls();
     // Once for the recipient and once for the sender.
     assert!(asked.iter().filter(|call| **call == "log_state").count() <= 2, "{asked:?}");
@@ -306,11 +306,11 @@ async fn store_state_of_an_offline_account_is_read_once() {
 /// P3: a second device comes online after the first has received some of the messages and lost its connection.
 #[tokio::test(start_paused = true)]
 async fn offline_flush_restarts_from_the_beginning_for_the_next_device() {
-    let mut it = Backlog::gather().await;
-    let phone = it.comes("phone", Digest([7; 32])).await;
-    it.manager.loses_connection(phone);
-    it.manager.take_frames_for(Duration::from_secs(1)).await;
-    let desktop = it.comes("desktop", Digest([8; 32])).await;
-    assert_eq!(it.reads_all(desktop).await, it.ids);
-    it.manager.nothing_more(desktop).await;
+    let mut it = Backlog::new().await;
+    let phone = it.connect("phone", Digest([7; 32])).await;
+    it.manager.lose_connection(phone);
+    it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
+    let desktop = it.connect("desktop", Digest([8; 32])).await;
+    assert_eq!(it.read_all(desktop).await, it.ids);
+    it.manager.assert_no_stanzas(desktop).await;
 }

@@ -12,23 +12,23 @@ use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, MessageType, PresenceType, StanzaType};
 
 use super::manager::Manager;
-use super::world::{NAMES, SHARDS, World, shard, soon};
+use super::world::{ROUTER_NAMES, SHARDS, World, shard, eventually};
 use crate::routing::lanes::PENDING_MAX;
 use crate::routing::queued::Forward;
-use crate::routing::{AckGuard, Arrived};
-use crate::shard::leader::WAITING_MAX;
+use crate::routing::{AckGuard, RoutedStanza};
+use crate::shard::leader::QUEUED_MAX;
 
 /// A fake router that forwards to Verona.
-struct Sender {
+struct FakeRouter {
     link: ForwardLink,
     recipient: BareJid,
     /// Answers that arrived in one frame with an earlier answer.
     answers: VecDeque<(u64, bool)>,
 }
 
-impl Sender {
-    async fn link(world: &World, recipient: &BareJid) -> Self {
-        let link = world.wires.forward("elsewhere", NAMES[0]).expect("Verona is there");
+impl FakeRouter {
+    async fn connect(world: &World, recipient: &BareJid) -> Self {
+        let link = world.network.forward("elsewhere", ROUTER_NAMES[0]).expect("Verona is there");
         link.sender.send(ToOwner::Hello { node: NodeId(99), version: VERSION }).await.expect("the link is up");
         Self { link, recipient: recipient.clone(), answers: VecDeque::new() }
     }
@@ -46,12 +46,12 @@ impl Sender {
     }
 
     /// Sends a session an occupant's presence, first from the room's new leader and then from its previous one.
-    async fn tells_late(&self, world: &World, recipient: &FullJid) {
+    async fn send_reordered_presence(&self, world: &World, recipient: &FullJid) {
         let at = shard(&self.recipient);
         let room = |number: u32| BareJid::parse(&format!("coven{number}@rooms.example.com")).expect("a JID");
         let room = (0..).map(room).find(|room| shard(room) != at).expect("one of them");
         let occupant = room.with_resource("firstwitch").expect("a nick");
-        let Term(known) = world.router(NAMES[0]).leader(shard(&room)).term;
+        let Term(known) = world.router(ROUTER_NAMES[0]).leader(shard(&room)).term;
         for (number, id, term) in [(1, "new", known + 1), (2, "old", known)] {
             let mut stanza = Envelope::new(StanzaType::Presence(PresenceType::Available)).with_from(occupant.clone());
             stanza.id = Some(id.into());
@@ -70,12 +70,12 @@ impl Sender {
     }
 
     /// The number of the next answer, and whether it is a refusal.
-    async fn answer(&mut self) -> (u64, bool) {
+    async fn next_answer(&mut self) -> (u64, bool) {
         loop {
             if let Some(answer) = self.answers.pop_front() {
                 return answer;
             }
-            match soon("an answer", self.link.receiver.recv()).await {
+            match eventually("an answer", self.link.receiver.recv()).await {
                 Some(FromOwner::Done { numbers }) => self.answers.extend(numbers.map(|number| (number, false))),
                 Some(FromOwner::NotLeader { number, .. }) => self.answers.push_back((number, true)),
                 other => panic!("{other:?}"),
@@ -87,54 +87,54 @@ impl Sender {
 /// P3: the receiver leads again before it sees the second frame; that must not overtake the first.
 #[tokio::test(start_paused = true)]
 async fn frames_after_a_refusal_are_refused_until_the_sender_retransmits() {
-    let world = World::of_one().await;
+    let world = World::single_router().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let recipient = world.account_at(NAMES[0]).await;
-    let receiving = manager.online(&recipient, "phone").await;
-    let mut sender = Sender::link(&world, &recipient).await;
-    let verona = world.router(NAMES[0]);
-    verona.set_acts(shard(&recipient), false);
+    let recipient = world.account_at(ROUTER_NAMES[0]).await;
+    let receiving = manager.bind_available(&recipient, "phone").await;
+    let mut sender = FakeRouter::connect(&world, &recipient).await;
+    let verona = world.router(ROUTER_NAMES[0]);
+    verona.set_leader_active(shard(&recipient), false);
     sender.send(1, "a", false).await;
-    assert_eq!(sender.answer().await, (1, true));
-    verona.set_acts(shard(&recipient), true);
+    assert_eq!(sender.next_answer().await, (1, true));
+    verona.set_leader_active(shard(&recipient), true);
     sender.send(2, "b", false).await;
-    assert_eq!(sender.answer().await, (2, true));
+    assert_eq!(sender.next_answer().await, (2, true));
     sender.send(3, "a", true).await;
     sender.send(4, "b", false).await;
-    assert_eq!((sender.answer().await, sender.answer().await), ((3, false), (4, false)));
+    assert_eq!((sender.next_answer().await, sender.next_answer().await), ((3, false), (4, false)));
     assert_eq!(manager.next_ids(receiving, 2).await, ["a", "b"]);
-    manager.nothing_more(receiving).await;
+    manager.assert_no_stanzas(receiving).await;
 }
 
 /// P2: the link broke before the answer came.
 #[tokio::test(start_paused = true)]
 async fn stanza_retransmitted_over_another_link_is_deduplicated() {
-    let world = World::of_one().await;
+    let world = World::single_router().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let recipient = world.account_at(NAMES[0]).await;
-    let receiving = manager.online(&recipient, "phone").await;
+    let recipient = world.account_at(ROUTER_NAMES[0]).await;
+    let receiving = manager.bind_available(&recipient, "phone").await;
     for _ in 0..2 {
-        let mut sender = Sender::link(&world, &recipient).await;
+        let mut sender = FakeRouter::connect(&world, &recipient).await;
         sender.send(1, "once", false).await;
-        assert_eq!(sender.answer().await, (1, false));
+        assert_eq!(sender.next_answer().await, (1, false));
     }
     assert_eq!(manager.next_ids(receiving, 1).await, ["once"]);
-    manager.nothing_more(receiving).await;
+    manager.assert_no_stanzas(receiving).await;
 }
 
 /// P1: the router that holds the client's frame must report the account's overload. An error sent from the owner could be lost with the
 /// owner, after the client was told that the message was handled.
 #[tokio::test(start_paused = true)]
 async fn full_account_queue_is_reported_to_the_forwarding_router() {
-    let world = World::of_one().await;
-    let recipient = world.account_at(NAMES[0]).await;
-    let mut sender = Sender::link(&world, &recipient).await;
-    world.router(NAMES[0]).leading(shard(&recipient)).expect("it leads").suspend();
-    let too_many = WAITING_MAX as u64 + 1;
+    let world = World::single_router().await;
+    let recipient = world.account_at(ROUTER_NAMES[0]).await;
+    let mut sender = FakeRouter::connect(&world, &recipient).await;
+    world.router(ROUTER_NAMES[0]).active_shard_leader(shard(&recipient)).expect("it leads").suspend();
+    let too_many = QUEUED_MAX as u64 + 1;
     for number in 1..=too_many {
         sender.send(number, "patience", false).await;
     }
-    let answer = soon("an answer", sender.link.receiver.recv()).await;
+    let answer = eventually("an answer", sender.link.receiver.recv()).await;
     assert!(matches!(answer, Some(FromOwner::Failed { number, .. }) if number == too_many), "{answer:?}");
 }
 
@@ -142,77 +142,77 @@ async fn full_account_queue_is_reported_to_the_forwarding_router() {
 /// leader is then stale.
 #[tokio::test(start_paused = true)]
 async fn presence_from_new_room_leader_makes_old_leader_presence_stale() {
-    let world = World::of_one().await;
+    let world = World::single_router().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let recipient = world.account_at(NAMES[0]).await;
+    let recipient = world.account_at(ROUTER_NAMES[0]).await;
     let receiving = manager.bind_as(&recipient, Some("phone")).await;
-    let sender = Sender::link(&world, &recipient).await;
-    sender.tells_late(&world, manager.jid(receiving)).await;
+    let sender = FakeRouter::connect(&world, &recipient).await;
+    sender.send_reordered_presence(&world, manager.jid(receiving)).await;
     assert_eq!(manager.next_ids(receiving, 1).await, ["new"]);
-    manager.nothing_more(receiving).await;
+    manager.assert_no_stanzas(receiving).await;
 }
 
 /// P7: if the queues are too full to query the room again, its stale presence is delivered. It is usually still correct.
 #[tokio::test(start_paused = true)]
 async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
-    let world = World::of_one().await;
+    let world = World::single_router().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let recipient = world.account_at(NAMES[0]).await;
+    let recipient = world.account_at(ROUTER_NAMES[0]).await;
     let receiving = manager.bind_as(&recipient, Some("phone")).await;
-    let sender = Sender::link(&world, &recipient).await;
-    let (verona, of_others) = (world.router(NAMES[0]), ShardId((receiving.shard.0 + 1) % SHARDS));
-    verona.set_acts(of_others, false);
-    let somebody = |number: usize| Jid::parse(&format!("witch{number}@example.com/broom")).expect("a JID");
+    let sender = FakeRouter::connect(&world, &recipient).await;
+    let (verona, other_shard) = (world.router(ROUTER_NAMES[0]), ShardId((receiving.shard.0 + 1) % SHARDS));
+    verona.set_leader_active(other_shard, false);
+    let user = |number: usize| Jid::parse(&format!("witch{number}@example.com/broom")).expect("a JID");
     for number in 0..=PENDING_MAX / 4 {
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe));
-        let arrived = Arrived { stanza: Arc::new(probe), ingress: None, guard: AckGuard::none() };
-        verona.lanes.push(of_others, Forward::One(arrived)).expect("room");
-        verona.lanes.put_off(somebody(number), recipient.clone().into());
+        let arrived = RoutedStanza { stanza: Arc::new(probe), ingress: None, guard: AckGuard::none() };
+        verona.lanes.push(other_shard, Forward::Single(arrived)).expect("room");
+        verona.lanes.defer_probe(user(number), recipient.clone().into());
     }
-    sender.tells_late(&world, manager.jid(receiving)).await;
+    sender.send_reordered_presence(&world, manager.jid(receiving)).await;
     assert_eq!(manager.next_ids(receiving, 2).await, ["new", "old"]);
 }
 
 /// A leader that is still applying earlier entries reports no leader. The sender must keep the leader that it knows for that term.
 #[tokio::test(start_paused = true)]
 async fn refusal_without_leader_hint_does_not_clear_the_known_leader() {
-    let world = World::of_three().await;
+    let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let sender = world.account_at(NAMES[0]).await;
-    let recipient = world.account_at(NAMES[1]).await;
+    let sender = world.account_at(ROUTER_NAMES[0]).await;
+    let recipient = world.account_at(ROUTER_NAMES[1]).await;
     let sending = manager.bind_as(&sender, None).await;
-    let receiving = manager.online(&recipient, "phone").await;
-    let (verona, padua) = (world.router(NAMES[0]), world.router(NAMES[1]));
+    let receiving = manager.bind_available(&recipient, "phone").await;
+    let (verona, padua) = (world.router(ROUTER_NAMES[0]), world.router(ROUTER_NAMES[1]));
     let known = verona.leader(shard(&recipient));
     verona.learn_leader(vesta_wire::attach::Leader { node: None, ..known });
     assert_eq!(verona.leader(shard(&recipient)), known);
-    padua.set_acts(shard(&recipient), false);
-    manager.says(sending, &super::manager::chat(&recipient, "patience"));
-    manager.nothing_more(receiving).await;
-    padua.set_acts(shard(&recipient), true);
+    padua.set_leader_active(shard(&recipient), false);
+    manager.send_xml(sending, &super::manager::chat(&recipient, "patience"));
+    manager.assert_no_stanzas(receiving).await;
+    padua.set_leader_active(shard(&recipient), true);
     assert_eq!(manager.next_ids(receiving, 1).await, ["patience"]);
-    manager.all_accepted(sending).await;
+    manager.wait_all_accepted(sending).await;
 }
 
 /// A client that is told that a contact was removed may assume that the contact knows. A request is answered only after all its effects
 /// are complete.
 #[tokio::test(start_paused = true)]
 async fn request_is_answered_after_its_effects_reach_other_shards() {
-    let world = World::of_three().await;
+    let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let (owner, contact) = (world.account_at(NAMES[0]).await, world.account_at(NAMES[1]).await);
-    world.befriend(&owner, &contact).await;
-    let asking = manager.bind_as(&owner, None).await;
-    let hearing = manager.online(&contact, "phone").await;
-    manager.says(hearing, "<iq type='get' id='interested'><query xmlns='jabber:iq:roster'/></iq>");
-    manager.until(hearing, |stanza| stanza.id.as_deref() == Some("interested")).await;
-    let padua = world.router(NAMES[1]);
-    padua.set_acts(shard(&contact), false);
+    let (owner, contact) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+    world.subscribe_mutually(&owner, &contact).await;
+    let owner_session = manager.bind_as(&owner, None).await;
+    let contact_session = manager.bind_available(&contact, "phone").await;
+    manager.send_xml(contact_session, "<iq type='get' id='interested'><query xmlns='jabber:iq:roster'/></iq>");
+    manager.receive_until(contact_session, |stanza| stanza.id.as_deref() == Some("interested")).await;
+    let padua = world.router(ROUTER_NAMES[1]);
+    padua.set_leader_active(shard(&contact), false);
     let item = format!("<item jid='{contact}' subscription='remove'/>");
-    manager.says(asking, &format!("<iq type='set' id='remove'><query xmlns='jabber:iq:roster'>{item}</query></iq>"));
-    manager.nothing_more(asking).await;
-    padua.set_acts(shard(&contact), true);
-    let told = |stanza: &Envelope| stanza.kind == StanzaType::Presence(PresenceType::Unsubscribe);
-    manager.until(hearing, told).await;
-    assert_eq!(manager.next(asking).await.id.as_deref(), Some("remove"));
+    manager.send_xml(owner_session, &format!("<iq type='set' id='remove'><query xmlns='jabber:iq:roster'>{item}</query></iq>"));
+    manager.assert_no_stanzas(owner_session).await;
+    padua.set_leader_active(shard(&contact), true);
+    let is_unsubscribe = |stanza: &Envelope| stanza.kind == StanzaType::Presence(PresenceType::Unsubscribe);
+    manager.receive_until(contact_session, is_unsubscribe).await;
+    assert_eq!(manager.next_stanza(owner_session).await.id.as_deref(), Some("remove"));
 }

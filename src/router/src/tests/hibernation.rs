@@ -12,15 +12,15 @@ use vesta_xmpp::{BareJid, Envelope, IqType, StanzaType};
 
 use super::manager::{Manager, chat};
 use super::resumption::DIGEST;
-use super::rooms::{configure, enter};
-use super::world::{NAMES, World, shard};
-use crate::cluster::shards::hand_over_one;
+use super::rooms::{configure, join_room};
+use super::world::{ROUTER_NAMES, World, shard};
+use crate::cluster::shards::hand_over_shard;
 
 /// Longer than a session's ordinary resumption time.
-const NAP: Duration = Duration::from_secs(6);
+const PAST_RESUMPTION_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Juliet's phone and Romeo share two rooms. Romeo's session also acts as the phone's push app server.
-struct Night {
+struct PushFixture {
     world: World,
     phone_manager: Manager,
     phone: SessionId,
@@ -33,8 +33,8 @@ fn room(name: &str) -> BareJid {
     BareJid::parse(&format!("{name}@rooms.example.com")).expect("a JID")
 }
 
-impl Night {
-    async fn begin() -> Self {
+impl PushFixture {
+    async fn new() -> Self {
         let mut rooms = xep0045_muc::Config::default();
         rooms.limits.messages_per_minute = 10_000;
         let modules: Vec<Arc<dyn Module>> =
@@ -42,44 +42,44 @@ impl Night {
         let world = World::with_modules(modules).await;
         let (mut phone_manager, mut manager) =
             (Manager::attach(&world, "cm-1").await, Manager::attach(&world, "cm-2").await);
-        let (juliet, romeo) = (world.account_at(NAMES[0]).await, world.account_at(NAMES[1]).await);
-        let (phone, romeo) = (phone_manager.online(&juliet, "phone").await, manager.online(&romeo, "pc").await);
+        let (juliet, romeo) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+        let (phone, romeo) = (phone_manager.bind_available(&juliet, "phone").await, manager.bind_available(&romeo, "pc").await);
         let enable = format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", manager.jid(romeo));
-        phone_manager.says(phone, &format!("<iq type='set' id='push'>{enable}</iq>"));
+        phone_manager.send_xml(phone, &format!("<iq type='set' id='push'>{enable}</iq>"));
         for room in [room("busy"), room("quiet")] {
-            enter(&mut manager, romeo, &room).await;
+            join_room(&mut manager, romeo, &room).await;
             configure(&mut manager, romeo, &room, "").await;
-            enter(&mut phone_manager, phone, &room).await;
+            join_room(&mut phone_manager, phone, &room).await;
         }
         let mut it = Self { world, phone_manager, phone, manager, romeo, juliet };
-        it.passes(Duration::from_secs(2)).await;
+        it.run_for(Duration::from_secs(2)).await;
         it.phone_manager.take_inbox(phone);
-        it.phone_manager.counts_with_timeout(phone, DIGEST, 2).await;
+        it.phone_manager.enable_resumption_with_timeout(phone, DIGEST, 2).await;
         it
     }
 
-    async fn passes(&mut self, time: Duration) {
-        tokio::join!(self.phone_manager.take_frames_for(time), self.manager.take_frames_for(time));
+    async fn run_for(&mut self, time: Duration) {
+        tokio::join!(self.phone_manager.process_frames_until_idle(time), self.manager.process_frames_until_idle(time));
     }
 
-    async fn says_in(&mut self, name: &str, id: &str) {
+    async fn send_groupchat(&mut self, name: &str, id: &str) {
         let xml = format!("<message type='groupchat' id='{id}' to='{}'><body>!</body></message>", room(name));
-        self.manager.says(self.romeo, &xml);
-        let accepted = self.manager.all_accepted(self.romeo);
-        self.phone_manager.while_waiting("the room has the message", accepted).await;
+        self.manager.send_xml(self.romeo, &xml);
+        let accepted = self.manager.wait_all_accepted(self.romeo);
+        self.phone_manager.process_frames_during("the room has the message", accepted).await;
     }
 
-    async fn is_pushed(&mut self, id: &str) {
+    async fn assert_pushed(&mut self, id: &str) {
         self.manager.take_inbox(self.romeo);
-        self.says_in("quiet", id).await;
-        self.manager.until(self.romeo, |stanza| stanza.kind == StanzaType::Iq(IqType::Set)).await;
+        self.send_groupchat("quiet", id).await;
+        self.manager.receive_until(self.romeo, |stanza| stanza.kind == StanzaType::Iq(IqType::Set)).await;
     }
 
     /// Resumes the phone's session at Romeo's manager, and returns the ids of the messages that it receives.
-    async fn wakes(&mut self, handled: u32) -> Vec<String> {
-        let resumed = self.manager.resumes(&self.juliet, self.phone.number, DIGEST, handled).await;
+    async fn resume_and_collect_ids(&mut self, handled: u32) -> Vec<String> {
+        let resumed = self.manager.resume(&self.juliet, self.phone.number, DIGEST, handled).await;
         let (phone, _) = resumed.expect("the session is there");
-        self.manager.take_frames_for(Duration::from_secs(2)).await;
+        self.manager.process_frames_until_idle(Duration::from_secs(2)).await;
         let is_message = |it: &Envelope| matches!(it.kind, StanzaType::Message(_));
         let messages = self.manager.take_inbox(phone).into_iter().filter(is_message);
         messages.map(|it| it.id.unwrap_or_default().into()).collect()
@@ -88,51 +88,51 @@ impl Night {
 
 #[tokio::test(start_paused = true)]
 async fn sleeping_phone_is_pushed_and_resumes_after_a_handover() {
-    let mut it = Night::begin().await;
-    it.says_in("quiet", "seen").await;
-    it.phone_manager.loses_connection(it.phone);
-    it.says_in("quiet", "early").await;
-    it.passes(NAP).await;
-    assert!(it.phone_manager.drops(it.phone).is_some(), "its manager need not keep it");
-    it.is_pushed("late").await;
-    it.manager.says(it.romeo, &chat(&it.juliet, "chat"));
-    it.passes(NAP).await;
+    let mut it = PushFixture::new().await;
+    it.send_groupchat("quiet", "seen").await;
+    it.phone_manager.lose_connection(it.phone);
+    it.send_groupchat("quiet", "early").await;
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+    assert!(it.phone_manager.drop_session(it.phone).is_some(), "its manager need not keep it");
+    it.assert_pushed("late").await;
+    it.manager.send_xml(it.romeo, &chat(&it.juliet, "chat"));
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
 
-    let leading = it.world.router(NAMES[0]).leading(shard(&it.juliet)).expect("the leader");
-    it.manager.while_waiting("the shard is handed over", hand_over_one(leading.router.node(), &leading)).await;
-    it.passes(NAP).await;
-    it.is_pushed("last").await;
-    assert_eq!(it.wakes(1).await, ["early", "late", "chat", "last"]);
+    let leading = it.world.router(ROUTER_NAMES[0]).active_shard_leader(shard(&it.juliet)).expect("the leader");
+    it.manager.process_frames_during("the shard is handed over", hand_over_shard(leading.router.node(), &leading)).await;
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+    it.assert_pushed("last").await;
+    assert_eq!(it.resume_and_collect_ids(1).await, ["early", "late", "chat", "last"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn sleeping_phone_keeps_its_session_and_chat_messages_when_its_leader_is_killed() {
-    let mut it = Night::begin().await;
-    it.phone_manager.loses_connection(it.phone);
-    it.says_in("quiet", "dropped").await;
-    it.passes(NAP).await;
-    it.phone_manager.drops(it.phone);
-    it.manager.says(it.romeo, &chat(&it.juliet, "chat"));
-    it.manager.all_accepted(it.romeo).await;
-    it.world.kill(NAMES[0]);
-    it.passes(NAP).await;
-    it.is_pushed("last").await;
-    assert_eq!(it.wakes(0).await, ["chat", "last"]);
+    let mut it = PushFixture::new().await;
+    it.phone_manager.lose_connection(it.phone);
+    it.send_groupchat("quiet", "dropped").await;
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+    it.phone_manager.drop_session(it.phone);
+    it.manager.send_xml(it.romeo, &chat(&it.juliet, "chat"));
+    it.manager.wait_all_accepted(it.romeo).await;
+    it.world.kill(ROUTER_NAMES[0]);
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+    it.assert_pushed("last").await;
+    assert_eq!(it.resume_and_collect_ids(0).await, ["chat", "last"]);
 }
 
 /// The connection is lost silently, so the manager takes messages until the outbox is full.
 #[tokio::test(start_paused = true)]
 async fn busy_room_loses_its_oldest_messages_and_does_not_end_the_session() {
-    let mut it = Night::begin().await;
-    it.says_in("quiet", "quiet").await;
-    it.manager.says(it.romeo, &chat(&it.juliet, "chat"));
+    let mut it = PushFixture::new().await;
+    it.send_groupchat("quiet", "quiet").await;
+    it.manager.send_xml(it.romeo, &chat(&it.juliet, "chat"));
     for number in 0..2_500 {
-        it.says_in("busy", &number.to_string()).await;
+        it.send_groupchat("busy", &number.to_string()).await;
     }
-    it.passes(NAP).await;
-    assert_eq!(it.phone_manager.drops(it.phone), Some(StreamCondition::ConnectionTimeout));
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+    assert_eq!(it.phone_manager.drop_session(it.phone), Some(StreamCondition::ConnectionTimeout));
 
-    let ids = it.wakes(0).await;
+    let ids = it.resume_and_collect_ids(0).await;
     let oldest: usize = ids[2].parse().expect("a number");
     assert!((1_300..=1_501).contains(&oldest), "{oldest}");
     let newest = (oldest..2_500).map(|number| number.to_string());
@@ -141,51 +141,51 @@ async fn busy_room_loses_its_oldest_messages_and_does_not_end_the_session() {
 
 #[tokio::test(start_paused = true)]
 async fn room_without_an_archive_keeps_its_messages_while_they_fit() {
-    let mut it = Night::begin().await;
+    let mut it = PushFixture::new().await;
     let no_archive = "<field var='muc#roomconfig_enablearchiving'><value>0</value></field>";
     configure(&mut it.manager, it.romeo, &room("quiet"), no_archive).await;
-    it.phone_manager.loses_connection(it.phone);
-    it.passes(NAP).await;
+    it.phone_manager.lose_connection(it.phone);
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
     for number in 0..1_400 {
-        it.says_in("quiet", "unarchived").await;
-        it.says_in("busy", &number.to_string()).await;
+        it.send_groupchat("quiet", "unarchived").await;
+        it.send_groupchat("busy", &number.to_string()).await;
     }
-    it.phone_manager.drops(it.phone);
-    let ids = it.wakes(0).await;
+    it.phone_manager.drop_session(it.phone);
+    let ids = it.resume_and_collect_ids(0).await;
     assert_eq!(ids.iter().filter(|id| *id == "unarchived").count(), 1_400);
     assert!(ids.len() < 2_000 && ids.last().is_some_and(|id| id == "1399"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn large_unacknowledged_notifications_do_not_prevent_hibernation() {
-    let mut it = Night::begin().await;
+    let mut it = PushFixture::new().await;
     let (phone, picture) = (it.phone_manager.jid(it.phone), "x".repeat(60_000));
     for _ in 0..5 {
         let xml = format!("<message type='headline' id='avatar' to='{phone}'><x xmlns='urn:x'>{picture}</x></message>");
-        it.manager.says(it.romeo, &xml);
+        it.manager.send_xml(it.romeo, &xml);
     }
-    it.passes(Duration::from_millis(500)).await;
-    it.phone_manager.loses_connection(it.phone);
-    it.passes(NAP).await;
-    it.phone_manager.drops(it.phone);
-    it.is_pushed("last").await;
-    assert_eq!(it.wakes(0).await, ["avatar", "avatar", "avatar", "avatar", "avatar", "last"]);
+    it.run_for(Duration::from_millis(500)).await;
+    it.phone_manager.lose_connection(it.phone);
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+    it.phone_manager.drop_session(it.phone);
+    it.assert_pushed("last").await;
+    assert_eq!(it.resume_and_collect_ids(0).await, ["avatar", "avatar", "avatar", "avatar", "avatar", "last"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn session_ends_after_the_push_timeout_or_without_a_registration() {
     for is_disabled in [false, true] {
-        let mut it = Night::begin().await;
+        let mut it = PushFixture::new().await;
         if is_disabled {
             let disable = format!("<disable xmlns='urn:xmpp:push:0' jid='{}'/>", it.manager.jid(it.romeo));
-            it.phone_manager.says(it.phone, &format!("<iq type='set' id='off'>{disable}</iq>"));
-            it.phone_manager.all_accepted(it.phone).await;
+            it.phone_manager.send_xml(it.phone, &format!("<iq type='set' id='off'>{disable}</iq>"));
+            it.phone_manager.wait_all_accepted(it.phone).await;
         }
-        it.phone_manager.loses_connection(it.phone);
-        it.passes(NAP).await;
+        it.phone_manager.lose_connection(it.phone);
+        it.run_for(PAST_RESUMPTION_TIMEOUT).await;
         if !is_disabled {
-            it.passes(it.world.router(NAMES[0]).config.hibernation_timeout + NAP).await;
+            it.run_for(it.world.router(ROUTER_NAMES[0]).config.hibernation_timeout + PAST_RESUMPTION_TIMEOUT).await;
         }
-        assert!(it.manager.resumes(&it.juliet, it.phone.number, DIGEST, 0).await.is_err());
+        assert!(it.manager.resume(&it.juliet, it.phone.number, DIGEST, 0).await.is_err());
     }
 }

@@ -22,12 +22,12 @@ use vesta_xmpp::management::Refusal;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, FullJid, StanzaType, ns};
 
-use super::world::{LATER, NAMES, SHARDS, Wires, World, shard, soon};
+use super::world::{EXTRA_ROUTERS, ROUTER_NAMES, SHARDS, Network, World, shard, eventually};
 
 /// A connection manager, linked to every router.
 pub(super) struct Manager {
     name: ManagerName,
-    wires: Arc<Wires>,
+    wires: Arc<Network>,
     links: HashMap<&'static str, mpsc::Sender<ToRouter>>,
     frames: mpsc::Receiver<(&'static str, Option<ToManager>)>,
     frames_sender: mpsc::Sender<(&'static str, Option<ToManager>)>,
@@ -39,17 +39,17 @@ pub(super) struct Manager {
     streams: u64,
     announcements: u64,
     /// Whether stanzas sent to this manager are dropped.
-    is_deaf: bool,
+    drops_deliveries: bool,
     /// Withheld receipts, each with its router. `None` if receipts are sent at once.
-    withheld: Option<Vec<(&'static str, ToRouter)>>,
+    withheld_receipts: Option<Vec<(&'static str, ToRouter)>>,
     /// Sessions whose deliveries are not confirmed.
-    silent: HashSet<SessionId>,
+    not_reading: HashSet<SessionId>,
     /// Sessions whose announcement was refused: they are announced again a little later.
-    unsettled: HashSet<SessionId>,
+    to_reannounce: HashSet<SessionId>,
     /// When those sessions are announced again.
-    settled_at: Instant,
+    reannounce_at: Instant,
     /// When links to unreachable routers are retried.
-    links_at: Instant,
+    relink_at: Instant,
     tasks: TaskTracker,
 }
 
@@ -62,7 +62,7 @@ pub(super) struct Session {
     accepted: u64,
     received: u64,
     entries: ReceivedMessages,
-    heard: HighWaterMarks,
+    marks: HighWaterMarks,
     inbox: VecDeque<Envelope>,
     /// The stanzas that its client has not acknowledged, if it uses stream management (XEP-0198).
     unacked_queue: Option<VecDeque<Arc<Envelope>>>,
@@ -84,7 +84,7 @@ impl Session {
             accepted: 0,
             received: 0,
             entries: ReceivedMessages::default(),
-            heard: HighWaterMarks::default(),
+            marks: HighWaterMarks::default(),
             inbox: VecDeque::new(),
             unacked_queue: None,
             is_detached: false,
@@ -103,19 +103,19 @@ impl Session {
 impl Manager {
     /// A manager that is linked to every router that can be reached, and knows the leader of every shard.
     pub(super) async fn attach(world: &World, name: &str) -> Self {
-        let mut manager = Self::detached(world, name);
+        let mut manager = Self::unlinked(world, name);
         manager.link_all();
-        manager.settle().await;
+        manager.wait_for_leaders().await;
         manager
     }
 
-    fn detached(world: &World, name: &str) -> Self {
-        static RUNS: AtomicU64 = AtomicU64::new(1);
-        let incarnation = RUNS.fetch_add(1, Ordering::Relaxed);
+    fn unlinked(world: &World, name: &str) -> Self {
+        static NEXT_INCARNATION: AtomicU64 = AtomicU64::new(1);
+        let incarnation = NEXT_INCARNATION.fetch_add(1, Ordering::Relaxed);
         let (frames_sender, frames) = mpsc::channel(1024);
         Self {
             name: ManagerName { name: name.into(), incarnation },
-            wires: world.wires.clone(),
+            wires: world.network.clone(),
             links: HashMap::new(),
             frames,
             frames_sender,
@@ -126,19 +126,19 @@ impl Manager {
             requests: 0,
             streams: 0,
             announcements: 0,
-            is_deaf: false,
-            withheld: None,
-            silent: HashSet::new(),
-            unsettled: HashSet::new(),
-            settled_at: Instant::now(),
-            links_at: Instant::now() + RETRY,
+            drops_deliveries: false,
+            withheld_receipts: None,
+            not_reading: HashSet::new(),
+            to_reannounce: HashSet::new(),
+            reannounce_at: Instant::now(),
+            relink_at: Instant::now() + RETRY_INTERVAL,
             tasks: TaskTracker::new(),
         }
     }
 
     /// Links to every router that can be reached and is not linked.
     pub(super) fn link_all(&mut self) {
-        for router in NAMES.into_iter().chain(LATER) {
+        for router in ROUTER_NAMES.into_iter().chain(EXTRA_ROUTERS) {
             if self.links.contains_key(router) {
                 continue;
             }
@@ -159,13 +159,13 @@ impl Manager {
     }
 
     /// Processes frames until `event` completes.
-    pub(super) async fn while_waiting<T>(&mut self, what: &str, event: impl Future<Output = T>) -> T {
+    pub(super) async fn process_frames_during<T>(&mut self, description: &str, event: impl Future<Output = T>) -> T {
         let mut event = std::pin::pin!(event);
-        soon(what, async {
+        eventually(description, async {
             loop {
                 tokio::select! {
                     value = &mut event => return value,
-                    () = self.take_frame() => {}
+                    () = self.process_frame() => {}
                 }
             }
         })
@@ -173,24 +173,24 @@ impl Manager {
     }
 
     /// Waits until the leaders of all shards are known and linked.
-    pub(super) async fn settle(&mut self) {
-        soon("all shards have leaders", async {
+    pub(super) async fn wait_for_leaders(&mut self) {
+        eventually("all shards have leaders", async {
             while (0..SHARDS).any(|shard| self.link_to(ShardId(shard)).is_none()) {
                 // An unreachable router may be back.
                 self.link_all();
-                let _ = tokio::time::timeout(RETRY, self.take_frame()).await;
+                let _ = tokio::time::timeout(RETRY_INTERVAL, self.process_frame()).await;
             }
         })
         .await;
     }
 
     /// Waits until another router leads a shard.
-    pub(super) async fn leader_but(&mut self, shard: ShardId, old: &str) -> &'static str {
-        soon("the shard has another leader", async {
+    pub(super) async fn wait_for_new_leader(&mut self, shard: ShardId, old: &str) -> &'static str {
+        eventually("the shard has another leader", async {
             loop {
                 match self.leader(shard) {
                     Some(leader) if leader != old => return leader,
-                    _ => self.take_frame().await,
+                    _ => self.process_frame().await,
                 }
             }
         })
@@ -214,25 +214,25 @@ impl Manager {
     }
 
     /// Processes one frame from any link.
-    pub(super) async fn take_frame(&mut self) {
+    pub(super) async fn process_frame(&mut self) {
         let (router, frame) = loop {
             tokio::select! {
                 frame = self.frames.recv() => break frame.expect("the manager holds a sender"),
-                () = tokio::time::sleep_until(self.settled_at), if !self.unsettled.is_empty() => {
-                    let unsettled = std::mem::take(&mut self.unsettled);
-                    return self.announce_where(|id| unsettled.contains(&id));
+                () = tokio::time::sleep_until(self.reannounce_at), if !self.to_reannounce.is_empty() => {
+                    let to_reannounce = std::mem::take(&mut self.to_reannounce);
+                    return self.announce_where(|id| to_reannounce.contains(&id));
                 }
-                () = tokio::time::sleep_until(self.links_at) => {
-                    self.links_at = Instant::now() + RETRY;
+                () = tokio::time::sleep_until(self.relink_at) => {
+                    self.relink_at = Instant::now() + RETRY_INTERVAL;
                     self.link_all();
                 }
             }
         };
-        self.hear(router, frame);
+        self.handle_frame(router, frame);
     }
 
     /// Makes the manager learn of a shard's next term before the current leader does.
-    pub(super) fn foresees(&mut self, shard: ShardId) {
+    pub(super) fn learn_next_term(&mut self, shard: ShardId) {
         let known = self.leaders.get_mut(&shard).expect("a leader");
         *known = Leader { shard, term: Term(known.term.0 + 1), node: None };
     }
@@ -243,13 +243,13 @@ impl Manager {
     }
 
     /// Sends a request to the leader of an account's shard until it is answered.
-    pub(super) async fn ask(&mut self, account: &BareJid, frame: impl Fn(RequestId) -> ToRouter) -> ToManager {
-        soon("an answer", async {
+    pub(super) async fn request(&mut self, account: &BareJid, frame: impl Fn(RequestId) -> ToRouter) -> ToManager {
+        eventually("an answer", async {
             loop {
-                match self.ask_once(account, &frame).await {
+                match self.request_once(account, &frame).await {
                     Some(ToManager::NotLeader { .. }) | None => {
                         self.link_all();
-                        self.take_frames_for(RETRY).await;
+                        self.process_frames_until_idle(RETRY_INTERVAL).await;
                     }
                     Some(reply) => return reply,
                 }
@@ -259,7 +259,7 @@ impl Manager {
     }
 
     /// Sends a request once. `None`: its link was lost, or there is none.
-    pub(super) async fn ask_once(
+    pub(super) async fn request_once(
         &mut self,
         account: &BareJid,
         frame: impl Fn(RequestId) -> ToRouter,
@@ -271,14 +271,14 @@ impl Manager {
             if link.is_closed() {
                 return None;
             }
-            self.take_frame().await;
+            self.process_frame().await;
         }
         self.replies.remove(&request)
     }
 
     /// Processes frames until none has arrived for `quiet`.
-    pub(super) async fn take_frames_for(&mut self, quiet: Duration) {
-        while tokio::time::timeout(quiet, self.take_frame()).await.is_ok() {}
+    pub(super) async fn process_frames_until_idle(&mut self, quiet: Duration) {
+        while tokio::time::timeout(quiet, self.process_frame()).await.is_ok() {}
     }
 
     /// Binds a resource on a new stream.
@@ -309,31 +309,31 @@ impl Manager {
             stream,
             trace: Trace::NONE,
         };
-        let reply = self.ask(account, bind).await;
+        let reply = self.request(account, bind).await;
         let ToManager::Bound { result: Ok(bound), .. } = reply else { panic!("not bound: {reply:?}") };
         let id = bound.session;
         self.sessions.insert(id, Session::new(bound, stream));
-        self.announce_if_led_anew(id);
+        self.announce_if_leader_changed(id);
         id
     }
 
     /// Enables resumption for a session, and waits until the router knows. From then on its client acknowledges only through
     /// [`Manager::acknowledge`].
-    pub(super) async fn counts(&mut self, id: SessionId, digest: Digest) {
-        self.counts_with_timeout(id, digest, 300).await;
+    pub(super) async fn enable_resumption(&mut self, id: SessionId, digest: Digest) {
+        self.enable_resumption_with_timeout(id, digest, 300).await;
     }
 
     /// Like [`Manager::enable_resumption`], with a resumption timeout of `seconds`.
-    pub(super) async fn counts_with_timeout(&mut self, id: SessionId, digest: Digest, seconds: u32) {
+    pub(super) async fn enable_resumption_with_timeout(&mut self, id: SessionId, digest: Digest, seconds: u32) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.unacked_queue = Some(VecDeque::new());
         let sent_before = Sequence(session.received);
         self.submit(id, Inbound::Resumable(Resumable { digest, seconds, sent_before }));
-        self.all_accepted(id).await;
+        self.wait_all_accepted(id).await;
     }
 
     /// Makes a client with stream management acknowledge `count` more stanzas.
-    pub(super) fn acknowledges(&mut self, id: SessionId, count: usize) {
+    pub(super) fn acknowledge(&mut self, id: SessionId, count: usize) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.unacked_queue.as_mut().expect("stream management is enabled").drain(..count);
         let (epoch, sequence) = (session.bound.epoch, Sequence(session.delivered()));
@@ -341,18 +341,18 @@ impl Manager {
     }
 
     /// Makes a client with stream management acknowledge all stanzas so far.
-    pub(super) fn acknowledges_all(&mut self, id: SessionId) {
+    pub(super) fn acknowledge_all(&mut self, id: SessionId) {
         let count = self.sessions[&id].unacked_queue.as_ref().map_or(0, VecDeque::len);
-        self.acknowledges(id, count);
+        self.acknowledge(id, count);
     }
 
     /// Drops a session that its router has closed, as a real manager does, and returns the stream error.
-    pub(super) fn drops(&mut self, id: SessionId) -> Option<StreamCondition> {
+    pub(super) fn drop_session(&mut self, id: SessionId) -> Option<StreamCondition> {
         self.sessions.remove(&id)?.closed
     }
 
     /// Simulates the loss of a resumable session's connection.
-    pub(super) fn loses_connection(&mut self, id: SessionId) {
+    pub(super) fn lose_connection(&mut self, id: SessionId) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.is_detached = true;
         let epoch = session.bound.epoch;
@@ -360,7 +360,7 @@ impl Manager {
     }
 
     /// Resumes a session on a new stream of this manager. Returns the session and the count of its handled stanzas.
-    pub(super) async fn resumes(
+    pub(super) async fn resume(
         &mut self,
         account: &BareJid,
         session: u64,
@@ -383,33 +383,33 @@ impl Manager {
                 stream,
             }
         };
-        let reply = self.ask(&account.clone(), ask).await;
+        let reply = self.request(&account.clone(), ask).await;
         let ToManager::Resumed { result, .. } = reply else { panic!("neither resumed nor refused: {reply:?}") };
         let resumed = result?;
         let id = resumed.bound.session;
         // The frames that followed the answer have already been processed.
         let session = self.sessions.get_mut(&id).expect("inserted when the answer arrived");
         session.stream = stream;
-        self.announce_if_led_anew(id);
+        self.announce_if_leader_changed(id);
         Ok((id, resumed.accepted.0 - resumed.received_before.0))
     }
 
-    fn put_resumed(&mut self, resumed: &ResumedSession) {
+    fn insert_resumed(&mut self, resumed: &ResumedSession) {
         let mut session = Session::new(resumed.bound.clone(), StreamId(self.streams));
         session.accepted = resumed.accepted.0;
         session.received = resumed.delivered.0;
         session.entries = resumed.received_messages.clone();
-        session.heard = resumed.high_water_marks.clone();
+        session.marks = resumed.high_water_marks.clone();
         session.unacked_queue = Some(VecDeque::new());
         self.sessions.insert(resumed.bound.session, session);
     }
 
     /// Binds a resource and sends its initial presence. Discards the stanzas received up to the echo of that presence.
-    pub(super) async fn online(&mut self, account: &BareJid, resource: &str) -> SessionId {
+    pub(super) async fn bind_available(&mut self, account: &BareJid, resource: &str) -> SessionId {
         let id = self.bind_as(account, Some(resource)).await;
-        self.says(id, "<presence/>");
+        self.send_xml(id, "<presence/>");
         let own = self.jid(id).to_string();
-        self.until(id, |stanza| stanza.from.as_ref().is_some_and(|from| from.as_str() == own)).await;
+        self.receive_until(id, |stanza| stanza.from.as_ref().is_some_and(|from| from.as_str() == own)).await;
         id
     }
 
@@ -424,23 +424,23 @@ impl Manager {
     }
 
     /// Sets whether stanzas sent to this manager are dropped.
-    pub(super) fn set_deaf(&mut self, is_deaf: bool) {
-        self.is_deaf = is_deaf;
+    pub(super) fn set_drop_deliveries(&mut self, drops_deliveries: bool) {
+        self.drops_deliveries = drops_deliveries;
     }
 
     /// Stops sending receipts to routers.
     pub(super) fn withhold_receipts(&mut self) {
-        self.withheld = Some(Vec::new());
+        self.withheld_receipts = Some(Vec::new());
     }
 
     /// Sends the withheld receipts, and later ones at once.
-    pub(super) fn give_receipts(&mut self) {
-        for (router, taken) in self.withheld.take().unwrap_or_default() {
-            self.tell(router, taken);
+    pub(super) fn release_receipts(&mut self) {
+        for (router, taken) in self.withheld_receipts.take().unwrap_or_default() {
+            self.send_to_router(router, taken);
         }
     }
 
-    fn tell(&self, router: &str, frame: ToRouter) {
+    fn send_to_router(&self, router: &str, frame: ToRouter) {
         if let Some(link) = self.links.get(router) {
             // A lost link is detected when its receiving side closes.
             let _ = link.try_send(frame);
@@ -449,18 +449,18 @@ impl Manager {
 
     /// From now on the session's client reads nothing.
     pub(super) fn stop_reading(&mut self, id: SessionId) {
-        self.silent.insert(id);
+        self.not_reading.insert(id);
     }
 
     /// Sends a stanza from a session's client.
-    pub(super) fn says(&mut self, id: SessionId, xml: &str) {
-        let mut stanza = read(xml);
+    pub(super) fn send_xml(&mut self, id: SessionId, xml: &str) {
+        let mut stanza = parse_stanza(xml);
         stanza.from = Some(self.jid(id).clone().into());
         self.submit(id, Inbound::Stanza(Arc::new(stanza), Trace::NONE));
     }
 
     /// Closes a session's stream from the client's side.
-    pub(super) fn leaves(&mut self, id: SessionId) {
+    pub(super) fn close_stream(&mut self, id: SessionId) {
         self.submit(id, Inbound::Ended(EndReason::Closed));
     }
 
@@ -475,23 +475,23 @@ impl Manager {
     }
 
     /// The next stanza that the session receives.
-    pub(super) async fn next(&mut self, id: SessionId) -> Envelope {
-        soon("a stanza", async {
+    pub(super) async fn next_stanza(&mut self, id: SessionId) -> Envelope {
+        eventually("a stanza", async {
             loop {
                 if let Some(stanza) = self.sessions.get_mut(&id).expect("a session").inbox.pop_front() {
                     return stanza;
                 }
-                self.take_frame().await;
+                self.process_frame().await;
             }
         })
         .await
     }
 
     /// Skips received stanzas until one matches `predicate`.
-    pub(super) async fn until(&mut self, id: SessionId, is_it: impl Fn(&Envelope) -> bool) -> Envelope {
+    pub(super) async fn receive_until(&mut self, id: SessionId, predicate: impl Fn(&Envelope) -> bool) -> Envelope {
         loop {
-            let stanza = self.next(id).await;
-            if is_it(&stanza) {
+            let stanza = self.next_stanza(id).await;
+            if predicate(&stanza) {
                 return stanza;
             }
         }
@@ -501,47 +501,47 @@ impl Manager {
     pub(super) async fn next_ids(&mut self, id: SessionId, count: usize) -> Vec<String> {
         let mut ids = Vec::new();
         while ids.len() < count {
-            let stanza = self.next(id).await;
+            let stanza = self.next_stanza(id).await;
             ids.push(stanza.id.as_deref().unwrap_or_default().to_owned());
         }
         ids
     }
 
     /// Waits until everything that the session has sent is accepted.
-    pub(super) async fn all_accepted(&mut self, id: SessionId) {
-        soon("everything is accepted", async {
+    pub(super) async fn wait_all_accepted(&mut self, id: SessionId) {
+        eventually("everything is accepted", async {
             while !self.sessions[&id].window.is_empty() {
-                self.take_frame().await;
+                self.process_frame().await;
             }
         })
         .await;
     }
 
     /// Waits until the session's stream is closed by the router.
-    pub(super) async fn closed(&mut self, id: SessionId) -> StreamCondition {
-        soon("the stream is closed", async {
+    pub(super) async fn wait_closed(&mut self, id: SessionId) -> StreamCondition {
+        eventually("the stream is closed", async {
             loop {
                 if let Some(condition) = self.sessions[&id].closed {
                     return condition;
                 }
-                self.take_frame().await;
+                self.process_frame().await;
             }
         })
         .await
     }
 
     /// Asserts that the session receives nothing more except presence, which is discarded.
-    pub(super) async fn nothing_more_but_presence(&mut self, id: SessionId) {
-        self.take_frames_for(Duration::from_secs(2)).await;
+    pub(super) async fn assert_only_presence(&mut self, id: SessionId) {
+        self.process_frames_until_idle(Duration::from_secs(2)).await;
         let inbox = &mut self.sessions.get_mut(&id).expect("a session").inbox;
         inbox.retain(|stanza| !matches!(stanza.kind, StanzaType::Presence(_)));
-        self.nothing_more(id).await;
+        self.assert_no_stanzas(id).await;
     }
 
     /// Asserts that the session receives nothing more.
-    pub(super) async fn nothing_more(&mut self, id: SessionId) {
-        self.take_frames_for(Duration::from_secs(2)).await;
-        let left: Vec<String> = self.sessions[&id].inbox.iter().map(printed).collect();
+    pub(super) async fn assert_no_stanzas(&mut self, id: SessionId) {
+        self.process_frames_until_idle(Duration::from_secs(2)).await;
+        let left: Vec<String> = self.sessions[&id].inbox.iter().map(to_xml).collect();
         assert!(left.is_empty(), "{}: received as well: {left:?}", self.jid(id));
     }
 
@@ -551,7 +551,7 @@ impl Manager {
     }
 
     /// The stream error with which the router closed the session, if any.
-    pub(super) fn is_closed(&self, id: SessionId) -> Option<StreamCondition> {
+    pub(super) fn close_condition(&self, id: SessionId) -> Option<StreamCondition> {
         self.sessions[&id].closed
     }
 
@@ -567,16 +567,16 @@ impl Manager {
 }
 
 /// How long a request waits before it is sent again.
-const RETRY: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-fn read(xml: &str) -> Envelope {
+fn parse_stanza(xml: &str) -> Envelope {
     let end = xml.find([' ', '/', '>']).expect("an element");
-    let alone = format!("{} xmlns='{}'{}", &xml[..end], ns::CLIENT, &xml[end..]);
-    Envelope::read_standalone(alone.as_bytes()).unwrap_or_else(|error| panic!("{error}: {xml}"))
+    let standalone = format!("{} xmlns='{}'{}", &xml[..end], ns::CLIENT, &xml[end..]);
+    Envelope::read_standalone(standalone.as_bytes()).unwrap_or_else(|error| panic!("{error}: {xml}"))
 }
 
 /// Serializes a stanza for assertion messages.
-pub(super) fn printed(stanza: &Envelope) -> String {
+pub(super) fn to_xml(stanza: &Envelope) -> String {
     let mut out = Vec::new();
     stanza.write(&mut out, None);
     String::from_utf8_lossy(&out).into_owned()

@@ -25,14 +25,14 @@
 //! The tests use tokio's paused clock, which advances when all tasks are idle, so no test really sleeps. A wait for an event that never
 //! happens fails after a few simulated minutes.
 
-mod absence;
+mod detached_sessions;
 mod calls;
-mod cast;
+mod user_pair;
 mod delivery;
 mod failover;
 mod forwarding;
 mod hibernation;
-mod logging;
+mod message_store;
 mod manager;
 mod module;
 mod module_api;
@@ -42,5 +42,5 @@ mod rooms;
 mod scaling;
 mod sessions;
 mod simulation;
-mod unlogged;
+mod unstored;
 mod world;

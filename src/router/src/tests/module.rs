@@ -13,23 +13,23 @@ use vesta_engine::module::{Module, Spec};
 use vesta_xmpp::Envelope;
 
 /// The namespace of the IQ request that makes the module panic.
-pub(super) const BUG: &str = "urn:vesta:test:bug";
+pub(super) const PANIC_NAMESPACE: &str = "urn:vesta:test:bug";
 /// The id of the archived message whose delivery makes the module panic.
-pub(super) const LOG_BUG: &str = "log-bug";
+pub(super) const PANIC_MESSAGE_ID: &str = "log-bug";
 
 /// The retention time of archives.
-const LOG_KEPT_MS: u64 = 24 * 60 * 60 * 1_000;
+const ARCHIVE_RETENTION_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// The test module, with the undelivered messages that it has recorded.
 #[derive(Default)]
 pub(super) struct TestModule {
-    kept: Mutex<Vec<String>>,
+    undelivered_ids: Mutex<Vec<String>>,
 }
 
 impl TestModule {
     /// The ids of the undelivered messages, in order.
-    pub(super) fn kept(&self) -> Vec<String> {
-        self.kept.lock().clone()
+    pub(super) fn undelivered_ids(&self) -> Vec<String> {
+        self.undelivered_ids.lock().clone()
     }
 }
 
@@ -48,8 +48,8 @@ impl Module for TestModule {
         hooks.inbound_message(Order::Records, self.clone());
         hooks.message_delivered(Order::Copies, self.clone());
         hooks.registration(self.clone());
-        hooks.archive_retention(LOG_KEPT_MS);
-        hooks.iq_get(BUG, "query", Scope::OwnAccount, self);
+        hooks.archive_retention(ARCHIVE_RETENTION_MS);
+        hooks.iq_get(PANIC_NAMESPACE, "query", Scope::OwnAccount, self);
     }
 }
 
@@ -59,7 +59,7 @@ impl Hook<UndeliverableMessage> for TestModule {
         if !event.account_exists {
             return Flow::Continue;
         }
-        self.kept.lock().push(event.stanza.id.as_deref().unwrap_or_default().to_owned());
+        self.undelivered_ids.lock().push(event.stanza.id.as_deref().unwrap_or_default().to_owned());
         Flow::Handled
     }
 }
@@ -87,7 +87,7 @@ impl Hook<InboundMessage> for TestModule {
 #[async_trait]
 impl Hook<MessageDelivered> for TestModule {
     async fn on(&self, _: &mut Context<'_>, event: &mut MessageDelivered) -> Flow {
-        assert!(event.stanza.id.as_deref() != Some(LOG_BUG), "deliberate panic in the test module");
+        assert!(event.stanza.id.as_deref() != Some(PANIC_MESSAGE_ID), "deliberate panic in the test module");
         Flow::Continue
     }
 }

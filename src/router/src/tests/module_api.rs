@@ -11,7 +11,7 @@ use vesta_xmpp::{Envelope, MessageType, StanzaType};
 
 use super::manager::Manager;
 use super::resumption::DIGEST;
-use super::world::{NAMES, World};
+use super::world::{ROUTER_NAMES, World};
 
 /// Appends each activity event of a session to a slot, and sends the list to the account one second later.
 struct Recorder;
@@ -56,16 +56,16 @@ impl Hook<Timer> for Recorder {
 async fn module_sees_detach_and_resume_and_its_slot_survives_a_leader_change() {
     let world = World::with_modules(vec![Arc::new(Recorder)]).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let juliet = world.account_at(NAMES[0]).await;
-    let (phone, desktop) = (manager.online(&juliet, "phone").await, manager.online(&juliet, "desktop").await);
+    let juliet = world.account_at(ROUTER_NAMES[0]).await;
+    let (phone, desktop) = (manager.bind_available(&juliet, "phone").await, manager.bind_available(&juliet, "desktop").await);
     let is_report = |stanza: &Envelope| stanza.kind == StanzaType::Message(MessageType::Headline);
-    manager.counts(phone, DIGEST).await;
-    manager.loses_connection(phone);
-    assert_eq!(manager.until(desktop, is_report).await.id.as_deref(), Some("Detached"));
+    manager.enable_resumption(phone, DIGEST).await;
+    manager.lose_connection(phone);
+    assert_eq!(manager.receive_until(desktop, is_report).await.id.as_deref(), Some("Detached"));
 
-    world.kill(NAMES[0]);
-    manager.leader_but(phone.shard, NAMES[0]).await;
-    manager.resumes(&juliet, phone.number, DIGEST, 0).await.expect("the session is there");
+    world.kill(ROUTER_NAMES[0]);
+    manager.wait_for_new_leader(phone.shard, ROUTER_NAMES[0]).await;
+    manager.resume(&juliet, phone.number, DIGEST, 0).await.expect("the session is there");
     // The manager also announces the session to the new leader, which counts as a resumption.
-    assert_eq!(manager.until(desktop, is_report).await.id.as_deref(), Some("DetachedResumedResumed"));
+    assert_eq!(manager.receive_until(desktop, is_report).await.id.as_deref(), Some("DetachedResumedResumed"));
 }

@@ -12,16 +12,16 @@ use vesta_wire::link::ForwardLink;
 use vesta_wire::{Epoch, NodeId, Sequence, SessionId, Term};
 use vesta_xmpp::{BareJid, Envelope, Flags, Jid, MessageType, PresenceType, StanzaType};
 
-use super::manager::{Manager, printed};
-use super::rooms::{configure, enter};
-use super::world::{NAMES, World, shard};
+use super::manager::{Manager, to_xml};
+use super::rooms::{configure, join_room};
+use super::world::{ROUTER_NAMES, World, shard};
 
 /// Long enough for every frame to arrive.
-const QUIET: Duration = Duration::from_secs(2);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
 
 /// One router with a room, its owner, and a guest. The test plays a second router and forwards stanzas in any order.
-struct Scene {
+struct RoomFixture {
     world: World,
     manager: Manager,
     room: BareJid,
@@ -31,31 +31,31 @@ struct Scene {
     frames_sent: u64,
 }
 
-impl Scene {
+impl RoomFixture {
     async fn new() -> Self {
-        let world = World::of_one_with(vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))]).await;
+        let world = World::single_router_with(vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))]).await;
         let mut manager = Manager::attach(&world, "cm-1").await;
-        let accounts = world.accounts_at(NAMES[0]).await;
-        let (owner, guest) = (manager.online(&accounts[0], "pc").await, manager.online(&accounts[1], "pc").await);
+        let accounts = world.accounts_at(ROUTER_NAMES[0]).await;
+        let (owner, guest) = (manager.bind_available(&accounts[0], "pc").await, manager.bind_available(&accounts[1], "pc").await);
         let room = |number: u32| BareJid::parse(&format!("room{number}@rooms.example.com")).expect("a JID");
         let room = (0..).map(room).find(|room| shard(room) != guest.shard).expect("a room in another shard");
-        enter(&mut manager, owner, &room).await;
+        join_room(&mut manager, owner, &room).await;
         configure(&mut manager, owner, &room, "").await;
-        let link = world.wires.forward("elsewhere", NAMES[0]).expect("the router is up");
+        let link = world.network.forward("elsewhere", ROUTER_NAMES[0]).expect("the router is up");
         link.sender.send(ToOwner::Hello { node: NodeId(99), version: VERSION }).await.expect("the link is up");
         Self { world, manager, room, owner, guest, link, frames_sent: 0 }
     }
 
-    fn guest_in_room(&self) -> Jid {
+    fn guest_occupant_jid(&self) -> Jid {
         self.room.with_resource("guest").expect("a nickname").into()
     }
 
     /// Forwards the guest's presence to the room, as frame `sequence` of the guest's session.
-    async fn guest_presence(&mut self, sequence: u64, kind: PresenceType, flags: Flags) {
+    async fn forward_guest_presence(&mut self, sequence: u64, kind: PresenceType, flags: Flags) {
         let content = if kind == PresenceType::Available { JOIN } else { "" };
         let xml = format!("<presence xmlns='jabber:client'>{content}</presence>");
         let stanza = Envelope::read_standalone(xml.as_bytes()).expect("a stanza");
-        let mut stanza = stanza.with_from(self.manager.jid(self.guest).clone()).with_to(self.guest_in_room());
+        let mut stanza = stanza.with_from(self.manager.jid(self.guest).clone()).with_to(self.guest_occupant_jid());
         stanza.kind = StanzaType::Presence(kind);
         stanza.flags.set(flags);
         let ingress = IngressId { session: self.guest, epoch: Epoch(1), sequence: Sequence(sequence), part: 0 };
@@ -71,12 +71,12 @@ impl Scene {
             trace: Trace::NONE,
         };
         self.link.sender.send(frame).await.expect("the link is up");
-        self.manager.take_frames_for(QUIET).await;
+        self.manager.process_frames_until_idle(IDLE_TIMEOUT).await;
     }
 
     /// The type of the last presence that a session has received for the guest's nickname.
     fn last_presence_of_guest(&mut self, observer: SessionId) -> Option<StanzaType> {
-        let guest = Some(self.guest_in_room());
+        let guest = Some(self.guest_occupant_jid());
         self.manager.take_inbox(observer).iter().rfind(|it| it.from == guest).map(|it| it.kind)
     }
 }
@@ -84,11 +84,11 @@ impl Scene {
 /// The answer to the first copy may exist only on the room's leader, so a retransmitted join gets a complete answer of its own.
 #[tokio::test(start_paused = true)]
 async fn retransmitted_join_is_answered_again() {
-    let mut scene = Scene::new().await;
+    let mut fixture = RoomFixture::new().await;
     for flags in [Flags::default(), Flags::MAYBE_APPLIED] {
-        scene.guest_presence(10, PresenceType::Available, flags).await;
+        fixture.forward_guest_presence(10, PresenceType::Available, flags).await;
 
-        let shown: Vec<_> = scene.manager.take_inbox(scene.guest).iter().map(printed).collect();
+        let shown: Vec<_> = fixture.manager.take_inbox(fixture.guest).iter().map(to_xml).collect();
         assert!(shown.last().is_some_and(|it| it.contains("<subject")), "no subject in {shown:?}");
     }
 }
@@ -96,26 +96,26 @@ async fn retransmitted_join_is_answered_again() {
 /// The previous leader may have removed the occupant and died before the broadcast.
 #[tokio::test(start_paused = true)]
 async fn retransmitted_leave_of_a_removed_occupant_is_broadcast() {
-    let mut scene = Scene::new().await;
-    scene.guest_presence(10, PresenceType::Unavailable, Flags::MAYBE_APPLIED).await;
-    for observer in [scene.owner, scene.guest] {
-        assert_eq!(scene.last_presence_of_guest(observer), Some(StanzaType::Presence(PresenceType::Unavailable)));
+    let mut fixture = RoomFixture::new().await;
+    fixture.forward_guest_presence(10, PresenceType::Unavailable, Flags::MAYBE_APPLIED).await;
+    for observer in [fixture.owner, fixture.guest] {
+        assert_eq!(fixture.last_presence_of_guest(observer), Some(StanzaType::Presence(PresenceType::Unavailable)));
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn stale_join_after_a_leave_that_waited_for_the_archive_leaves_no_ghost() {
-    let mut scene = Scene::new().await;
-    scene.guest_presence(9, PresenceType::Available, Flags::default()).await;
-    scene.world.store.hold();
-    let message = format!("<message type='groupchat' to='{}'><body>!</body></message>", scene.room);
-    scene.manager.says(scene.owner, &message);
-    scene.manager.take_frames_for(QUIET).await;
-    scene.guest_presence(11, PresenceType::Unavailable, Flags::default()).await;
-    scene.world.store.release();
-    scene.manager.until(scene.owner, |it| it.kind == StanzaType::Message(MessageType::Groupchat)).await;
-    scene.guest_presence(10, PresenceType::Available, Flags::MAYBE_APPLIED).await;
-    assert_eq!(scene.last_presence_of_guest(scene.owner), Some(StanzaType::Presence(PresenceType::Unavailable)));
+    let mut fixture = RoomFixture::new().await;
+    fixture.forward_guest_presence(9, PresenceType::Available, Flags::default()).await;
+    fixture.world.store.hold();
+    let message = format!("<message type='groupchat' to='{}'><body>!</body></message>", fixture.room);
+    fixture.manager.send_xml(fixture.owner, &message);
+    fixture.manager.process_frames_until_idle(IDLE_TIMEOUT).await;
+    fixture.forward_guest_presence(11, PresenceType::Unavailable, Flags::default()).await;
+    fixture.world.store.release();
+    fixture.manager.receive_until(fixture.owner, |it| it.kind == StanzaType::Message(MessageType::Groupchat)).await;
+    fixture.forward_guest_presence(10, PresenceType::Available, Flags::MAYBE_APPLIED).await;
+    assert_eq!(fixture.last_presence_of_guest(fixture.owner), Some(StanzaType::Presence(PresenceType::Unavailable)));
 }
 
 /// The request's frame must stay unacknowledged while only the old leader holds the answer.
@@ -123,23 +123,23 @@ async fn stale_join_after_a_leave_that_waited_for_the_archive_leaves_no_ghost() 
 async fn iq_answer_survives_a_broken_link_followed_by_a_leader_change() {
     let world = World::with_modules(Vec::new()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let session = manager.online(&world.account_at(NAMES[0]).await, "pc").await;
-    manager.all_accepted(session).await;
+    let session = manager.bind_available(&world.account_at(ROUTER_NAMES[0]).await, "pc").await;
+    manager.wait_all_accepted(session).await;
     // The write ends after the link is cut.
     world.store.set_latency(|| tokio::time::sleep(Duration::from_millis(140)));
     let item = "<query xmlns='jabber:iq:roster'><item jid='nurse@example.com'/></query>";
-    manager.says(session, &format!("<iq type='set' id='add'>{item}</iq>"));
-    manager.take_frames_for(Duration::from_millis(200)).await;
-    world.wires.cut("cm-1");
-    manager.take_frames_for(Duration::from_millis(50)).await;
+    manager.send_xml(session, &format!("<iq type='set' id='add'>{item}</iq>"));
+    manager.process_frames_until_idle(Duration::from_millis(200)).await;
+    world.network.partition("cm-1");
+    manager.process_frames_until_idle(Duration::from_millis(50)).await;
     tokio::time::sleep(Duration::from_millis(100)).await;
     // The manager links again and learns which frames are done, but the answer is lost on its way.
-    manager.set_deaf(true);
-    world.wires.heal("cm-1");
-    manager.take_frames_for(QUIET).await;
-    world.kill(NAMES[0]);
-    manager.take_frames_for(Duration::from_millis(50)).await;
-    manager.set_deaf(false);
-    let answer = manager.until(session, |it| it.id.as_deref() == Some("add")).await;
-    assert!(!answer.kind.is_error(), "{}", printed(&answer));
+    manager.set_drop_deliveries(true);
+    world.network.heal("cm-1");
+    manager.process_frames_until_idle(IDLE_TIMEOUT).await;
+    world.kill(ROUTER_NAMES[0]);
+    manager.process_frames_until_idle(Duration::from_millis(50)).await;
+    manager.set_drop_deliveries(false);
+    let answer = manager.receive_until(session, |it| it.id.as_deref() == Some("add")).await;
+    assert!(!answer.kind.is_error(), "{}", to_xml(&answer));
 }

@@ -12,15 +12,15 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, PresenceType, StanzaType};
 
 use super::manager::{Manager, chat};
-use super::world::{GRACE, NAMES, World, shard};
-use crate::cluster::shards::{hand_over_one, set_acting};
+use super::world::{MANAGER_GRACE, ROUTER_NAMES, World, shard};
+use crate::cluster::shards::{hand_over_shard, set_active};
 use crate::shard::leader::ShardLeader;
 
 pub(super) const DIGEST: Digest = Digest([7; 32]);
 const NOT_FOUND: Refusal = Refusal::Failed { condition: Condition::ItemNotFound, handled: None };
 
 /// Juliet, who uses stream management, and her contact Romeo. Each has a separate manager and shard leader.
-struct Verona {
+struct ResumptionFixture {
     world: World,
     /// Juliet's manager.
     first: Manager,
@@ -31,45 +31,45 @@ struct Verona {
     contact: SessionId,
 }
 
-impl Verona {
+impl ResumptionFixture {
     async fn new() -> Self {
-        let world = World::of_three().await;
+        let world = World::three_routers().await;
         let mut first = Manager::attach(&world, "cm-1").await;
         let mut second = Manager::attach(&world, "cm-2").await;
-        let juliet = world.account_at(NAMES[0]).await;
-        let romeo = world.account_at(NAMES[1]).await;
-        world.befriend(&juliet, &romeo).await;
-        let contact = second.online(&romeo, "orchard").await;
-        let session = first.online(&juliet, "balcony").await;
+        let juliet = world.account_at(ROUTER_NAMES[0]).await;
+        let romeo = world.account_at(ROUTER_NAMES[1]).await;
+        world.subscribe_mutually(&juliet, &romeo).await;
+        let contact = second.bind_available(&romeo, "orchard").await;
+        let session = first.bind_available(&juliet, "balcony").await;
         let balcony = first.jid(session).to_string();
-        second.until(contact, |stanza| stanza.from.as_ref().is_some_and(|from| from.as_str() == balcony)).await;
-        first.nothing_more_but_presence(session).await;
-        first.counts(session, DIGEST).await;
+        second.receive_until(contact, |stanza| stanza.from.as_ref().is_some_and(|from| from.as_str() == balcony)).await;
+        first.assert_only_presence(session).await;
+        first.enable_resumption(session, DIGEST).await;
         Self { world, first, second, juliet, session, contact }
     }
 
     /// Romeo sends messages to Juliet. Returns when her manager has them.
-    async fn says(&mut self, ids: &[&str]) {
+    async fn send_to_juliet(&mut self, ids: &[&str]) {
         for id in ids {
-            self.second.says(self.contact, &chat(&self.juliet, id));
+            self.second.send_xml(self.contact, &chat(&self.juliet, id));
         }
         assert_eq!(self.first.next_ids(self.session, ids.len()).await, ids);
-        self.second.all_accepted(self.contact).await;
+        self.second.wait_all_accepted(self.contact).await;
     }
 
     /// Juliet has received three messages from Romeo and one from herself, and has acknowledged one.
-    async fn in_the_middle() -> Self {
+    async fn with_unacked_messages() -> Self {
         let mut it = Self::new().await;
-        it.says(&["1", "2", "3"]).await;
-        it.first.acknowledges(it.session, 1);
-        it.first.says(it.session, &chat(&it.juliet, "to herself"));
-        it.first.all_accepted(it.session).await;
+        it.send_to_juliet(&["1", "2", "3"]).await;
+        it.first.acknowledge(it.session, 1);
+        it.first.send_xml(it.session, &chat(&it.juliet, "to herself"));
+        it.first.wait_all_accepted(it.session).await;
         assert_eq!(it.first.next_ids(it.session, 1).await, ["to herself"]);
         it
     }
 
-    async fn comes_back(&mut self, handled: u32) -> Result<u64, Refusal> {
-        let (session, count) = self.second.resumes(&self.juliet, self.session.number, DIGEST, handled).await?;
+    async fn resume(&mut self, handled: u32) -> Result<u64, Refusal> {
+        let (session, count) = self.second.resume(&self.juliet, self.session.number, DIGEST, handled).await?;
         assert_eq!(session, self.session);
         Ok(count)
     }
@@ -78,193 +78,193 @@ impl Verona {
 /// P4: no stanza is lost or duplicated, and her contacts see no presence change.
 #[tokio::test(start_paused = true)]
 async fn session_resumes_at_another_manager_after_its_manager_dies() {
-    let mut it = Verona::in_the_middle().await;
+    let mut it = ResumptionFixture::with_unacked_messages().await;
     drop(it.first);
     tokio::time::sleep(Duration::from_secs(60)).await;
-    it.second.says(it.contact, &chat(&it.juliet, "4"));
-    it.second.all_accepted(it.contact).await;
+    it.second.send_xml(it.contact, &chat(&it.juliet, "4"));
+    it.second.wait_all_accepted(it.contact).await;
 
     let (session, handled) =
-        it.second.resumes(&it.juliet, it.session.number, DIGEST, 2).await.expect("the session is there");
+        it.second.resume(&it.juliet, it.session.number, DIGEST, 2).await.expect("the session is there");
     assert_eq!(handled, 1, "the handled count covers her one stanza");
     assert_eq!(it.second.next_ids(session, 3).await, ["3", "to herself", "4"]);
-    it.second.nothing_more(session).await;
-    it.second.says(session, &chat(&it.juliet, "here I am"));
+    it.second.assert_no_stanzas(session).await;
+    it.second.send_xml(session, &chat(&it.juliet, "here I am"));
     assert_eq!(it.second.next_ids(session, 1).await, ["here I am"]);
-    it.second.nothing_more(it.contact).await;
+    it.second.assert_no_stanzas(it.contact).await;
 }
 
 /// P4: a session that was considered lost with its manager is fully restored when the manager announces it again.
 #[tokio::test(start_paused = true)]
 async fn session_survives_a_temporary_partition_of_its_manager() {
-    let mut it = Verona::new().await;
-    it.world.wires.cut("cm-1");
-    tokio::time::sleep(GRACE * 3).await;
-    it.world.wires.heal("cm-1");
-    it.first.take_frames_for(GRACE).await;
+    let mut it = ResumptionFixture::new().await;
+    it.world.network.partition("cm-1");
+    tokio::time::sleep(MANAGER_GRACE * 3).await;
+    it.world.network.heal("cm-1");
+    it.first.process_frames_until_idle(MANAGER_GRACE).await;
     // Longer than the resumption timeout.
     tokio::time::sleep(Duration::from_secs(400)).await;
-    it.says(&["1"]).await;
-    it.second.nothing_more(it.contact).await;
+    it.send_to_juliet(&["1"]).await;
+    it.second.assert_no_stanzas(it.contact).await;
 }
 
 /// P6: of two streams that resume a session, the later one wins.
 #[tokio::test(start_paused = true)]
 async fn last_resumption_wins_and_earlier_streams_are_closed() {
-    let mut it = Verona::new().await;
-    it.says(&["1"]).await;
-    it.comes_back(0).await.expect("resumption succeeds while the old stream is alive");
-    assert_eq!(it.first.closed(it.session).await, StreamCondition::Conflict);
+    let mut it = ResumptionFixture::new().await;
+    it.send_to_juliet(&["1"]).await;
+    it.resume(0).await.expect("resumption succeeds while the old stream is alive");
+    assert_eq!(it.first.wait_closed(it.session).await, StreamCondition::Conflict);
     assert_eq!(it.second.next_ids(it.session, 1).await, ["1"]);
-    it.first.says(it.session, &chat(&it.juliet, "a ghost"));
+    it.first.send_xml(it.session, &chat(&it.juliet, "a ghost"));
 
     let mut third = Manager::attach(&it.world, "cm-3").await;
-    let (session, _) = third.resumes(&it.juliet, it.session.number, DIGEST, 1).await.expect("once more");
-    assert_eq!(it.second.closed(it.session).await, StreamCondition::Conflict);
-    third.nothing_more(session).await;
-    it.second.nothing_more(it.contact).await;
+    let (session, _) = third.resume(&it.juliet, it.session.number, DIGEST, 1).await.expect("once more");
+    assert_eq!(it.second.wait_closed(it.session).await, StreamCondition::Conflict);
+    third.assert_no_stanzas(session).await;
+    it.second.assert_no_stanzas(it.contact).await;
 }
 
 /// Both streams ask the leader before either has an answer. A client that times out retries elsewhere, and must not lose that stream to
 /// its earlier request.
 #[tokio::test(start_paused = true)]
 async fn later_of_two_concurrent_resumptions_wins() {
-    let mut it = Verona::new().await;
+    let mut it = ResumptionFixture::new().await;
     let mut third = Manager::attach(&it.world, "cm-3").await;
     drop(it.first);
     let (juliet, number) = (it.juliet.clone(), it.session.number);
     let (one, other) =
-        tokio::join!(it.second.resumes(&juliet, number, DIGEST, 0), third.resumes(&juliet, number, DIGEST, 0));
+        tokio::join!(it.second.resume(&juliet, number, DIGEST, 0), third.resume(&juliet, number, DIGEST, 0));
     match one {
-        Ok(_) => assert_eq!(it.second.closed(it.session).await, StreamCondition::Conflict),
+        Ok(_) => assert_eq!(it.second.wait_closed(it.session).await, StreamCondition::Conflict),
         Err(refusal) => assert_eq!(refusal, Refusal::Failed { condition: Condition::Conflict, handled: None }),
     }
     let (session, _) = other.expect("the later request wins");
-    third.nothing_more(session).await;
-    assert_eq!(third.is_closed(session), None);
+    third.assert_no_stanzas(session).await;
+    assert_eq!(third.close_condition(session), None);
     let leader = it.world.router(it.world.leader(shard(&juliet)).expect("a leader"));
-    let sessions = leading_sessions(&leader, &juliet);
+    let sessions = session_count(&leader, &juliet);
     assert_eq!(sessions, 1);
 }
 
-fn leading_sessions(router: &Arc<crate::Router>, account: &BareJid) -> usize {
-    let leading = router.leading(shard(account)).expect("it leads");
+fn session_count(router: &Arc<crate::Router>, account: &BareJid) -> usize {
+    let leading = router.active_shard_leader(shard(account)).expect("it leads");
     leading.state.read(|state| state.records(account).count())
 }
 
 /// Waits until a stream has asked the shard's leader to resume a session.
-async fn somebody_wishes_to_resume(leader: &ShardLeader, manager: &mut Manager) {
+async fn wait_for_resume_request(leader: &ShardLeader, manager: &mut Manager) {
     while leader.failover.attempts() == 0 {
-        manager.take_frames_for(Duration::from_millis(1)).await;
+        manager.process_frames_until_idle(Duration::from_millis(1)).await;
     }
 }
 
 /// Closes a session's stream while another stream is resuming the session.
-async fn leaves_when_another_resumes(leader: &ShardLeader, manager: &mut Manager, session: SessionId) {
-    somebody_wishes_to_resume(leader, manager).await;
-    manager.take_frames_for(Duration::from_millis(100)).await;
-    manager.leaves(session);
-    manager.take_frames_for(Duration::from_millis(100)).await;
+async fn close_during_resumption(leader: &ShardLeader, manager: &mut Manager, session: SessionId) {
+    wait_for_resume_request(leader, manager).await;
+    manager.process_frames_until_idle(Duration::from_millis(100)).await;
+    manager.close_stream(session);
+    manager.process_frames_until_idle(Duration::from_millis(100)).await;
 }
 
 /// A resumption waits until all stanzas from the session's client are handled. Another stream then takes the resource, which ends the wait.
 #[tokio::test(start_paused = true)]
 async fn pending_resumption_gets_the_handled_count_when_the_session_ends() {
-    let mut it = Verona::new().await;
+    let mut it = ResumptionFixture::new().await;
     let mut third = Manager::attach(&it.world, "cm-3").await;
-    let leader = it.world.router(NAMES[0]).leading(it.session.shard).expect("it leads");
+    let leader = it.world.router(ROUTER_NAMES[0]).active_shard_leader(it.session.shard).expect("it leads");
     // Her message to Romeo can't be forwarded for a while.
-    let padua = it.world.router(NAMES[1]);
-    let held = padua.leading(it.contact.shard).expect("it leads");
-    set_acting(&padua, &held, false);
+    let padua = it.world.router(ROUTER_NAMES[1]);
+    let suspended = padua.active_shard_leader(it.contact.shard).expect("it leads");
+    set_active(&padua, &suspended, false);
     let romeo = it.second.jid(it.contact).to_bare();
-    it.first.says(it.session, &chat(&romeo, "1"));
-    it.first.take_frames_for(Duration::from_millis(100)).await;
+    it.first.send_xml(it.session, &chat(&romeo, "1"));
+    it.first.process_frames_until_idle(Duration::from_millis(100)).await;
     assert_eq!(it.first.unaccepted(it.session), 1);
 
     let (juliet, number) = (it.juliet.clone(), it.session.number);
     let conflicting = async {
-        somebody_wishes_to_resume(&leader, &mut third).await;
+        wait_for_resume_request(&leader, &mut third).await;
         third.bind_as(&juliet, Some("balcony")).await
     };
-    let (resumed, _) = tokio::join!(it.second.resumes(&juliet, number, DIGEST, 0), conflicting);
+    let (resumed, _) = tokio::join!(it.second.resume(&juliet, number, DIGEST, 0), conflicting);
     assert_eq!(resumed, Err(Refusal::Failed { condition: Condition::ItemNotFound, handled: Some(0) }));
 }
 
 /// P4: the old stream closes while another one is resuming the session. The close is ignored.
 #[tokio::test(start_paused = true)]
 async fn a_session_that_is_being_resumed_is_not_ended_by_its_old_stream() {
-    let Verona { world, mut first, mut second, juliet, session, contact } = Verona::new().await;
-    let leader = world.router(NAMES[0]).leading(session.shard).expect("it leads");
+    let ResumptionFixture { world, mut first, mut second, juliet, session, contact } = ResumptionFixture::new().await;
+    let leader = world.router(ROUTER_NAMES[0]).active_shard_leader(session.shard).expect("it leads");
     // Her message to Romeo can't be forwarded for a while.
-    let padua = world.router(NAMES[1]);
-    let held = padua.leading(contact.shard).expect("it leads");
-    set_acting(&padua, &held, false);
-    first.says(session, &chat(&second.jid(contact).to_bare(), "1"));
-    first.take_frames_for(Duration::from_millis(100)).await;
+    let padua = world.router(ROUTER_NAMES[1]);
+    let suspended = padua.active_shard_leader(contact.shard).expect("it leads");
+    set_active(&padua, &suspended, false);
+    first.send_xml(session, &chat(&second.jid(contact).to_bare(), "1"));
+    first.process_frames_until_idle(Duration::from_millis(100)).await;
     assert_eq!(first.unaccepted(session), 1);
 
     let leaving = async {
-        leaves_when_another_resumes(&leader, &mut first, session).await;
-        set_acting(&padua, &held, true);
+        close_during_resumption(&leader, &mut first, session).await;
+        set_active(&padua, &suspended, true);
     };
-    let (resumed, ()) = tokio::join!(second.resumes(&juliet, session.number, DIGEST, 0), leaving);
+    let (resumed, ()) = tokio::join!(second.resume(&juliet, session.number, DIGEST, 0), leaving);
     assert_eq!(resumed, Ok((session, 1)), "the handled count covers her one stanza");
     assert_eq!(second.next_ids(contact, 1).await, ["1"]);
-    second.nothing_more(contact).await;
+    second.assert_no_stanzas(contact).await;
 }
 
 /// P1: the old stream closes during a resumption that then fails. Her shard keeps the messages to her, and their senders do not wait for
 /// her return.
 #[tokio::test(start_paused = true)]
 async fn failed_resumption_after_old_stream_closes_does_not_block_senders() {
-    let Verona { world, mut first, mut second, juliet, session, contact } = Verona::new().await;
-    let leader = world.router(NAMES[0]).leading(session.shard).expect("it leads");
+    let ResumptionFixture { world, mut first, mut second, juliet, session, contact } = ResumptionFixture::new().await;
+    let leader = world.router(ROUTER_NAMES[0]).active_shard_leader(session.shard).expect("it leads");
     // Her message does not become durable before the resumption times out.
     world.store.hold();
-    first.says(session, &chat(&second.jid(contact).to_bare(), "log-1"));
-    first.take_frames_for(Duration::from_millis(100)).await;
-    let leaving = leaves_when_another_resumes(&leader, &mut first, session);
-    let (resumed, ()) = tokio::join!(second.resumes(&juliet, session.number, DIGEST, 0), leaving);
+    first.send_xml(session, &chat(&second.jid(contact).to_bare(), "log-1"));
+    first.process_frames_until_idle(Duration::from_millis(100)).await;
+    let leaving = close_during_resumption(&leader, &mut first, session);
+    let (resumed, ()) = tokio::join!(second.resume(&juliet, session.number, DIGEST, 0), leaving);
     assert_eq!(resumed, Err(Refusal::Failed { condition: Condition::ResourceConstraint, handled: None }));
     world.store.release();
     assert_eq!(second.next_ids(contact, 1).await, ["log-1"]);
 
-    second.says(contact, &chat(&juliet, "log-2"));
+    second.send_xml(contact, &chat(&juliet, "log-2"));
     // Her resumption timeout is longer than this.
-    second.take_frames_for(Duration::from_secs(60)).await;
+    second.process_frames_until_idle(Duration::from_secs(60)).await;
     assert_eq!(second.unaccepted(contact), 0);
     // Senders wait no longer than for a session whose manager is lost.
-    let begun = tokio::time::Instant::now();
+    let started = tokio::time::Instant::now();
     for id in ["log-3", "log-4", "log-5"] {
-        second.says(contact, &chat(&juliet, id));
-        second.all_accepted(contact).await;
+        second.send_xml(contact, &chat(&juliet, id));
+        second.wait_all_accepted(contact).await;
     }
-    assert!(begun.elapsed() < Duration::from_secs(10));
-    assert_eq!(second.resumes(&juliet, session.number, DIGEST, 0).await, Ok((session, 1)), "the handled count covers her one stanza");
+    assert!(started.elapsed() < Duration::from_secs(10));
+    assert_eq!(second.resume(&juliet, session.number, DIGEST, 0).await, Ok((session, 1)), "the handled count covers her one stanza");
     assert_eq!(second.next_ids(session, 4).await, ["log-2", "log-3", "log-4", "log-5"]);
 }
 
 /// T16, T19: a guessed secret or another account's session id is refused, and no such attempt disturbs the session.
 #[tokio::test(start_paused = true)]
 async fn session_cannot_be_resumed_without_its_secret() {
-    let mut it = Verona::new().await;
+    let mut it = ResumptionFixture::new().await;
     let romeo = it.second.jid(it.contact).to_bare();
     for (account, number, digest) in [
         (it.juliet.clone(), it.session.number, Digest([8; 32])),
         (it.juliet.clone(), it.session.number + 1, DIGEST),
         (romeo, it.session.number, DIGEST),
     ] {
-        assert_eq!(it.second.resumes(&account, number, digest, 0).await.err(), Some(NOT_FOUND), "{account}");
+        assert_eq!(it.second.resume(&account, number, digest, 0).await.err(), Some(NOT_FOUND), "{account}");
     }
     assert_eq!(refusals(&it.world, "unknown"), 3);
-    it.says(&["still here"]).await;
+    it.send_to_juliet(&["still here"]).await;
 }
 
 /// The sum over all routers of the resumptions refused for this reason.
 fn refusals(world: &World, reason: &str) -> u64 {
     let (mut registry, mut text) = (prometheus_client::registry::Registry::default(), String::new());
-    NAMES[..3].iter().for_each(|name| world.router(name).metrics.register(&mut registry));
+    ROUTER_NAMES[..3].iter().for_each(|name| world.router(name).metrics.register(&mut registry));
     prometheus_client::encoding::text::encode(&mut text, &registry).expect("metrics can be encoded");
     let series = format!("vesta_router_resumptions_refused_total{{reason=\"{reason}\"}} ");
     text.lines().filter_map(|line| line.strip_prefix(&series)?.parse::<u64>().ok()).sum()
@@ -274,45 +274,45 @@ fn refusals(world: &World, reason: &str) -> u64 {
 #[tokio::test(start_paused = true)]
 async fn session_resumes_if_its_manager_dies_during_one_or_two_handovers() {
     for handovers in 1..=2 {
-        let mut it = Verona::in_the_middle().await;
+        let mut it = ResumptionFixture::with_unacked_messages().await;
         let shard = shard(&it.juliet);
         // The leader cannot finish this frame, because no manager confirms its delivery.
-        it.first.says(it.session, &chat(&it.juliet, "unfinished"));
+        it.first.send_xml(it.session, &chat(&it.juliet, "unfinished"));
         for _ in 0..handovers {
             let name = it.world.leader(shard).expect("a leader");
-            let leading = it.world.router(name).leading(shard).expect("the leader");
-            it.second.while_waiting("the shard is handed over", hand_over_one(leading.router.node(), &leading)).await;
-            it.second.leader_but(shard, name).await;
+            let leading = it.world.router(name).active_shard_leader(shard).expect("the leader");
+            it.second.process_frames_during("the shard is handed over", hand_over_shard(leading.router.node(), &leading)).await;
+            it.second.wait_for_new_leader(shard, name).await;
         }
         drop(it.first);
         let (juliet, number) = (it.juliet.clone(), it.session.number);
-        let (session, handled) = it.second.resumes(&juliet, number, DIGEST, 2).await.expect("the session is there");
+        let (session, handled) = it.second.resume(&juliet, number, DIGEST, 2).await.expect("the session is there");
         assert_eq!(handled, 2);
         assert_eq!(it.second.next_ids(session, 3).await, ["3", "to herself", "unfinished"]);
-        it.second.nothing_more(session).await;
-        it.second.nothing_more(it.contact).await;
+        it.second.assert_no_stanzas(session).await;
+        it.second.assert_no_stanzas(it.contact).await;
         assert_eq!(refusals(&it.world, "state_lost"), 0);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn resumption_with_too_high_handled_count_is_refused() {
-    let mut it = Verona::new().await;
-    it.says(&["1", "2"]).await;
-    assert_eq!(it.comes_back(3).await, Err(Refusal::TooMany(HandledCountTooHigh { handled: 3, sent: 2 })));
-    assert_eq!(it.comes_back(2).await, Ok(0), "the session is still resumable");
+    let mut it = ResumptionFixture::new().await;
+    it.send_to_juliet(&["1", "2"]).await;
+    assert_eq!(it.resume(3).await, Err(Refusal::TooMany(HandledCountTooHigh { handled: 3, sent: 2 })));
+    assert_eq!(it.resume(2).await, Ok(0), "the session is still resumable");
 }
 
 /// The refusal also closes the old stream. Its manager gets no more deliveries, because it would reject them.
 #[tokio::test(start_paused = true)]
 async fn messages_are_kept_after_a_resumption_with_too_high_handled_count() {
-    let mut it = Verona::new().await;
-    it.says(&["1"]).await;
-    assert_eq!(it.comes_back(2).await, Err(Refusal::TooMany(HandledCountTooHigh { handled: 2, sent: 1 })));
-    it.second.says(it.contact, &chat(&it.juliet, "2"));
-    it.second.all_accepted(it.contact).await;
-    it.first.nothing_more(it.session).await;
-    assert_eq!(it.comes_back(1).await, Ok(0));
+    let mut it = ResumptionFixture::new().await;
+    it.send_to_juliet(&["1"]).await;
+    assert_eq!(it.resume(2).await, Err(Refusal::TooMany(HandledCountTooHigh { handled: 2, sent: 1 })));
+    it.second.send_xml(it.contact, &chat(&it.juliet, "2"));
+    it.second.wait_all_accepted(it.contact).await;
+    it.first.assert_no_stanzas(it.session).await;
+    assert_eq!(it.resume(1).await, Ok(0));
     assert_eq!(it.second.next_ids(it.session, 1).await, ["2"]);
 }
 
@@ -320,108 +320,108 @@ async fn messages_are_kept_after_a_resumption_with_too_high_handled_count() {
 /// 6121.
 #[tokio::test(start_paused = true)]
 async fn unresumed_session_expires_and_its_unacked_stanzas_are_rerouted() {
-    let mut it = Verona::new().await;
-    it.says(&["1"]).await;
-    it.first.loses_connection(it.session);
-    it.second.nothing_more(it.contact).await;
-    it.first.take_frames_for(Duration::from_secs(200)).await;
-    it.second.nothing_more(it.contact).await;
-    let other = it.second.online(&it.juliet, "chamber").await;
+    let mut it = ResumptionFixture::new().await;
+    it.send_to_juliet(&["1"]).await;
+    it.first.lose_connection(it.session);
+    it.second.assert_no_stanzas(it.contact).await;
+    it.first.process_frames_until_idle(Duration::from_secs(200)).await;
+    it.second.assert_no_stanzas(it.contact).await;
+    let other = it.second.bind_available(&it.juliet, "chamber").await;
     // She may resume for 300 seconds, and not much longer.
-    it.second.take_frames_for(Duration::from_secs(102)).await;
+    it.second.process_frames_until_idle(Duration::from_secs(102)).await;
     let balcony = it.first.jid(it.session).to_string();
-    let is_farewell = |stanza: &Envelope| {
+    let is_unavailable = |stanza: &Envelope| {
         stanza.kind == StanzaType::Presence(PresenceType::Unavailable)
             && stanza.from.as_ref().is_some_and(|from| from.as_str() == balcony)
     };
-    assert!(it.second.take_inbox(it.contact).iter().any(is_farewell));
-    it.second.until(other, |stanza| stanza.kind == StanzaType::Presence(PresenceType::Unavailable)).await;
+    assert!(it.second.take_inbox(it.contact).iter().any(is_unavailable));
+    it.second.receive_until(other, |stanza| stanza.kind == StanzaType::Presence(PresenceType::Unavailable)).await;
     let too_late = Refusal::Failed { condition: Condition::ItemNotFound, handled: Some(0) };
-    assert_eq!(it.comes_back(0).await, Err(too_late), "the refusal includes the handled count");
+    assert_eq!(it.resume(0).await, Err(too_late), "the refusal includes the handled count");
 }
 
 /// P1, P5: the leader dies while the session is detached. The manager's unacked queue has all its stanzas.
 #[tokio::test(start_paused = true)]
 async fn detached_session_resumes_after_its_leader_is_killed() {
-    let mut it = Verona::new().await;
-    it.says(&["1", "2", "3"]).await;
-    it.first.acknowledges(it.session, 1);
-    it.first.loses_connection(it.session);
-    it.first.take_frames_for(Duration::from_millis(100)).await;
-    it.world.kill(NAMES[0]);
-    it.first.leader_but(shard(&it.juliet), NAMES[0]).await;
-    it.first.take_frames_for(Duration::from_secs(2)).await;
-    it.second.leader_but(shard(&it.juliet), NAMES[0]).await;
-    it.second.says(it.contact, &chat(&it.juliet, "4"));
+    let mut it = ResumptionFixture::new().await;
+    it.send_to_juliet(&["1", "2", "3"]).await;
+    it.first.acknowledge(it.session, 1);
+    it.first.lose_connection(it.session);
+    it.first.process_frames_until_idle(Duration::from_millis(100)).await;
+    it.world.kill(ROUTER_NAMES[0]);
+    it.first.wait_for_new_leader(shard(&it.juliet), ROUTER_NAMES[0]).await;
+    it.first.process_frames_until_idle(Duration::from_secs(2)).await;
+    it.second.wait_for_new_leader(shard(&it.juliet), ROUTER_NAMES[0]).await;
+    it.second.send_xml(it.contact, &chat(&it.juliet, "4"));
     let (juliet, number) = (it.juliet.clone(), it.session.number);
-    let resuming = it.second.resumes(&juliet, number, DIGEST, 1);
-    let keeping = it.first.closed(it.session);
-    let (resumed, closed) = tokio::join!(resuming, keeping);
+    let resuming = it.second.resume(&juliet, number, DIGEST, 1);
+    let closing = it.first.wait_closed(it.session);
+    let (resumed, closed) = tokio::join!(resuming, closing);
     assert_eq!(closed, StreamCondition::Conflict);
     let (session, handled) = resumed.expect("the session is there");
     assert_eq!(handled, 0);
     assert_eq!(it.second.next_ids(session, 3).await, ["2", "3", "4"]);
-    it.second.nothing_more(it.contact).await;
+    it.second.assert_no_stanzas(it.contact).await;
 }
 
 /// P4: the shard has committed the resumption, so the old manager has lost the session, but the new manager has no answer yet.
 #[tokio::test(start_paused = true)]
 async fn resumption_succeeds_when_the_leader_is_killed_before_answering() {
-    let Verona { world, mut second, juliet, session, .. } = Verona::in_the_middle().await;
-    world.wires.set_late("cm-2", NAMES[0]);
-    let leader = world.router(NAMES[0]).leading(session.shard).expect("it leads");
+    let ResumptionFixture { world, mut second, juliet, session, .. } = ResumptionFixture::with_unacked_messages().await;
+    world.network.set_slow_link("cm-2", ROUTER_NAMES[0]);
+    let leader = world.router(ROUTER_NAMES[0]).active_shard_leader(session.shard).expect("it leads");
     let killing = async {
         while leader.state.session(SessionKey { number: session.number, epoch: 2 }).is_none() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        world.kill(NAMES[0]);
+        world.kill(ROUTER_NAMES[0]);
     };
-    let (resumed, ()) = tokio::join!(second.resumes(&juliet, session.number, DIGEST, 2), killing);
+    let (resumed, ()) = tokio::join!(second.resume(&juliet, session.number, DIGEST, 2), killing);
     assert_eq!(resumed, Ok((session, 1)));
     assert_eq!(second.next_ids(session, 2).await, ["3", "to herself"]);
-    second.nothing_more_but_presence(session).await;
+    second.assert_only_presence(session).await;
 }
 
 /// P4: first its manager is lost, and then its leader too, which is killed or stops.
 #[tokio::test(start_paused = true)]
 async fn session_resumes_after_losing_its_manager_and_then_its_leader() {
     for is_killed in [true, false] {
-        let mut it = Verona::in_the_middle().await;
+        let mut it = ResumptionFixture::with_unacked_messages().await;
         drop(it.first);
         let mut missed = vec!["3", "to herself"];
         if is_killed {
-            tokio::time::sleep(GRACE * 3).await;
-            it.world.kill(NAMES[0]);
+            tokio::time::sleep(MANAGER_GRACE * 3).await;
+            it.world.kill(ROUTER_NAMES[0]);
         } else {
             // This message is not stored, so the shard keeps it.
-            it.second.says(it.contact, &chat(&it.juliet, "4"));
+            it.second.send_xml(it.contact, &chat(&it.juliet, "4"));
             missed.push("4");
-            it.second.all_accepted(it.contact).await;
-            it.second.while_waiting("the router has stopped", it.world.stop(NAMES[0])).await;
+            it.second.wait_all_accepted(it.contact).await;
+            it.second.process_frames_during("the router has stopped", it.world.stop(ROUTER_NAMES[0])).await;
         }
         missed.push("5");
-        it.second.leader_but(shard(&it.juliet), NAMES[0]).await;
-        it.second.says(it.contact, &chat(&it.juliet, "5"));
+        it.second.wait_for_new_leader(shard(&it.juliet), ROUTER_NAMES[0]).await;
+        it.second.send_xml(it.contact, &chat(&it.juliet, "5"));
         let (juliet, number) = (it.juliet.clone(), it.session.number);
-        let (session, handled) = it.second.resumes(&juliet, number, DIGEST, 2).await.expect("the session is there");
+        let (session, handled) = it.second.resume(&juliet, number, DIGEST, 2).await.expect("the session is there");
         assert_eq!(handled, 1, "the handled count covers her one stanza");
         assert_eq!(it.second.next_ids(session, missed.len()).await, missed);
-        it.second.nothing_more(session).await;
-        it.second.says(session, &chat(&it.juliet, "here I am"));
+        it.second.assert_no_stanzas(session).await;
+        it.second.send_xml(session, &chat(&it.juliet, "here I am"));
         assert_eq!(it.second.next_ids(session, 1).await, ["here I am"]);
-        it.second.nothing_more(it.contact).await;
+        it.second.assert_no_stanzas(it.contact).await;
     }
 }
 
 /// No node knows the client's handled count any more. The client must bind a new session, and the resource is free.
 #[tokio::test(start_paused = true)]
 async fn losing_manager_and_leader_together_requires_a_new_bind() {
-    let mut it = Verona::new().await;
+    let mut it = ResumptionFixture::new().await;
     drop(it.first);
-    it.world.kill(NAMES[0]);
-    it.second.leader_but(shard(&it.juliet), NAMES[0]).await;
+    it.world.kill(ROUTER_NAMES[0]);
+    it.second.wait_for_new_leader(shard(&it.juliet), ROUTER_NAMES[0]).await;
     let (juliet, number) = (it.juliet.clone(), it.session.number);
-    assert_eq!(it.second.resumes(&juliet, number, DIGEST, 0).await.err(), Some(NOT_FOUND));
+    assert_eq!(it.second.resume(&juliet, number, DIGEST, 0).await.err(), Some(NOT_FOUND));
     let session = it.second.bind_as(&juliet, Some("balcony")).await;
     assert_ne!(session, it.session);
 }

@@ -14,15 +14,15 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, IqType, Jid, MessageType, PresenceType, Secret, StanzaType};
 
 use super::manager::{Manager, chat};
-use super::module::BUG;
-use super::world::{NAMES, World, shard};
+use super::module::PANIC_NAMESPACE;
+use super::world::{ROUTER_NAMES, World, shard};
 use crate::administration::RouterAdministration;
-use crate::routing::{AckGuard, Arrived};
+use crate::routing::{AckGuard, RoutedStanza};
 use crate::shard::delivery::{Arrival, STANZAS_MAX, Unconfirmed};
-use crate::shard::leader::{ShardLeader, WAITING_MAX, Work};
+use crate::shard::leader::{ShardLeader, QUEUED_MAX, Work};
 use crate::shard::state::Command;
 
-const VERONA: &str = NAMES[0];
+const VERONA: &str = ROUTER_NAMES[0];
 
 fn juliet() -> BareJid {
     BareJid::parse("juliet@example.com").expect("a JID")
@@ -34,18 +34,18 @@ fn romeo() -> BareJid {
 
 /// One router with the accounts of Juliet and Romeo. Only an account that exists can bind a resource.
 async fn world_with_accounts() -> World {
-    let world = World::of_one().await;
-    world.make_account(&juliet()).await;
-    world.make_account(&romeo()).await;
+    let world = World::single_router().await;
+    world.create_account(&juliet()).await;
+    world.create_account(&romeo()).await;
     world
 }
 
 /// Waits for unavailable presence from `sender`.
-async fn sees_leave(manager: &mut Manager, session: SessionId, who: &str) {
+async fn wait_for_unavailable(manager: &mut Manager, session: SessionId, sender: &str) {
     manager
-        .until(session, |stanza| {
+        .receive_until(session, |stanza| {
             stanza.kind == StanzaType::Presence(PresenceType::Unavailable)
-                && stanza.from.as_ref().is_some_and(|from| from.as_str() == who)
+                && stanza.from.as_ref().is_some_and(|from| from.as_str() == sender)
         })
         .await;
 }
@@ -53,41 +53,41 @@ async fn sees_leave(manager: &mut Manager, session: SessionId, who: &str) {
 /// A shard's temporary loss of quorum, or a leadership transfer, causes no error for clients.
 #[tokio::test(start_paused = true)]
 async fn request_that_needs_a_commit_waits_for_quorum() {
-    let world = World::of_three().await;
+    let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let account = world.account_at(VERONA).await;
     let session = manager.bind_as(&account, None).await;
-    NAMES[1..].iter().for_each(|name| world.wires.cut(name));
-    manager.says(session, "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>");
+    ROUTER_NAMES[1..].iter().for_each(|name| world.network.partition(name));
+    manager.send_xml(session, "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>");
     // Longer than the proposal timeout.
-    manager.take_frames_for(Duration::from_secs(6)).await;
-    manager.nothing_more(session).await;
-    NAMES[1..].iter().for_each(|name| world.wires.heal(name));
+    manager.process_frames_until_idle(Duration::from_secs(6)).await;
+    manager.assert_no_stanzas(session).await;
+    ROUTER_NAMES[1..].iter().for_each(|name| world.network.heal(name));
     manager.link_all();
-    assert_eq!(manager.next(session).await.kind, StanzaType::Iq(IqType::Result));
+    assert_eq!(manager.next_stanza(session).await.kind, StanzaType::Iq(IqType::Result));
 }
 
 /// The leader of the account's shard checks a PLAIN password (RFC 4616, T14).
 #[tokio::test(start_paused = true)]
 async fn a_login_is_answered_by_the_leader_of_the_account() {
-    let world = World::of_one().await;
+    let world = World::single_router().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let administration =
-        RouterAdministration { router: world.router(VERONA), database_note: std::sync::Arc::new(String::new) };
+        RouterAdministration { router: world.router(VERONA), database_description: std::sync::Arc::new(String::new) };
     let action = AccountAction::Create { password: Secret::from("secret") };
-    let made = Administration::administer(&administration, AccountCommand { account: juliet(), action }).await;
-    assert_eq!(made, Ok(Outcome::Done));
-    for (account, password, right) in
+    let created = Administration::administer(&administration, AccountCommand { account: juliet(), action }).await;
+    assert_eq!(created, Ok(Outcome::Done));
+    for (account, password, is_correct) in
         [(juliet(), "secret", true), (juliet(), "secrets", false), (romeo(), "secret", false)]
     {
         let question = Question::Password { account: account.clone(), password: Secret::from(password) };
         let reply = manager
-            .ask(&account, |request| ToRouter::Ask { request, question: question.clone(), trace: Trace::NONE })
+            .request(&account, |request| ToRouter::Ask { request, question: question.clone(), trace: Trace::NONE })
             .await;
         let ToManager::Answered { answer, .. } = reply else { panic!("{reply:?}") };
         match answer {
-            Answer::Accepted { .. } => assert!(right),
-            Answer::Denied(SaslCondition::NotAuthorized) => assert!(!right),
+            Answer::Accepted { .. } => assert!(is_correct),
+            Answer::Denied(SaslCondition::NotAuthorized) => assert!(!is_correct),
             other => panic!("{other:?}"),
         }
     }
@@ -118,38 +118,38 @@ async fn repeated_bind_on_a_stream_returns_the_same_session() {
 /// RFC 6120 §7.7.2.2: the newest stream wins. RFC 6121 §4.5: the contacts see the older one leave.
 #[tokio::test(start_paused = true)]
 async fn resource_conflict_closes_the_older_stream_on_any_manager() {
-    let world = World::of_one().await;
-    world.befriend(&juliet(), &romeo()).await;
+    let world = World::single_router().await;
+    world.subscribe_mutually(&juliet(), &romeo()).await;
     let mut one = Manager::attach(&world, "cm-1").await;
     let mut other = Manager::attach(&world, "cm-2").await;
-    let contact = other.online(&romeo(), "orchard").await;
-    let older = one.online(&juliet(), "balcony").await;
+    let contact = other.bind_available(&romeo(), "orchard").await;
+    let older = one.bind_available(&juliet(), "balcony").await;
     let newer = other.bind("juliet@example.com/balcony").await;
-    assert_eq!(one.closed(older).await, StreamCondition::Conflict);
-    sees_leave(&mut other, contact, "juliet@example.com/balcony").await;
-    one.says(older, &chat(&romeo(), "too-late"));
-    other.says(newer, &chat(&romeo(), "in-time"));
-    other.until(contact, |stanza| stanza.id.as_deref() == Some("in-time")).await;
-    other.nothing_more(contact).await;
+    assert_eq!(one.wait_closed(older).await, StreamCondition::Conflict);
+    wait_for_unavailable(&mut other, contact, "juliet@example.com/balcony").await;
+    one.send_xml(older, &chat(&romeo(), "too-late"));
+    other.send_xml(newer, &chat(&romeo(), "in-time"));
+    other.receive_until(contact, |stanza| stanza.id.as_deref() == Some("in-time")).await;
+    other.assert_no_stanzas(contact).await;
 }
 
 /// RFC 6121 §4.5.2: the server broadcasts unavailable presence for a client that disconnects.
 #[tokio::test(start_paused = true)]
 async fn client_disconnect_is_acked_and_contacts_get_unavailable_presence() {
-    let world = World::of_one().await;
-    world.befriend(&juliet(), &romeo()).await;
+    let world = World::single_router().await;
+    world.subscribe_mutually(&juliet(), &romeo()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let contact = manager.online(&romeo(), "orchard").await;
-    let session = manager.online(&juliet(), "balcony").await;
-    manager.leaves(session);
-    manager.all_accepted(session).await;
-    sees_leave(&mut manager, contact, "juliet@example.com/balcony").await;
+    let contact = manager.bind_available(&romeo(), "orchard").await;
+    let session = manager.bind_available(&juliet(), "balcony").await;
+    manager.close_stream(session);
+    manager.wait_all_accepted(session).await;
+    wait_for_unavailable(&mut manager, contact, "juliet@example.com/balcony").await;
 }
 
 /// The ack guard of a session's first inbound frame, for the stanzas that the frame causes.
-fn first_frame(leader: &Arc<ShardLeader>, session: SessionId) -> AckGuard {
+fn first_frame_guard(leader: &Arc<ShardLeader>, session: SessionId) -> AckGuard {
     let frame = IngressId { session, epoch: Epoch(1), sequence: Sequence(1), part: 0 };
-    assert_eq!(leader.delivery.arrive(session.number, frame.epoch, frame.sequence, None), Some(Arrival::Next));
+    assert_eq!(leader.delivery.register_frame(session.number, frame.epoch, frame.sequence, None), Some(Arrival::Next));
     AckGuard::of_session(leader, frame, Trace::NONE)
 }
 
@@ -158,22 +158,22 @@ fn first_frame(leader: &Arc<ShardLeader>, session: SessionId) -> AckGuard {
 async fn sender_does_not_wait_for_an_ended_recipient_session() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let speaking = manager.bind("romeo@example.com/orchard").await;
+    let sending = manager.bind("romeo@example.com/orchard").await;
     let leaving = manager.bind("juliet@example.com/balcony").await;
-    let leader = |session: SessionId| world.router(VERONA).leading(session.shard).expect("it leads");
+    let leader = |session: SessionId| world.router(VERONA).active_shard_leader(session.shard).expect("it leads");
     let key = |session: SessionId| SessionKey { number: session.number, epoch: 1 };
-    manager.leaves(leaving);
-    manager.all_accepted(leaving).await;
+    manager.close_stream(leaving);
+    manager.wait_all_accepted(leaving).await;
 
-    let speaker = leader(speaking);
-    let guard = first_frame(&speaker, speaking);
+    let sender_leader = leader(sending);
+    let guard = first_frame_guard(&sender_leader, sending);
     let room = Jid::parse("coven@rooms.example.com").expect("a JID");
-    let said = Envelope { logged: 7, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room) };
-    leader(leaving).delivery.deliver(&[key(leaving)], &Arc::new(said), &guard);
+    let message = Envelope { logged: 7, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room) };
+    leader(leaving).delivery.deliver(&[key(leaving)], &Arc::new(message), &guard);
     guard.done();
-    assert_eq!(speaker.delivery.settled(key(speaking)), None);
-    manager.take_frames_for(Duration::from_secs(3)).await;
-    assert!(speaker.delivery.settled(key(speaking)).is_some());
+    assert_eq!(sender_leader.delivery.settled_counts(key(sending)), None);
+    manager.process_frames_until_idle(Duration::from_secs(3)).await;
+    assert!(sender_leader.delivery.settled_counts(key(sending)).is_some());
 }
 
 /// When a room relays a message to an unreachable recipient, the error goes to the room, not to the original sender.
@@ -181,54 +181,54 @@ async fn sender_does_not_wait_for_an_ended_recipient_session() {
 async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let speaking = manager.bind("romeo@example.com/orchard").await;
+    let sending = manager.bind("romeo@example.com/orchard").await;
     let verona = world.router(VERONA);
-    let guard = first_frame(&verona.leading(speaking.shard).expect("it leads"), speaking);
+    let guard = first_frame_guard(&verona.active_shard_leader(sending.shard).expect("it leads"), sending);
     let jid = |text: &str| Jid::parse(text).expect("a JID");
-    let whispered = Envelope::new(StanzaType::Message(MessageType::Chat));
-    let whispered = whispered.with_from(jid("coven@rooms.example.com/firstwitch")).with_to(jid("hecate@example.net"));
-    verona.route(Arrived { stanza: Arc::new(whispered), ingress: None, guard });
-    manager.nothing_more(speaking).await;
+    let private_message = Envelope::new(StanzaType::Message(MessageType::Chat));
+    let private_message = private_message.with_from(jid("coven@rooms.example.com/firstwitch")).with_to(jid("hecate@example.net"));
+    verona.route(RoutedStanza { stanza: Arc::new(private_message), ingress: None, guard });
+    manager.assert_no_stanzas(sending).await;
 }
 
 /// P1: the error for a recipient's full queue is delivered as part of the sender's frame. Sent separately, the error could be lost after
 /// the frame has been acked.
 #[tokio::test(start_paused = true)]
 async fn full_queue_error_reaches_the_sender_before_its_frame_is_acked() {
-    let world = World::of_three().await;
+    let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let accounts = world.accounts_at(VERONA).await;
-    let speaking = manager.bind_as(&accounts[0], None).await;
+    let sending = manager.bind_as(&accounts[0], None).await;
     let verona = world.router(VERONA);
-    let leaders = [0, 1].map(|at| verona.leading(shard(&accounts[at])).expect("it leads"));
-    let guard = first_frame(&leaders[0], speaking);
+    let leaders = [0, 1].map(|at| verona.active_shard_leader(shard(&accounts[at])).expect("it leads"));
+    let guard = first_frame_guard(&leaders[0], sending);
     // Suspend both shards, so that their events stay queued.
     leaders.iter().for_each(ShardLeader::suspend);
-    let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(manager.jid(speaking).clone());
+    let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(manager.jid(sending).clone());
     let stanza = Arc::new(message.with_to(accounts[1].clone()));
-    for _ in 0..WAITING_MAX {
-        verona.route(Arrived { stanza: stanza.clone(), ingress: None, guard: AckGuard::none() });
+    for _ in 0..QUEUED_MAX {
+        verona.route(RoutedStanza { stanza: stanza.clone(), ingress: None, guard: AckGuard::none() });
     }
-    let frame = IngressId { session: speaking, epoch: Epoch(1), sequence: Sequence(1), part: 0 };
-    verona.route(Arrived { stanza, ingress: Some(frame), guard });
-    assert!(manager.next(speaking).await.kind.is_error());
+    let frame = IngressId { session: sending, epoch: Epoch(1), sequence: Sequence(1), part: 0 };
+    verona.route(RoutedStanza { stanza, ingress: Some(frame), guard });
+    assert!(manager.next_stanza(sending).await.kind.is_error());
 }
 
 #[tokio::test(start_paused = true)]
 async fn lost_manager_sessions_end_after_the_grace_period_and_contacts_are_notified() {
-    let world = World::of_one().await;
-    world.befriend(&juliet(), &romeo()).await;
-    let mut there = Manager::attach(&world, "cm-1").await;
-    let contact = there.online(&romeo(), "orchard").await;
+    let world = World::single_router().await;
+    world.subscribe_mutually(&juliet(), &romeo()).await;
+    let mut contact_manager = Manager::attach(&world, "cm-1").await;
+    let contact = contact_manager.bind_available(&romeo(), "orchard").await;
     let mut lost = Manager::attach(&world, "cm-2").await;
-    lost.online(&juliet(), "balcony").await;
-    world.wires.cut("cm-2");
-    sees_leave(&mut there, contact, "juliet@example.com/balcony").await;
-    world.wires.heal("cm-2");
+    lost.bind_available(&juliet(), "balcony").await;
+    world.network.partition("cm-2");
+    wait_for_unavailable(&mut contact_manager, contact, "juliet@example.com/balcony").await;
+    world.network.heal("cm-2");
     // Only the manager's links were down. On reconnecting, it learns that its sessions have ended and closes their streams.
     lost.link_all();
     let session = lost.sessions().remove(0);
-    assert_eq!(lost.closed(session).await, StreamCondition::Reset);
+    assert_eq!(lost.wait_closed(session).await, StreamCondition::Reset);
 }
 
 /// The sweep reads the replicated state, where a session appears before its manager knows of it.
@@ -236,84 +236,84 @@ async fn lost_manager_sessions_end_after_the_grace_period_and_contacts_are_notif
 async fn sweep_does_not_end_a_session_that_is_still_binding() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let session = manager.online(&juliet(), "balcony").await;
-    let leading = world.router(VERONA).leading(session.shard).expect("the only router leads");
+    let session = manager.bind_available(&juliet(), "balcony").await;
+    let leading = world.router(VERONA).active_shard_leader(session.shard).expect("the only router leads");
     let record = leading.state.read(|state| state.all().next().cloned()).expect("it is bound");
     let key = record.session.key;
     let swept =
-        Work::StreamEnded { session: key.number, epoch: Epoch(key.epoch), reason: EndReason::Lost, said_by: None };
+        Work::StreamEnded { session: key.number, epoch: Epoch(key.epoch), reason: EndReason::Lost, reported_by: None };
     assert!(leading.submit(&juliet(), swept).is_ok());
-    manager.says(session, &chat(&juliet(), "to-myself"));
-    manager.until(session, |stanza| stanza.id.as_deref() == Some("to-myself")).await;
+    manager.send_xml(session, &chat(&juliet(), "to-myself"));
+    manager.receive_until(session, |stanza| stanza.id.as_deref() == Some("to-myself")).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn sessions_survive_if_their_manager_reconnects_in_time() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let balcony = manager.online(&juliet(), "balcony").await;
-    let orchard = manager.online(&romeo(), "orchard").await;
+    let balcony = manager.bind_available(&juliet(), "balcony").await;
+    let orchard = manager.bind_available(&romeo(), "orchard").await;
     for id in ["a", "b", "c"] {
-        world.wires.break_links("cm-1");
-        manager.says(orchard, &chat(&juliet(), id));
+        world.network.break_links("cm-1");
+        manager.send_xml(orchard, &chat(&juliet(), id));
     }
     assert_eq!(manager.next_ids(balcony, 3).await, ["a", "b", "c"]);
-    manager.all_accepted(orchard).await;
-    manager.nothing_more(balcony).await;
+    manager.wait_all_accepted(orchard).await;
+    manager.assert_no_stanzas(balcony).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn manager_restart_ends_its_old_sessions_immediately() {
-    let world = World::of_one().await;
-    world.befriend(&juliet(), &romeo()).await;
-    let mut there = Manager::attach(&world, "cm-1").await;
-    let contact = there.online(&romeo(), "orchard").await;
+    let world = World::single_router().await;
+    world.subscribe_mutually(&juliet(), &romeo()).await;
+    let mut contact_manager = Manager::attach(&world, "cm-1").await;
+    let contact = contact_manager.bind_available(&romeo(), "orchard").await;
     let mut old = Manager::attach(&world, "cm-2").await;
-    old.online(&juliet(), "balcony").await;
-    let begun = tokio::time::Instant::now();
-    world.wires.break_links("cm-2");
+    old.bind_available(&juliet(), "balcony").await;
+    let start = tokio::time::Instant::now();
+    world.network.break_links("cm-2");
     let _new = Manager::attach(&world, "cm-2").await;
-    sees_leave(&mut there, contact, "juliet@example.com/balcony").await;
-    assert!(begun.elapsed() < super::world::GRACE);
+    wait_for_unavailable(&mut contact_manager, contact, "juliet@example.com/balcony").await;
+    assert!(start.elapsed() < super::world::MANAGER_GRACE);
 }
 
 /// P7: the client's session ends, and none of its undelivered stanzas are lost.
 #[tokio::test(start_paused = true)]
 async fn full_outbox_ends_the_session_and_reroutes_its_undelivered_stanzas() {
     let world = world_with_accounts().await;
-    world.make_account(&juliet()).await;
+    world.create_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let balcony = manager.online(&juliet(), "balcony").await;
+    let balcony = manager.bind_available(&juliet(), "balcony").await;
     let orchard = manager.bind("romeo@example.com/orchard").await;
-    manager.all_accepted(balcony).await;
+    manager.wait_all_accepted(balcony).await;
     manager.stop_reading(balcony);
     let ids: Vec<String> = (0..=STANZAS_MAX + 10).map(|number| number.to_string()).collect();
     for id in &ids {
-        manager.says(orchard, &chat(&juliet(), id));
+        manager.send_xml(orchard, &chat(&juliet(), id));
         // Like a real manager, limit the unaccepted frames to a window.
         if manager.unaccepted(orchard) > 200 {
-            manager.all_accepted(orchard).await;
+            manager.wait_all_accepted(orchard).await;
         }
     }
-    assert_eq!(manager.closed(balcony).await, StreamCondition::ResourceConstraint);
-    manager.all_accepted(orchard).await;
-    manager.take_frames_for(Duration::from_secs(2)).await;
-    assert_eq!(world.module.kept(), ids);
+    assert_eq!(manager.wait_closed(balcony).await, StreamCondition::ResourceConstraint);
+    manager.wait_all_accepted(orchard).await;
+    manager.process_frames_until_idle(Duration::from_secs(2)).await;
+    assert_eq!(world.module.undelivered_ids(), ids);
 }
 
 /// A leader ended a session and died before notifying anyone, or its proposal was applied after it had timed out.
 #[tokio::test(start_paused = true)]
 async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
-    let world = World::of_one().await;
-    world.befriend(&juliet(), &romeo()).await;
+    let world = World::single_router().await;
+    world.subscribe_mutually(&juliet(), &romeo()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let contact = manager.online(&romeo(), "orchard").await;
-    let session = manager.online(&juliet(), "balcony").await;
-    let leading = world.router(VERONA).leading(shard(&juliet())).expect("the only router leads");
+    let contact = manager.bind_available(&romeo(), "orchard").await;
+    let session = manager.bind_available(&juliet(), "balcony").await;
+    let leading = world.router(VERONA).active_shard_leader(shard(&juliet())).expect("the only router leads");
     let key = SessionKey { number: session.number, epoch: 1 };
     leading.state.group.propose(Command::End { key }.encode()).await.expect("applied");
-    sees_leave(&mut manager, contact, "juliet@example.com/balcony").await;
-    manager.nothing_more(contact).await;
+    wait_for_unavailable(&mut manager, contact, "juliet@example.com/balcony").await;
+    manager.assert_no_stanzas(contact).await;
     assert_eq!(leading.state.read(|state| state.all_departed().count()), 0, "and then it is forgotten");
 }
 
@@ -322,75 +322,75 @@ async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
 #[tokio::test(start_paused = true)]
 async fn message_held_by_two_sessions_that_end_together_reaches_a_later_session() {
     let world = world_with_accounts().await;
-    world.make_account(&juliet()).await;
+    world.create_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let sending = manager.bind("romeo@example.com/orchard").await;
-    let devices = [manager.online(&juliet(), "phone").await, manager.online(&juliet(), "tablet").await];
+    let devices = [manager.bind_available(&juliet(), "phone").await, manager.bind_available(&juliet(), "tablet").await];
     let is_message = |stanza: &Envelope| stanza.id.as_deref() == Some("1");
     devices.into_iter().for_each(|device| manager.stop_reading(device));
-    manager.says(sending, &chat(&juliet(), "1"));
+    manager.send_xml(sending, &chat(&juliet(), "1"));
     for device in devices {
-        manager.until(device, is_message).await;
+        manager.receive_until(device, is_message).await;
     }
-    let laptop = manager.online(&juliet(), "laptop").await;
-    let leading = world.router(VERONA).leading(shard(&juliet())).expect("the only router leads");
+    let laptop = manager.bind_available(&juliet(), "laptop").await;
+    let leading = world.router(VERONA).active_shard_leader(shard(&juliet())).expect("the only router leads");
     let key = SessionKey { number: devices[0].number, epoch: 1 };
     leading.state.group.propose(Command::End { key }.encode()).await.expect("applied");
-    manager.leaves(devices[1]);
-    manager.until(laptop, is_message).await;
-    manager.nothing_more_but_presence(laptop).await;
+    manager.close_stream(devices[1]);
+    manager.receive_until(laptop, is_message).await;
+    manager.assert_only_presence(laptop).await;
 }
 
 /// P2: when a session ends after its leader's term, that leader forwards to the new leader only the stanzas that no other session has.
 #[tokio::test(start_paused = true)]
 async fn stanza_held_by_another_session_is_not_forwarded_to_the_new_leader() {
-    let world = World::of_one().await;
-    world.make_account(&juliet()).await;
+    let world = World::single_router().await;
+    world.create_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let session = manager.online(&juliet(), "balcony").await;
-    let leading = world.router(VERONA).leading(session.shard).expect("the only router leads");
+    let session = manager.bind_available(&juliet(), "balcony").await;
+    let leading = world.router(VERONA).active_shard_leader(session.shard).expect("the only router leads");
     let key = SessionKey { number: session.number, epoch: 1 };
-    let undelivered = [("another's", 1), ("its own", 0)].map(|(id, others)| {
+    let undelivered = [("another's", 1), ("its own", 0)].map(|(id, other_holders)| {
         let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(romeo()).with_to(juliet());
-        Unconfirmed { stanza: Arc::new(Envelope { id: Some(id.into()), ..message }), guard: AckGuard::none(), others }
+        Unconfirmed { stanza: Arc::new(Envelope { id: Some(id.into()), ..message }), guard: AckGuard::none(), other_holders }
     });
     let ended = leading.state.session(key).expect("it is bound");
-    leading.forward_to_next_leader(Work::Ended { session: ended, undelivered: undelivered.into() });
+    leading.forward_to_next_leader(Work::SessionDeparted { session: ended, undelivered: undelivered.into() });
     let is_message = |stanza: &Envelope| matches!(stanza.kind, StanzaType::Message(_));
-    assert_eq!(manager.until(session, is_message).await.id.as_deref(), Some("its own"));
-    manager.nothing_more_but_presence(session).await;
+    assert_eq!(manager.receive_until(session, is_message).await.id.as_deref(), Some("its own"));
+    manager.assert_only_presence(session).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn handler_panic_fails_only_its_own_event() {
-    let world = World::of_one().await;
-    world.make_account(&juliet()).await;
+    let world = World::single_router().await;
+    world.create_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let session = manager.bind("juliet@example.com/balcony").await;
-    manager.says(session, &format!("<iq type='get' id='bug'><query xmlns='{BUG}'/></iq>"));
-    manager.says(session, "<presence/>");
-    let answer = manager.next(session).await;
+    manager.send_xml(session, &format!("<iq type='get' id='bug'><query xmlns='{PANIC_NAMESPACE}'/></iq>"));
+    manager.send_xml(session, "<presence/>");
+    let answer = manager.next_stanza(session).await;
     assert_eq!((answer.id.as_deref(), answer.kind.is_error()), (Some("bug"), true));
-    manager.next(session).await;
-    manager.all_accepted(session).await;
+    manager.next_stanza(session).await;
+    manager.wait_all_accepted(session).await;
 }
 
 /// T20: the stream is closed even if its manager's link to the router is down at the time.
 #[tokio::test(start_paused = true)]
 async fn session_closed_while_its_manager_is_disconnected_closes_on_reconnect() {
-    let world = World::of_one().await;
-    world.make_account(&juliet()).await;
+    let world = World::single_router().await;
+    world.create_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let session = manager.online(&juliet(), "balcony").await;
-    world.wires.cut("cm-1");
-    manager.take_frames_for(Duration::from_secs(1)).await;
+    let session = manager.bind_available(&juliet(), "balcony").await;
+    world.network.partition("cm-1");
+    manager.process_frames_until_idle(Duration::from_secs(1)).await;
     let administration =
-        RouterAdministration { router: world.router(VERONA), database_note: std::sync::Arc::new(String::new) };
+        RouterAdministration { router: world.router(VERONA), database_description: std::sync::Arc::new(String::new) };
     let action = AccountAction::CloseSessions { resource: None };
     let closed = Administration::administer(&administration, AccountCommand { account: juliet(), action }).await;
     assert_eq!(closed, Ok(Outcome::Done));
-    world.wires.heal("cm-1");
+    world.network.heal("cm-1");
     manager.link_all();
     // The stream closes either immediately or when it is announced. The error depends on which comes first.
-    manager.closed(session).await;
+    manager.wait_closed(session).await;
 }

@@ -34,36 +34,36 @@ use vesta_xmpp::BareJid;
 
 use super::module::TestModule;
 use super::simulation::epochs::Epochs;
-use super::simulation::members::Members;
+use super::simulation::members::AckedEntries;
 use crate::cluster::join::{JoinError, join};
 use crate::cluster::placer;
 use crate::cluster::shards::hand_over;
 use crate::meta::plan;
-use crate::raft::simulated::Platter;
+use crate::raft::simulated::DiskImage;
 use crate::raft::{RaftHost, RaftSettings};
-use crate::{Acceptor, Dialers, LogPlace, Parts, Router, RouterConfig, RouterMetrics};
+use crate::{Acceptor, Dialers, LogLocation, RouterParts, Router, RouterConfig, RouterMetrics};
 
 /// The only virtual host.
 pub(super) const HOST: &str = "example.com";
 /// The names of the routers. Each is also its address.
-pub(super) const NAMES: [&str; 3] = ["verona", "padua", "mantua"];
+pub(super) const ROUTER_NAMES: [&str; 3] = ["verona", "padua", "mantua"];
 /// The names of routers that may join later.
-pub(super) const LATER: [&str; 2] = ["ferrara", "venice"];
+pub(super) const EXTRA_ROUTERS: [&str; 2] = ["ferrara", "venice"];
 /// The name of a router that joins temporarily.
-pub(super) const GUEST: &str = "milan";
+pub(super) const TEMPORARY_ROUTER: &str = "milan";
 /// The number of shards in a test cluster.
 pub(super) const SHARDS: u32 = 6;
 /// How long a manager may be unavailable before its sessions end.
-pub(super) const GRACE: Duration = Duration::from_secs(5);
+pub(super) const MANAGER_GRACE: Duration = Duration::from_secs(5);
 
 /// Waits for an event that must happen.
 ///
 /// # Panics
 /// The event has not happened after five minutes.
-pub(super) async fn soon<T>(what: &str, event: impl Future<Output = T>) -> T {
+pub(super) async fn eventually<T>(description: &str, event: impl Future<Output = T>) -> T {
     match tokio::time::timeout(Duration::from_secs(300), event).await {
         Ok(value) => value,
-        Err(_) => panic!("{what}: never happened"),
+        Err(_) => panic!("{description}: never happened"),
     }
 }
 
@@ -73,119 +73,119 @@ pub(super) struct Node {
     pub(super) router: Arc<Router>,
     pub(super) raft: RaftHost,
     /// Cancelled when the router dies. It then reaches no other node, even if a new router takes its name.
-    death: CancellationToken,
+    killed: CancellationToken,
 }
 
 /// Routers by their names, and the links between them and to connection managers.
 #[derive(Default)]
-pub(super) struct Wires {
+pub(super) struct Network {
     nodes: Mutex<HashMap<String, Node>>,
-    cut: Mutex<HashSet<String>>,
+    partitioned: Mutex<HashSet<String>>,
     /// Nodes that receive traffic, but whose outgoing traffic is dropped.
-    mute: Mutex<HashSet<String>>,
+    muted: Mutex<HashSet<String>>,
     /// Per node, the token that ends its links when it is partitioned.
-    links: Mutex<HashMap<String, CancellationToken>>,
+    link_tokens: Mutex<HashMap<String, CancellationToken>>,
     /// A planted bug that makes old epochs indistinguishable from new ones.
     pub(super) epochs: OnceLock<Arc<Epochs>>,
     /// The Raft entries that routers have acked to each other.
-    pub(super) members: Members,
+    pub(super) acked_entries: AckedEntries,
     /// Returns the delay for a frame, which also holds up the frames after it. There is no delay if unset.
-    pub(super) hesitation: OnceLock<Box<dyn Fn() -> Duration + Send + Sync>>,
+    pub(super) frame_delay: OnceLock<Box<dyn Fn() -> Duration + Send + Sync>>,
     /// The two nodes between which each frame takes [`SLOW_LINK_LATENCY`].
-    late: Mutex<Option<[String; 2]>>,
+    slow_link: Mutex<Option<[String; 2]>>,
     tasks: TaskTracker,
 }
 
 /// The latency of a slow link.
-const LATE: Duration = Duration::from_millis(20);
+const SLOW_LINK_LATENCY: Duration = Duration::from_millis(20);
 /// A real link breaks after this time without traffic, because its HTTP/2 ping is not answered.
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_millis(4_500);
 
-impl Wires {
+impl Network {
     /// Delays all further frames between these two nodes.
-    pub(super) fn set_late(&self, one: &str, other: &str) {
-        *self.late.lock() = Some([one.to_owned(), other.to_owned()]);
+    pub(super) fn set_slow_link(&self, one: &str, other: &str) {
+        *self.slow_link.lock() = Some([one.to_owned(), other.to_owned()]);
     }
 
     /// Partitions a node from all others.
-    pub(super) fn cut(&self, name: &str) {
-        self.cut.lock().insert(name.to_owned());
-        if let Some(links) = self.links.lock().remove(name) {
+    pub(super) fn partition(&self, name: &str) {
+        self.partitioned.lock().insert(name.to_owned());
+        if let Some(links) = self.link_tokens.lock().remove(name) {
             links.cancel();
         }
     }
 
     /// Ends a node's partition.
     pub(super) fn heal(&self, name: &str) {
-        self.cut.lock().remove(name);
+        self.partitioned.lock().remove(name);
     }
 
     /// Breaks a node's links, like a connection reset. They can be reopened immediately.
     pub(super) fn break_links(&self, name: &str) {
-        self.cut(name);
+        self.partition(name);
         self.heal(name);
     }
 
     /// Starts a one-way partition. The node still receives, but its frames wait until their link breaks, and its RPC requests and responses
     /// are lost.
-    pub(super) fn silence(&self, name: &str) {
-        self.mute.lock().insert(name.to_owned());
+    pub(super) fn mute(&self, name: &str) {
+        self.muted.lock().insert(name.to_owned());
     }
 
     /// Ends the one-way partition started by `mute`.
-    pub(super) fn give_voice(&self, name: &str) {
-        self.mute.lock().remove(name);
+    pub(super) fn unmute(&self, name: &str) {
+        self.muted.lock().remove(name);
     }
 
-    fn is_mute(&self, name: &str) -> bool {
-        self.mute.lock().contains(name)
+    fn is_muted(&self, name: &str) -> bool {
+        self.muted.lock().contains(name)
     }
 
-    pub(super) fn find(&self, from: &str, to: &str) -> Result<Node, LinkError> {
-        let cut = self.cut.lock();
-        let is_through = !cut.contains(from) && !cut.contains(to) && !self.is_mute(from);
+    pub(super) fn reach(&self, from: &str, to: &str) -> Result<Node, LinkError> {
+        let partitioned = self.partitioned.lock();
+        let is_reachable = !partitioned.contains(from) && !partitioned.contains(to) && !self.is_muted(from);
         let node = self.nodes.lock().get(to).cloned();
         // A router that is stopping accepts no more links.
-        node.filter(|node| is_through && !node.router.cancel.is_cancelled())
+        node.filter(|node| is_reachable && !node.router.cancel.is_cancelled())
             .ok_or_else(|| LinkError::Unreachable { address: to.to_owned(), reason: "cut".into() })
     }
 
-    fn guard(&self, name: &str) -> CancellationToken {
-        self.links.lock().entry(name.to_owned()).or_default().clone()
+    fn link_token(&self, name: &str) -> CancellationToken {
+        self.link_tokens.lock().entry(name.to_owned()).or_default().clone()
     }
 
     /// Creates a link between two nodes that breaks when either is partitioned.
     fn link<A: Send + 'static, B: Send + 'static>(self: &Arc<Self>, from: &str, to: &str) -> (Link<A, B>, Link<B, A>) {
         let (near, relay_near) = link::pair();
         let (relay_far, far) = link::pair();
-        let (one, other, wires) = (self.guard(from), self.guard(to), self.clone());
+        let (one, other, network) = (self.link_token(from), self.link_token(to), self.clone());
         let ends = [from.to_owned(), to.to_owned()];
         self.tasks.spawn(async move {
             tokio::select! {
                 () = one.cancelled() => {}
                 () = other.cancelled() => {}
-                () = wires.carry(&ends, 0, relay_near.receiver, relay_far.sender) => {}
-                () = wires.carry(&ends, 1, relay_far.receiver, relay_near.sender) => {}
+                () = network.relay(&ends, 0, relay_near.receiver, relay_far.sender) => {}
+                () = network.relay(&ends, 1, relay_far.receiver, relay_near.sender) => {}
             }
         });
         (near, far)
     }
 
     /// Relays frames in one direction, from the end at `sender_index`, until either end closes.
-    async fn carry<T>(&self, ends: &[String; 2], speaks: usize, mut from: mpsc::Receiver<T>, to: mpsc::Sender<T>) {
+    async fn relay<T>(&self, ends: &[String; 2], sender_index: usize, mut from: mpsc::Receiver<T>, to: mpsc::Sender<T>) {
         while let Some(frame) = from.recv().await {
             let dead_at = tokio::time::Instant::now() + KEEPALIVE_TIMEOUT;
-            while self.is_mute(&ends[speaks]) {
+            while self.is_muted(&ends[sender_index]) {
                 if tokio::time::Instant::now() >= dead_at {
                     return;
                 }
-                tokio::time::sleep(LATE).await;
+                tokio::time::sleep(SLOW_LINK_LATENCY).await;
             }
-            if self.late.lock().as_ref() == Some(ends) {
-                tokio::time::sleep(LATE).await;
+            if self.slow_link.lock().as_ref() == Some(ends) {
+                tokio::time::sleep(SLOW_LINK_LATENCY).await;
             }
-            if let Some(hesitation) = self.hesitation.get().map(|it| it()).filter(|it| !it.is_zero()) {
-                tokio::time::sleep(hesitation).await;
+            if let Some(frame_delay) = self.frame_delay.get().map(|it| it()).filter(|it| !it.is_zero()) {
+                tokio::time::sleep(frame_delay).await;
             }
             if to.send(frame).await.is_err() {
                 return;
@@ -195,10 +195,10 @@ impl Wires {
 
     /// Opens a link from a connection manager to a router.
     pub(super) fn attach(self: &Arc<Self>, manager: &str, router: &str) -> Result<ManagerLink, LinkError> {
-        let node = self.find(manager, router)?;
+        let node = self.reach(manager, router)?;
         let (near, far) = self.link(manager, router);
         let far = match self.epochs.get() {
-            Some(epochs) => epochs.confuse(far, &self.tasks),
+            Some(epochs) => epochs.wrap_link(far, &self.tasks),
             None => far,
         };
         AttachAcceptor::accept(&Acceptor(node.router), far, None);
@@ -207,7 +207,7 @@ impl Wires {
 
     /// Opens a forwarding link for a router that the test simulates.
     pub(super) fn forward(self: &Arc<Self>, from: &str, to: &str) -> Result<ForwardLink, LinkError> {
-        let node = self.find(from, to)?;
+        let node = self.reach(from, to)?;
         let (near, far) = self.link(from, to);
         ForwardAcceptor::accept(&Acceptor(node.router), far, None);
         Ok(near)
@@ -215,57 +215,57 @@ impl Wires {
 }
 
 /// One router's dialer on the simulated network.
-struct Wire {
+struct RouterDialer {
     from: String,
-    wires: Arc<Wires>,
-    death: CancellationToken,
+    network: Arc<Network>,
+    killed: CancellationToken,
 }
 
-impl Wire {
-    fn find(&self, address: &str) -> Result<Node, LinkError> {
-        if self.death.is_cancelled() {
+impl RouterDialer {
+    fn reach(&self, address: &str) -> Result<Node, LinkError> {
+        if self.killed.is_cancelled() {
             return Err(LinkError::Unreachable { address: address.to_owned(), reason: "dead".into() });
         }
-        self.wires.find(&self.from, address)
+        self.network.reach(&self.from, address)
     }
 
     fn raft(&self, to: &RouterInfo) -> Result<RaftHost, LinkError> {
-        Ok(self.find(&to.address)?.raft)
+        Ok(self.reach(&to.address)?.raft)
     }
 
     /// Checks whether a response can get back. The request may have taken effect even if it cannot.
-    fn hears(&self, from: &RouterInfo) -> Result<(), LinkError> {
-        self.find(&from.address)?;
-        match self.wires.is_mute(&from.address) {
+    fn check_reply_path(&self, from: &RouterInfo) -> Result<(), LinkError> {
+        self.reach(&from.address)?;
+        match self.network.is_muted(&from.address) {
             true => Err(LinkError::Unreachable { address: from.address.to_string(), reason: "mute".into() }),
             false => Ok(()),
         }
     }
 
     fn acceptor(&self, address: &str) -> Result<Acceptor, LinkError> {
-        Ok(Acceptor(self.find(address)?.router))
+        Ok(Acceptor(self.reach(address)?.router))
     }
 }
 
 #[async_trait]
-impl RaftDialer for Wire {
+impl RaftDialer for RouterDialer {
     async fn append(&self, to: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError> {
-        let witness = self.wires.members.asked(&request);
+        let check_reply = self.network.acked_entries.observe_append(&request);
         let reply = self.raft(to)?.append(request).await?;
-        witness(&reply);
-        self.hears(to)?;
+        check_reply(&reply);
+        self.check_reply_path(to)?;
         Ok(reply)
     }
 
     async fn vote(&self, to: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError> {
         let reply = self.raft(to)?.vote(request).await?;
-        self.hears(to)?;
+        self.check_reply_path(to)?;
         Ok(reply)
     }
 
     async fn snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
         let reply = self.raft(to)?.snapshot(request).await?;
-        self.hears(to)?;
+        self.check_reply_path(to)?;
         Ok(reply)
     }
 
@@ -275,15 +275,15 @@ impl RaftDialer for Wire {
 }
 
 #[async_trait]
-impl ForwardDialer for Wire {
+impl ForwardDialer for RouterDialer {
     async fn forward(&self, router: &RouterInfo) -> Result<ForwardLink, LinkError> {
-        self.find(&router.address)?;
-        self.wires.forward(&self.from, &router.address)
+        self.reach(&router.address)?;
+        self.network.forward(&self.from, &router.address)
     }
 }
 
 #[async_trait]
-impl ClusterDialer for Wire {
+impl ClusterDialer for RouterDialer {
     async fn identify(&self, address: &str) -> Result<Identity, LinkError> {
         Ok(self.acceptor(address)?.identify().await)
     }
@@ -339,7 +339,7 @@ impl ClusterDialer for Wire {
 
 /// A test cluster: the routers with their network, store and disks.
 pub(super) struct World {
-    pub(super) wires: Arc<Wires>,
+    pub(super) network: Arc<Network>,
     pub(super) store: Arc<MemoryStore>,
     pub(super) module: Arc<TestModule>,
     /// The modules of the only virtual host.
@@ -349,62 +349,62 @@ pub(super) struct World {
     /// The addresses that each router is configured to join. Empty for a single-router cluster.
     join: Vec<String>,
     /// The routers' disks by name, if they have disks.
-    platters: Option<HashMap<&'static str, Platter>>,
+    disks: Option<HashMap<&'static str, DiskImage>>,
     /// The inconsistencies that replicas have found in their own data.
-    pub(super) unsound: Arc<Mutex<Vec<String>>>,
+    pub(super) raft_failures: Arc<Mutex<Vec<String>>>,
 }
 
 impl World {
     /// A cluster of one router.
-    pub(super) async fn of_one() -> Self {
-        Self::of(&NAMES[..1], None, false).await
+    pub(super) async fn single_router() -> Self {
+        Self::new(&ROUTER_NAMES[..1], None, false).await
     }
 
     /// A cluster of one router that runs these modules instead of the test module.
-    pub(super) async fn of_one_with(modules: Vec<Arc<dyn Module>>) -> Self {
-        Self::of(&NAMES[..1], Some(modules), false).await
+    pub(super) async fn single_router_with(modules: Vec<Arc<dyn Module>>) -> Self {
+        Self::new(&ROUTER_NAMES[..1], Some(modules), false).await
     }
 
     /// A cluster of three routers.
-    pub(super) async fn of_three() -> Self {
-        Self::of(&NAMES, None, false).await
+    pub(super) async fn three_routers() -> Self {
+        Self::new(&ROUTER_NAMES, None, false).await
     }
 
     /// A cluster of three routers that run these modules instead of the test module.
     pub(super) async fn with_modules(modules: Vec<Arc<dyn Module>>) -> Self {
-        Self::of(&NAMES, Some(modules), false).await
+        Self::new(&ROUTER_NAMES, Some(modules), false).await
     }
 
     /// A cluster of these routers, with disks and these modules.
     pub(super) async fn with_disks(names: &[&'static str], modules: Vec<Arc<dyn Module>>) -> Self {
-        Self::of(names, Some(modules), true).await
+        Self::new(names, Some(modules), true).await
     }
 
-    async fn of(names: &[&'static str], modules: Option<Vec<Arc<dyn Module>>>, have_disks: bool) -> Self {
+    async fn new(names: &[&'static str], modules: Option<Vec<Arc<dyn Module>>>, have_disks: bool) -> Self {
         let module: Arc<TestModule> = Arc::default();
         let world = Self {
-            wires: Arc::default(),
+            network: Arc::default(),
             store: Arc::new(MemoryStore::default()),
             modules: modules.unwrap_or_else(|| vec![module.clone()]),
             module,
             names: Mutex::default(),
             join: names.iter().filter(|_| names.len() > 1).map(|name| (*name).to_owned()).collect(),
-            platters: have_disks.then(|| {
-                NAMES.into_iter().chain(LATER).chain([GUEST]).map(|name| (name, Platter::default())).collect()
+            disks: have_disks.then(|| {
+                ROUTER_NAMES.into_iter().chain(EXTRA_ROUTERS).chain([TEMPORARY_ROUTER]).map(|name| (name, DiskImage::default())).collect()
             }),
-            unsound: Arc::default(),
+            raft_failures: Arc::default(),
         };
         let joining = names.iter().map(|name| world.start(name));
         let joined: Result<Vec<()>, _> = futures_util::future::join_all(joining).await.into_iter().collect();
         joined.expect("all routers join");
-        soon("every shard is in its place", world.settled()).await;
+        eventually("every shard is in its place", world.settled()).await;
         world
     }
 
     /// Whether every shard has an active leader, and the live routers have no changes pending.
     pub(super) fn is_settled(&self) -> bool {
         let is_led = |shard| self.leader(ShardId(shard)).is_some();
-        (0..SHARDS).all(is_led) && self.living().iter().all(|router| self.is_settled_for(router))
+        (0..SHARDS).all(is_led) && self.live_routers().iter().all(|router| self.is_settled_for(router))
     }
 
     /// Waits until the cluster has settled.
@@ -416,31 +416,31 @@ impl World {
     }
 
     /// The routers that can be reached and are in the cluster.
-    pub(super) fn living(&self) -> Vec<Arc<Router>> {
-        let cut = self.wires.cut.lock();
-        let nodes = self.wires.nodes.lock();
-        let living = nodes.iter().filter(|(name, _)| !cut.contains(*name)).map(|(_, node)| node.router.clone());
-        living.filter(|router| !router.cancel.is_cancelled()).collect()
+    pub(super) fn live_routers(&self) -> Vec<Arc<Router>> {
+        let partitioned = self.network.partitioned.lock();
+        let nodes = self.network.nodes.lock();
+        let live = nodes.iter().filter(|(name, _)| !partitioned.contains(*name)).map(|(_, node)| node.router.clone());
+        live.filter(|router| !router.cancel.is_cancelled()).collect()
     }
 
     fn is_settled_for(&self, router: &Arc<Router>) -> bool {
-        let living: Vec<_> = self.living().iter().map(|router| router.node()).collect();
+        let live_nodes: Vec<_> = self.live_routers().iter().map(|router| router.node()).collect();
         let Some(meta) = router.meta() else { return false };
         let state = meta.read(|machine| machine.0.clone());
-        let situation = placer::situation(router, &state, |node| !living.contains(&node));
-        let has_come = living.iter().all(|node| state.router(*node).is_some());
-        let has_gone = state.entries().all(|entry| state.stays(entry.info.node));
-        has_come && has_gone && plan::unsettled(&situation) == 0
+        let situation = placer::planner_input(router, &state, |node| !live_nodes.contains(&node));
+        let all_joined = live_nodes.iter().all(|node| state.router(*node).is_some());
+        let none_leaving = state.entries().all(|entry| state.is_staying(entry.info.node));
+        all_joined && none_leaving && plan::count_unsettled_shards(&situation) == 0
     }
 
     /// The names of all routers ever started, in order, except [`TEMPORARY_ROUTER`].
-    pub(super) fn residents(&self) -> Vec<&'static str> {
-        self.names.lock().iter().copied().filter(|name| *name != GUEST).collect()
+    pub(super) fn permanent_routers(&self) -> Vec<&'static str> {
+        self.names.lock().iter().copied().filter(|name| *name != TEMPORARY_ROUTER).collect()
     }
 
     /// A router's disk.
-    pub(super) fn platter(&self, name: &str) -> &Platter {
-        &self.platters.as_ref().expect("the routers have disks")[name]
+    pub(super) fn disk(&self, name: &str) -> &DiskImage {
+        &self.disks.as_ref().expect("the routers have disks")[name]
     }
 
     /// Starts a router. One that replaces a killed router gets that router's disk, or starts empty if the routers have no disks.
@@ -448,58 +448,58 @@ impl World {
         if !self.names.lock().contains(&name) {
             self.names.lock().push(name);
         }
-        let node = self.make(name);
-        self.wires.nodes.lock().insert(name.to_owned(), node.clone());
-        self.wires.heal(name);
-        soon("joining", join(node.router, node.raft)).await
+        let node = self.new_node(name);
+        self.network.nodes.lock().insert(name.to_owned(), node.clone());
+        self.network.heal(name);
+        eventually("joining", join(node.router, node.raft)).await
     }
 
     /// Creates a router that has not joined a cluster yet.
-    pub(super) fn make(&self, name: &str) -> Node {
-        let death = CancellationToken::new();
-        let wire = Arc::new(Wire { from: name.to_owned(), wires: self.wires.clone(), death: death.clone() });
+    pub(super) fn new_node(&self, name: &str) -> Node {
+        let killed = CancellationToken::new();
+        let dialer = Arc::new(RouterDialer { from: name.to_owned(), network: self.network.clone(), killed: killed.clone() });
         let host = || Host { domain: HOST.to_owned() };
         let engine = Engine::new(Settings::default(), [(host(), self.modules.clone())]);
-        let router = Router::new(Parts {
+        let router = Router::new(RouterParts {
             config: RouterConfig {
                 name: name.to_owned(),
                 address: name.to_owned(),
                 join: self.join.clone(),
                 zone: String::new(),
                 shards: SHARDS,
-                log: LogPlace::Memory,
-                manager_grace: GRACE,
+                log: LogLocation::Memory,
+                manager_grace: MANAGER_GRACE,
                 hibernation_timeout: Duration::from_secs(100),
-                reopen_after: Duration::from_secs(60),
+                quorum_recovery_after: Duration::from_secs(60),
             },
             engine: Arc::new(engine),
             store: self.store.clone(),
-            dialers: Dialers { raft: wire.clone(), forward: wire.clone(), cluster: wire },
+            dialers: Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer },
             metrics: Arc::new(RouterMetrics::default()),
         });
-        Node { raft: self.make_raft(name, &death), router, death }
+        Node { raft: self.new_raft_host(name, &killed), router, killed }
     }
 
-    fn make_raft(&self, name: &str, death: &CancellationToken) -> RaftHost {
-        let (unsound, death_before, owner) = (self.unsound.clone(), death.clone(), name.to_owned());
+    fn new_raft_host(&self, name: &str, killed: &CancellationToken) -> RaftHost {
+        let (raft_failures, killed_token, owner) = (self.raft_failures.clone(), killed.clone(), name.to_owned());
         let on_failure = Arc::new(move |reason: &str| {
-            if !death_before.is_cancelled() {
-                unsound.lock().push(format!("{owner}: {reason}"));
+            if !killed_token.is_cancelled() {
+                raft_failures.lock().push(format!("{owner}: {reason}"));
                 panic!("Raft failed: {reason}");
             }
         });
-        match &self.platters {
-            Some(platters) => {
-                RaftHost::new(RaftSettings::default(), Box::new(platters[name].open(death.clone())), on_failure)
+        match &self.disks {
+            Some(disks) => {
+                RaftHost::new(RaftSettings::default(), Box::new(disks[name].open(killed.clone())), on_failure)
             }
             None => RaftHost::in_memory(RaftSettings::default(), on_failure),
         }
     }
 
     /// Runs a command on the leader of `meta`, retrying until there is a leader.
-    pub(super) async fn order(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
+    pub(super) async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
         loop {
-            for router in self.living() {
+            for router in self.live_routers() {
                 match Acceptor(router).run_cluster_command(command.clone()).await {
                     Err(AdministrationError::NoLeader) => {}
                     outcome => return outcome,
@@ -511,21 +511,21 @@ impl World {
 
     /// Returns a router by name, even a dead one.
     pub(super) fn router(&self, name: &str) -> Arc<Router> {
-        self.wires.nodes.lock()[name].router.clone()
+        self.network.nodes.lock()[name].router.clone()
     }
 
     /// Kills a router and cuts it off from all nodes.
     pub(super) fn kill(&self, name: &str) {
-        self.wires.cut(name);
+        self.network.partition(name);
         let node = self.node(name);
-        node.death.cancel();
+        node.killed.cancel();
         node.router.cancel.cancel();
-        self.wires.tasks.spawn(async move { node.raft.stop().await });
+        self.network.tasks.spawn(async move { node.raft.stop().await });
     }
 
     /// Kills a router and discards its uncommitted writes to the store.
     pub(super) fn crash(&self, name: &str) {
-        let fences: Vec<_> = self.router(name).held_shards().iter().map(|led| led.state.fence).collect();
+        let fences: Vec<_> = self.router(name).all_shard_leaders().iter().map(|led| led.state.fence).collect();
         self.kill(name);
         self.store.discard_held_writes(|fence| fences.contains(&fence));
     }
@@ -536,20 +536,20 @@ impl World {
         hand_over(&node.router).await;
         node.router.stop().await;
         node.raft.stop().await;
-        self.wires.cut(name);
-        node.death.cancel();
+        self.network.partition(name);
+        node.killed.cancel();
     }
 
     fn node(&self, name: &str) -> Node {
-        self.wires.nodes.lock()[name].clone()
+        self.network.nodes.lock()[name].clone()
     }
 
     /// The routers that currently believe that they lead a shard, with their terms. There should be at most one.
-    pub(super) fn acting(&self, shard: ShardId) -> Vec<(&'static str, Term)> {
+    pub(super) fn active_leaders(&self, shard: ShardId) -> Vec<(&'static str, Term)> {
         let leads = |name: &&'static str| {
             let node = self.node(name);
             let leading =
-                node.router.leading(shard).filter(|it| !node.death.is_cancelled() && it.state.group.leads_now())?;
+                node.router.active_shard_leader(shard).filter(|it| !node.killed.is_cancelled() && it.state.group.is_leader_now())?;
             Some((*name, leading.state.term()))
         };
         self.names.lock().iter().filter_map(leads).collect()
@@ -558,7 +558,7 @@ impl World {
     /// The reachable router that believes that it leads a shard.
     pub(super) fn leader(&self, shard: ShardId) -> Option<&'static str> {
         let leads =
-            |name: &&&str| !self.wires.cut.lock().contains(**name) && self.router(name).leading(shard).is_some();
+            |name: &&&str| !self.network.partitioned.lock().contains(**name) && self.router(name).active_shard_leader(shard).is_some();
         self.names.lock().iter().find(leads).copied()
     }
 
@@ -575,7 +575,7 @@ impl World {
         for account in (0..1000).map(jid) {
             let shard = shard_of(account.as_str(), SHARDS);
             if self.leader(shard) == Some(router) && shards.insert(shard) {
-                self.make_account(&account).await;
+                self.create_account(&account).await;
                 found.push(account);
             }
         }
@@ -584,13 +584,13 @@ impl World {
     }
 
     /// Creates an account without credentials.
-    pub(super) async fn make_account(&self, account: &BareJid) {
-        let nothing = Credentials { verifiers: BTreeMap::new() };
-        self.store.create_account(FENCE, account, &nothing, Timestamp(1)).await.expect("the store works");
+    pub(super) async fn create_account(&self, account: &BareJid) {
+        let no_credentials = Credentials { verifiers: BTreeMap::new() };
+        self.store.create_account(TEST_FENCE, account, &no_credentials, Timestamp(1)).await.expect("the store works");
     }
 
     /// Adds an old entry to an account's message store, dated `at` milliseconds after the Unix epoch.
-    pub(super) async fn log_entry(&self, account: &BareJid, at: u64) {
+    pub(super) async fn store_message(&self, account: &BareJid, at: u64) {
         let entry = MessageEntry {
             id: StoredId::first_of(Timestamp(at)),
             peer: account.clone().into(),
@@ -600,17 +600,17 @@ impl World {
             waiting: false,
             stanza: bytes::Bytes::from_static(b"<message xmlns='jabber:client'/>"),
         };
-        self.store.write(FENCE, account, vec![Change::Log(entry)]).await.expect("the store works");
+        self.store.write(TEST_FENCE, account, vec![Change::Log(entry)]).await.expect("the store works");
     }
 
     /// Creates two accounts with a mutual presence subscription.
-    pub(super) async fn befriend(&self, one: &BareJid, other: &BareJid) {
+    pub(super) async fn subscribe_mutually(&self, one: &BareJid, other: &BareJid) {
         for (owner, contact) in [(one, other), (other, one)] {
-            self.make_account(owner).await;
+            self.create_account(owner).await;
             let item =
                 RosterItem { subscription: Subscription::Both, listed: true, ..RosterItem::new(contact.clone()) };
             let change = Change::RosterPut { version: 1, item };
-            self.store.write(FENCE, owner, vec![change]).await.expect("the store works");
+            self.store.write(TEST_FENCE, owner, vec![change]).await.expect("the store works");
         }
     }
 }
@@ -621,7 +621,7 @@ pub(super) fn decommission(name: &str) -> ClusterCommand {
 }
 
 /// A fence that belongs to no shard of the cluster.
-pub(super) const FENCE: Fence = Fence { shard: u32::MAX, generation: 0, term: 0 };
+pub(super) const TEST_FENCE: Fence = Fence { shard: u32::MAX, generation: 0, term: 0 };
 
 /// The shard of an account.
 pub(super) fn shard(account: &BareJid) -> ShardId {

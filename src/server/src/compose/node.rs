@@ -67,7 +67,7 @@ impl Node {
         open_files::raise_limit();
         loop {
             match Self::try_start(live.clone(), data, roles).await {
-                Err(ComposeError::Join(removed @ JoinError::LetGo(_))) => {
+                Err(ComposeError::Join(removed @ JoinError::Removed(_))) => {
                     tracing::warn!("{removed}; deleting it and joining as a new member");
                     router::delete_raft_data(data)?;
                 }
@@ -189,7 +189,7 @@ impl Node {
         }
         match join(parts.router.clone(), parts.raft.clone()).await {
             // Exiting would only make a supervisor restart the process in a loop.
-            Err(removed @ JoinError::LetGo(_)) if !self.settings.cluster.rejoin => {
+            Err(removed @ JoinError::Removed(_)) if !self.settings.cluster.rejoin => {
                 let directory = self.data.join(router::RAFT);
                 let reason =
                     format!("{removed}. To add it again, delete {} or set cluster.rejoin = true", directory.display());
@@ -357,7 +357,7 @@ impl Node {
 
     /// Whether the router has been removed from its cluster.
     pub fn has_left(&self) -> bool {
-        self.router.as_ref().is_some_and(|parts| parts.router.has_left())
+        self.router.as_ref().is_some_and(|parts| parts.router.is_removed())
     }
 
     /// Shuts down gracefully: drains clients, hands over shards, closes links and the database.

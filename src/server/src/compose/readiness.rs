@@ -17,7 +17,7 @@ const DATABASE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Adds the checks `replicas`, `leaders` and `database`.
 pub fn watch_router(health: &Health, parts: &RouterParts) {
     let router = parts.router.clone();
-    health.set("replicas", move || router.problem());
+    health.set("replicas", move || router.not_ready_reason());
 
     // At start-up every shard needs a known leader. Later a majority suffices: no other router can serve a shard without quorum either.
     let (router, were_known) = (parts.router.clone(), AtomicBool::new(false));

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use vesta_engine::StoreError;
-use vesta_router::cluster::join::{MARK, finds_member};
+use vesta_router::cluster::join::{BOOTSTRAP_MARKER, can_reach_member};
 
 use super::router::RouterParts;
 use crate::clock;
@@ -39,7 +39,7 @@ pub async fn release_abandoned_database(parts: RouterParts) {
             return;
         }
         let signs = match Signs::read(&parts).await {
-            Ok(Some(signs)) if !finds_member(&parts.router).await => signs,
+            Ok(Some(signs)) if !can_reach_member(&parts.router).await => signs,
             // The join loop logs why the router is waiting.
             _ => {
                 unchanged = None;
@@ -51,7 +51,7 @@ pub async fn release_abandoned_database(parts: RouterParts) {
             Some((before, _)) if *before == signs => {
                 tracing::warn!("the database's previous cluster is gone; bootstrapping a new one with the stored data");
                 // Delete the marker only if it is unchanged, because another router may have bootstrapped in the meantime.
-                if let Err(error) = parts.store.forget_deployment_secret_if(MARK, &signs.cluster).await {
+                if let Err(error) = parts.store.forget_deployment_secret_if(BOOTSTRAP_MARKER, &signs.cluster).await {
                     tracing::warn!(%error, "cannot release the database; retrying");
                 }
                 unchanged = None;
@@ -73,7 +73,7 @@ impl Signs {
     async fn read(parts: &RouterParts) -> Result<Option<Self>, StoreError> {
         // Ping first. It fails at once during a database outage, whereas reads would retry and make the outage look like a dead cluster.
         vesta_engine::Store::ping(&*parts.store).await?;
-        let Some(cluster) = parts.store.find_deployment_secret(MARK).await? else { return Ok(None) };
+        let Some(cluster) = parts.store.find_deployment_secret(BOOTSTRAP_MARKER).await? else { return Ok(None) };
         Ok(Some(Self { cluster, heartbeat: parts.store.find_deployment_secret(HEARTBEAT).await? }))
     }
 }

@@ -9,7 +9,7 @@ use vesta_engine::Engine;
 use vesta_router::administration::RouterAdministration;
 use vesta_router::cluster::join::stored_name;
 use vesta_router::raft::{RaftHost, RaftSettings, abort};
-use vesta_router::{Dialers, LogPlace, Parts, Router, RouterConfig, RouterMetrics};
+use vesta_router::{Dialers, LogLocation, RouterParts, Router, RouterConfig, RouterMetrics};
 use vesta_storage::{Durability, PostgresOptions, SqlStore};
 
 use super::{ComposeError, identity};
@@ -91,8 +91,8 @@ pub async fn build(
     metrics: Arc<RouterMetrics>,
 ) -> Result<RouterParts, ComposeError> {
     let raft = match &config.log {
-        LogPlace::Memory => RaftHost::in_memory(RaftSettings::alone(), abort()),
-        LogPlace::Disk(path) => {
+        LogLocation::Memory => RaftHost::in_memory(RaftSettings::standalone(), abort()),
+        LogLocation::Disk(path) => {
             make_directory(path)?;
             RaftHost::on_disk(path, RaftSettings::default(), abort())?
         }
@@ -105,12 +105,12 @@ pub async fn build(
         store.enable_search_index();
     }
     let watched = metrics.clone();
-    let parts = Parts { config, engine, store: store.clone(), dialers, metrics };
+    let parts = RouterParts { config, engine, store: store.clone(), dialers, metrics };
     let router = Router::new(parts);
     let note = Arc::new(RwLock::new("not asked yet".to_owned()));
     router.spawn(watch_durability(store.clone(), note.clone(), watched));
     let administration =
-        Arc::new(RouterAdministration { router: router.clone(), database_note: Arc::new(move || note.read().clone()) });
+        Arc::new(RouterAdministration { router: router.clone(), database_description: Arc::new(move || note.read().clone()) });
     Ok(RouterParts { router, raft, store, administration })
 }
 
@@ -122,10 +122,10 @@ pub fn alone(settings: &Settings) -> RouterConfig {
         join: Vec::new(),
         zone: String::new(),
         shards: shards_alone(),
-        log: LogPlace::Memory,
+        log: LogLocation::Memory,
         manager_grace: settings.cluster.manager_timeout.0,
         hibernation_timeout: settings.clients.push_resume_timeout.0,
-        reopen_after: settings.cluster.shard_recovery_timeout.0,
+        quorum_recovery_after: settings.cluster.shard_recovery_timeout.0,
     }
 }
 
@@ -149,10 +149,10 @@ pub async fn of_cluster(settings: &Settings, data: &Path) -> Result<RouterConfig
         join: cluster.join.clone(),
         zone: identity::zone(settings).await?,
         shards: cluster.shards,
-        log: LogPlace::Disk(data.join(RAFT)),
+        log: LogLocation::Disk(data.join(RAFT)),
         manager_grace: cluster.manager_timeout.0,
         hibernation_timeout: settings.clients.push_resume_timeout.0,
-        reopen_after: cluster.shard_recovery_timeout.0,
+        quorum_recovery_after: cluster.shard_recovery_timeout.0,
     })
 }
 
@@ -174,7 +174,7 @@ pub fn delete_raft_data(data: &Path) -> Result<(), ComposeError> {
 pub async fn forget_cluster(settings: &Settings, data: &Path) -> Result<(), ComposeError> {
     let store = open_store(settings, data, false).await?;
     delete_raft_data(data)?;
-    store.forget_deployment_secret(vesta_router::cluster::join::MARK).await?;
+    store.forget_deployment_secret(vesta_router::cluster::join::BOOTSTRAP_MARKER).await?;
     store.close().await;
     Ok(())
 }
@@ -184,8 +184,8 @@ pub async fn forget_cluster(settings: &Settings, data: &Path) -> Result<(), Comp
 async fn watch_durability(store: Arc<SqlStore>, note: Arc<RwLock<String>>, metrics: Arc<RouterMetrics>) {
     loop {
         if let Ok(Durability { crash, failover, note: text }) = store.durability_note().await {
-            metrics.durable("crash", crash);
-            metrics.durable("failover", failover);
+            metrics.set_durable("crash", crash);
+            metrics.set_durable("failover", failover);
             if *note.read() != text {
                 if crash {
                     tracing::info!(durability = text, "checked the database's durability settings");

@@ -37,7 +37,7 @@ impl StatefulSet {
         let mut last_error = None;
         loop {
             sleep(POLL_INTERVAL).await;
-            let Some(meta) = parts.router.meta().filter(|meta| meta.leads_now()) else { continue };
+            let Some(meta) = parts.router.meta().filter(|meta| meta.is_leader_now()) else { continue };
             let error = match self.ordinals().await {
                 Ok(ordinals) if ordinals.is_empty() || meta.read(|machine| machine.0.size()) == size_of(&ordinals) => {
                     None
@@ -106,7 +106,7 @@ async fn wait_while_leaving(parts: &RouterParts, statefulset: Option<&StatefulSe
     tracing::info!("this router is being removed; handing over its shards before it exits");
     let mut last_ready = Instant::now();
     while is_surplus || router.is_leaving() {
-        if router.problem().is_none() {
+        if router.not_ready_reason().is_none() {
             last_ready = Instant::now();
         }
         let is_stopped = match statefulset {

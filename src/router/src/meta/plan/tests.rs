@@ -3,25 +3,25 @@
 use super::*;
 
 /// A model cluster that executes plans. A seed determines the order of events.
-struct Stage {
-    situation: Situation,
+struct ModelCluster {
+    view: ClusterView,
     seed: u64,
     last_node: u64,
     moves: usize,
 }
 
-impl Stage {
+impl ModelCluster {
     /// A newly bootstrapped cluster: one router that holds and leads every shard.
-    fn founded(shards: usize, seed: u64) -> Self {
-        let placed = Placed { voters: vec![NodeId(1)], next: Vec::new(), leader: Some(NodeId(1)) };
-        let situation = Situation { members: Vec::new(), shards: vec![placed; shards] };
-        let mut stage = Self { situation, seed, last_node: 0, moves: 0 };
-        stage.join("");
-        stage
+    fn bootstrapped(shards: usize, seed: u64) -> Self {
+        let placed = ShardReplicas { voters: vec![NodeId(1)], next: Vec::new(), leader: Some(NodeId(1)) };
+        let view = ClusterView { members: Vec::new(), shards: vec![placed; shards] };
+        let mut cluster = Self { view, seed, last_node: 0, moves: 0 };
+        cluster.join("");
+        cluster
     }
 
     /// Returns a pseudo-random number less than `below` (xorshift), so that the same seed gives the same run.
-    fn chance(&mut self, below: usize) -> usize {
+    fn random_below(&mut self, below: usize) -> usize {
         self.seed ^= self.seed << 13;
         self.seed ^= self.seed >> 7;
         self.seed ^= self.seed << 17;
@@ -32,50 +32,50 @@ impl Stage {
         self.last_node += 1;
         let node = NodeId(self.last_node);
         let name = format!("sr-{node}").into();
-        self.situation.members.push(Member { node, name, zone: zone.into(), leaving: false, lost: false });
+        self.view.members.push(Member { node, name, zone: zone.into(), leaving: false, lost: false });
         node
     }
 
     fn join_up_to(&mut self, size: usize) {
-        while self.staying() < size {
+        while self.staying_count() < size {
             self.join("");
         }
     }
 
     fn member(&mut self, node: NodeId) -> &mut Member {
-        self.situation.members.iter_mut().find(|member| member.node == node).expect("a member")
+        self.view.members.iter_mut().find(|member| member.node == node).expect("a member")
     }
 
-    fn lives(&self, node: NodeId) -> bool {
-        self.situation.members.iter().any(|member| member.node == node && !member.lost)
+    fn is_reachable(&self, node: NodeId) -> bool {
+        self.view.members.iter().any(|member| member.node == node && !member.lost)
     }
 
-    fn staying(&self) -> usize {
-        self.situation.members.iter().filter(|member| !member.leaving).count()
+    fn staying_count(&self) -> usize {
+        self.view.members.iter().filter(|member| !member.leaving).count()
     }
 
     fn has_majority(&self, voters: &[NodeId]) -> bool {
-        voters.is_empty() || 2 * voters.iter().filter(|node| self.lives(**node)).count() > voters.len()
+        voters.is_empty() || 2 * voters.iter().filter(|node| self.is_reachable(**node)).count() > voters.len()
     }
 
     fn has_majorities(&self) -> bool {
-        self.situation.shards.iter().all(|it| self.has_majority(&it.voters) && self.has_majority(&it.next))
+        self.view.shards.iter().all(|it| self.has_majority(&it.voters) && self.has_majority(&it.next))
     }
 
     /// Makes a plan, checks and starts each step, and returns the number of steps.
     fn plan(&mut self) -> usize {
-        let steps = plan(&self.situation);
+        let steps = plan(&self.view);
         let mut touched = std::collections::BTreeSet::new();
         for step in &steps {
             assert!(touched.insert(step.shard()), "two steps for one shard: {steps:?}");
             match step {
                 Step::Move { shard, to } => {
                     self.check_move(*shard, to);
-                    self.situation.shards[shard.0 as usize].next = to.clone();
+                    self.view.shards[shard.0 as usize].next = to.clone();
                     self.moves += 1;
                 }
                 Step::HandOver { shard, to } => {
-                    let placed = &mut self.situation.shards[shard.0 as usize];
+                    let placed = &mut self.view.shards[shard.0 as usize];
                     assert!(placed.voters.contains(to) && placed.next.is_empty());
                     placed.leader = Some(*to);
                 }
@@ -85,48 +85,48 @@ impl Stage {
     }
 
     fn check_move(&self, shard: ShardId, to: &[NodeId]) {
-        let placed = &self.situation.shards[shard.0 as usize];
-        let lost = |node: &NodeId| !placed.voters.contains(node) && !self.lives(*node);
+        let placed = &self.view.shards[shard.0 as usize];
+        let lost = |node: &NodeId| !placed.voters.contains(node) && !self.is_reachable(*node);
         assert!(placed.next.is_empty() || placed.next.iter().any(lost), "one change at a time: {placed:?}");
-        let mut once = to.to_vec();
-        once.sort_unstable();
-        once.dedup();
-        assert_eq!(once.len(), to.len(), "a router votes once");
+        let mut unique = to.to_vec();
+        unique.sort_unstable();
+        unique.dedup();
+        assert_eq!(unique.len(), to.len(), "a router votes once");
         assert!(self.has_majority(&placed.voters) && self.has_majority(to), "{placed:?} → {to:?}");
-        assert!(to.len() >= REPLICAS.min(self.staying()).min(placed.voters.len()), "{placed:?} → {to:?}");
+        assert!(to.len() >= REPLICAS.min(self.staying_count()).min(placed.voters.len()), "{placed:?} → {to:?}");
         for node in to.iter().filter(|node| !placed.voters.contains(node)) {
-            let member = self.situation.members.iter().find(|it| it.node == *node).expect("a member");
+            let member = self.view.members.iter().find(|it| it.node == *node).expect("a member");
             assert!(!member.leaving && !member.lost, "{member:?} gets a shard");
         }
     }
 
     /// Completes a shard's change of voters if both the old and the new voters have a quorum.
-    fn finish(&mut self, shard: usize) {
-        let placed = self.situation.shards[shard].clone();
+    fn finish_move(&mut self, shard: usize) {
+        let placed = self.view.shards[shard].clone();
         if placed.next.is_empty() || !self.has_majority(&placed.voters) || !self.has_majority(&placed.next) {
             return;
         }
-        self.situation.shards[shard].voters = placed.next;
-        self.situation.shards[shard].next = Vec::new();
+        self.view.shards[shard].voters = placed.next;
+        self.view.shards[shard].next = Vec::new();
         self.elect();
     }
 
     fn elect(&mut self) {
-        for shard in 0..self.situation.shards.len() {
-            let placed = &self.situation.shards[shard];
-            if placed.leader.is_none_or(|leader| !self.lives(leader) || !placed.voters.contains(&leader)) {
-                let heirs: Vec<_> = placed.voters.iter().copied().filter(|node| self.lives(*node)).collect();
-                let at = self.chance(heirs.len().max(1));
-                self.situation.shards[shard].leader = heirs.get(at).copied();
+        for shard in 0..self.view.shards.len() {
+            let placed = &self.view.shards[shard];
+            if placed.leader.is_none_or(|leader| !self.is_reachable(leader) || !placed.voters.contains(&leader)) {
+                let candidates: Vec<_> = placed.voters.iter().copied().filter(|node| self.is_reachable(*node)).collect();
+                let at = self.random_below(candidates.len().max(1));
+                self.view.shards[shard].leader = candidates.get(at).copied();
             }
         }
     }
 
     /// Applies a random event: a router dies, comes back, joins or is decommissioned.
-    fn disturb(&mut self) {
-        let at = self.chance(self.situation.members.len());
-        let Member { node, lost, leaving, .. } = self.situation.members[at];
-        match self.chance(4) {
+    fn apply_random_event(&mut self) {
+        let at = self.random_below(self.view.members.len());
+        let Member { node, lost, leaving, .. } = self.view.members[at];
+        match self.random_below(4) {
             0 if !lost => {
                 self.member(node).lost = true;
                 // Quorum loss is outside the scope of these tests.
@@ -136,66 +136,66 @@ impl Stage {
                 self.elect();
             }
             1 => self.member(node).lost = false,
-            2 if self.situation.members.len() < 16 => {
+            2 if self.view.members.len() < 16 => {
                 self.join("");
             }
-            3 if !leaving && self.staying() > 1 => self.member(node).leaving = true,
+            3 if !leaving && self.staying_count() > 1 => self.member(node).leaving = true,
             _ => {}
         }
     }
 
     /// Executes plans until none has any steps, and removes leaving routers that no longer hold a replica.
-    fn settle(&mut self) {
+    fn run_until_stable(&mut self) {
         for _ in 0..10_000 {
             let planned = self.plan();
-            let under_way: Vec<_> =
-                (0..self.situation.shards.len()).filter(|at| !self.situation.shards[*at].next.is_empty()).collect();
-            if planned == 0 && under_way.is_empty() {
-                let shards = &self.situation.shards;
+            let moving: Vec<_> =
+                (0..self.view.shards.len()).filter(|at| !self.view.shards[*at].next.is_empty()).collect();
+            if planned == 0 && moving.is_empty() {
+                let shards = &self.view.shards;
                 let holds = |node| shards.iter().any(|placed| placed.voters.contains(&node));
-                self.situation.members.retain(|member| !member.leaving || holds(member.node));
+                self.view.members.retain(|member| !member.leaving || holds(member.node));
                 return;
             }
-            if !under_way.is_empty() {
-                let at = self.chance(under_way.len());
-                self.finish(under_way[at]);
+            if !moving.is_empty() {
+                let at = self.random_below(moving.len());
+                self.finish_move(moving[at]);
             }
         }
-        panic!("planning does not terminate: {:?}", self.situation);
+        panic!("planning does not terminate: {:?}", self.view);
     }
 
     /// Asserts that the cluster is fully replicated and balanced. Zones are not checked.
-    fn assert_settled(&self) {
-        let size = REPLICAS.min(self.staying());
-        for placed in &self.situation.shards {
+    fn assert_balanced(&self) {
+        let size = REPLICAS.min(self.staying_count());
+        for placed in &self.view.shards {
             assert_eq!(placed.voters.len(), size, "{placed:?}");
         }
-        assert!(self.situation.members.iter().all(|member| !member.leaving), "{:?}", self.situation.members);
+        assert!(self.view.members.iter().all(|member| !member.leaving), "{:?}", self.view.members);
         self.assert_even("replicas", |placed, node| placed.voters.contains(&node));
         self.assert_even("leaderships", |placed, node| placed.leader == Some(node));
     }
 
-    fn assert_even(&self, what: &str, counts: impl Fn(&Placed, NodeId) -> bool) {
-        let count = |member: &Member| self.situation.shards.iter().filter(|it| counts(it, member.node)).count();
-        let counts: Vec<_> = self.situation.members.iter().map(count).collect();
-        assert!(counts.iter().max() <= counts.iter().min().map(|least| least + 1).as_ref(), "{what}: {counts:?}");
+    fn assert_even(&self, label: &str, counts: impl Fn(&ShardReplicas, NodeId) -> bool) {
+        let count = |member: &Member| self.view.shards.iter().filter(|it| counts(it, member.node)).count();
+        let counts: Vec<_> = self.view.members.iter().map(count).collect();
+        assert!(counts.iter().max() <= counts.iter().min().map(|least| least + 1).as_ref(), "{label}: {counts:?}");
     }
 }
 
 #[test]
 fn shards_stay_balanced_when_scaling_from_one_router_to_sixteen_and_back() {
     for (shards, seed) in [(64, 1), (8, 2), (100, 3)] {
-        let mut stage = Stage::founded(shards, seed);
+        let mut cluster = ModelCluster::bootstrapped(shards, seed);
         for size in [1, 3, 5, 9, 16, 9, 5, 3, 1, 2, 1] {
-            stage.join_up_to(size);
-            while stage.staying() > size {
+            cluster.join_up_to(size);
+            while cluster.staying_count() > size {
                 let staying: Vec<_> =
-                    stage.situation.members.iter().filter(|it| !it.leaving).map(|it| it.node).collect();
-                let at = stage.chance(staying.len());
-                stage.member(staying[at]).leaving = true;
+                    cluster.view.members.iter().filter(|it| !it.leaving).map(|it| it.node).collect();
+                let at = cluster.random_below(staying.len());
+                cluster.member(staying[at]).leaving = true;
             }
-            stage.settle();
-            stage.assert_settled();
+            cluster.run_until_stable();
+            cluster.assert_balanced();
         }
     }
 }
@@ -205,80 +205,80 @@ fn placement_converges_after_random_disturbances() {
     for seed in 1..=100 {
         println!("seed {seed}");
         let shards = 1 + seed as usize % 24;
-        let mut stage = Stage::founded(shards, seed * 0x9e37_79b9);
+        let mut cluster = ModelCluster::bootstrapped(shards, seed * 0x9e37_79b9);
         for _ in 0..200 {
-            match stage.chance(3) {
-                0 => stage.disturb(),
-                1 => drop(stage.plan()),
+            match cluster.random_below(3) {
+                0 => cluster.apply_random_event(),
+                1 => drop(cluster.plan()),
                 _ => {
-                    let at = stage.chance(shards);
-                    stage.finish(at);
+                    let at = cluster.random_below(shards);
+                    cluster.finish_move(at);
                 }
             }
         }
-        stage.situation.members.iter_mut().for_each(|member| member.lost = false);
-        stage.elect();
-        stage.settle();
-        stage.assert_settled();
+        cluster.view.members.iter_mut().for_each(|member| member.lost = false);
+        cluster.elect();
+        cluster.run_until_stable();
+        cluster.assert_balanced();
     }
 }
 
 #[test]
 fn adding_or_removing_a_router_moves_only_its_share_of_replicas() {
-    let mut stage = Stage::founded(64, 7);
-    stage.join_up_to(5);
-    stage.settle();
-    stage.moves = 0;
-    let sixth = stage.join("");
-    stage.settle();
-    assert_eq!(stage.moves, 64 * REPLICAS / 6, "only the new router's share moves");
-    stage.moves = 0;
-    stage.member(sixth).leaving = true;
-    stage.settle();
-    assert_eq!(stage.moves, 64 * REPLICAS / 6, "only the leaving router's replicas move");
-    stage.assert_settled();
+    let mut cluster = ModelCluster::bootstrapped(64, 7);
+    cluster.join_up_to(5);
+    cluster.run_until_stable();
+    cluster.moves = 0;
+    let sixth = cluster.join("");
+    cluster.run_until_stable();
+    assert_eq!(cluster.moves, 64 * REPLICAS / 6, "only the new router's share moves");
+    cluster.moves = 0;
+    cluster.member(sixth).leaving = true;
+    cluster.run_until_stable();
+    assert_eq!(cluster.moves, 64 * REPLICAS / 6, "only the leaving router's replicas move");
+    cluster.assert_balanced();
 }
 
 #[test]
 fn unreachable_router_keeps_its_replicas() {
-    let mut stage = Stage::founded(16, 8);
-    stage.join_up_to(5);
-    stage.settle();
-    stage.moves = 0;
-    stage.member(NodeId(2)).lost = true;
-    stage.elect();
-    stage.settle();
-    assert_eq!(stage.moves, 0);
+    let mut cluster = ModelCluster::bootstrapped(16, 8);
+    cluster.join_up_to(5);
+    cluster.run_until_stable();
+    cluster.moves = 0;
+    cluster.member(NodeId(2)).lost = true;
+    cluster.elect();
+    cluster.run_until_stable();
+    assert_eq!(cluster.moves, 0);
     // Once the lost router is decommissioned, its replicas move to other routers.
-    stage.member(NodeId(2)).leaving = true;
-    stage.settle();
-    stage.assert_settled();
+    cluster.member(NodeId(2)).leaving = true;
+    cluster.run_until_stable();
+    cluster.assert_balanced();
 }
 
 #[test]
-fn the_voters_of_a_shard_stand_in_different_zones() {
-    let mut stage = Stage::founded(64, 9);
-    stage.member(NodeId(1)).zone = "a".into();
+fn voters_of_a_shard_are_in_different_zones() {
+    let mut cluster = ModelCluster::bootstrapped(64, 9);
+    cluster.member(NodeId(1)).zone = "a".into();
     for zone in ["a", "b", "b", "c", "c", "a"] {
-        stage.join(zone);
+        cluster.join(zone);
     }
-    stage.settle();
-    for placed in &stage.situation.shards {
+    cluster.run_until_stable();
+    for placed in &cluster.view.shards {
         let mut zones: Vec<_> =
-            placed.voters.iter().map(|node| stage.situation.members[node.0 as usize - 1].zone.clone()).collect();
+            placed.voters.iter().map(|node| cluster.view.members[node.0 as usize - 1].zone.clone()).collect();
         zones.sort_unstable();
         assert_eq!(zones, ["a", "b", "c"].map(Arc::from));
     }
-    stage.assert_even("leaderships", |placed, node| placed.leader == Some(node));
+    cluster.assert_even("leaderships", |placed, node| placed.leader == Some(node));
 }
 
 #[test]
 fn membership_change_without_a_reachable_quorum_is_not_planned() {
     let member = |node, leaving, lost| Member { node: NodeId(node), name: "".into(), zone: "".into(), leaving, lost };
-    let shard = Placed { voters: [1, 2, 3].map(NodeId).into(), next: Vec::new(), leader: Some(NodeId(1)) };
+    let shard = ShardReplicas { voters: [1, 2, 3].map(NodeId).into(), next: Vec::new(), leader: Some(NodeId(1)) };
     // Only two voters would remain, and one of them is unreachable.
     let members = vec![member(1, false, false), member(2, false, true), member(3, true, false)];
-    assert_eq!(plan(&Situation { members, shards: vec![shard] }), []);
+    assert_eq!(plan(&ClusterView { members, shards: vec![shard] }), []);
 }
 
 #[test]

@@ -14,32 +14,32 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use vesta_wire::raft::GroupId;
 
-use super::{Change, Done, GroupDisk, Order, QUEUE, Write};
+use super::{Change, Waiter, GroupDisk, WriterCommand, QUEUE_CAPACITY, Write};
 use crate::raft::OpenError;
 use crate::raft::codec;
-use crate::raft::database::{Record, Recovered};
+use crate::raft::database::{RecordId, StoredGroup};
 use crate::raft::host::Storage;
 
 /// How long a sync takes.
-const SYNC: Duration = Duration::from_millis(2);
+const SYNC_LATENCY: Duration = Duration::from_millis(2);
 
 /// A disk's persistent content, independent of the node that uses it. Clones share the same disk.
 #[derive(Clone, Default)]
-pub(crate) struct Platter(Arc<Mutex<Content>>);
+pub(crate) struct DiskImage(Arc<Mutex<Content>>);
 
 #[derive(Default)]
 struct Content {
-    records: BTreeMap<(GroupId, Record), Vec<u8>>,
+    records: BTreeMap<(GroupId, RecordId), Vec<u8>>,
     /// Overrides [`SYNC_LATENCY`].
-    slow: Option<Duration>,
+    sync_latency: Option<Duration>,
     forgets_votes: bool,
     forgets_logs: bool,
 }
 
-impl Platter {
+impl DiskImage {
     /// Sets the duration of later syncs. `None` restores the default.
-    pub(crate) fn set_slow(&self, sync: Option<Duration>) {
-        self.0.lock().slow = sync;
+    pub(crate) fn set_sync_latency(&self, sync: Option<Duration>) {
+        self.0.lock().sync_latency = sync;
     }
 
     /// A planted bug: from now on, votes are reported as durable but are lost in a crash.
@@ -58,26 +58,26 @@ impl Platter {
     }
 
     /// Opens the disk for a node. Cancelling `crash` simulates a crash.
-    pub(crate) fn open(&self, crashes: CancellationToken) -> SimulatedDisk {
+    pub(crate) fn open(&self, crash: CancellationToken) -> SimulatedDisk {
         let mut content = self.0.lock();
         if content.forgets_logs {
-            content.records.retain(|(_, record), _| matches!(record, Record::Identity(_)));
+            content.records.retain(|(_, record), _| matches!(record, RecordId::Identity(_)));
         }
         drop(content);
-        let (orders, queue) = mpsc::channel(QUEUE);
-        TaskTracker::new().spawn(spin(self.clone(), queue, crashes));
-        SimulatedDisk { platter: self.clone(), orders }
+        let (commands, queue) = mpsc::channel(QUEUE_CAPACITY);
+        TaskTracker::new().spawn(run_disk(self.clone(), queue, crash));
+        SimulatedDisk { image: self.clone(), commands }
     }
 
     fn write(&self, writes: &[Write]) {
         let mut content = self.0.lock();
         for (group, change) in writes.iter().flat_map(|write| write.changes.iter().map(|it| (write.group, it))) {
             let Change { record, value } = change;
-            let place = (group, record.clone());
+            let key = (group, record.clone());
             match value {
-                _ if *record == Record::Vote && content.forgets_votes => {}
-                Some(value) => drop(content.records.insert(place, value.clone())),
-                None => drop(content.records.remove(&place)),
+                _ if *record == RecordId::Vote && content.forgets_votes => {}
+                Some(value) => drop(content.records.insert(key, value.clone())),
+                None => drop(content.records.remove(&key)),
             }
         }
     }
@@ -85,8 +85,8 @@ impl Platter {
     fn read<T>(
         &self,
         group: GroupId,
-        record: Record,
-        decode: impl Fn(&[u8]) -> Result<T, codec::Damaged>,
+        record: RecordId,
+        decode: impl Fn(&[u8]) -> Result<T, codec::DecodeError>,
     ) -> Option<T> {
         let content = self.0.lock();
         content.records.get(&(group, record)).map(|stored| decode(stored).expect("a stored record decodes"))
@@ -94,80 +94,80 @@ impl Platter {
 }
 
 /// The disk's task: buffers writes, and syncs when a caller waits for durability.
-async fn spin(platter: Platter, mut queue: mpsc::Receiver<Order>, crashes: CancellationToken) {
+async fn run_disk(image: DiskImage, mut queue: mpsc::Receiver<WriterCommand>, crash: CancellationToken) {
     // Unsynced writes, which a crash loses.
     let mut written = Vec::new();
-    while let Some(Some(first)) = crashes.run_until_cancelled(queue.recv()).await {
+    while let Some(Some(first)) = crash.run_until_cancelled(queue.recv()).await {
         let mut stops = false;
-        for order in iter::once(first).chain(iter::from_fn(|| queue.try_recv().ok())) {
-            match order {
-                Order::Write(write) => written.push(write),
-                Order::Stop => stops = true,
+        for command in iter::once(first).chain(iter::from_fn(|| queue.try_recv().ok())) {
+            match command {
+                WriterCommand::Write(write) => written.push(write),
+                WriterCommand::Stop => stops = true,
             }
         }
-        if !stops && written.iter().all(|write| matches!(write.done, Done::Nobody)) {
+        if !stops && written.iter().all(|write| matches!(write.waiter, Waiter::NoWaiter)) {
             continue;
         }
-        let sync = platter.0.lock().slow.unwrap_or(SYNC);
-        crashes.run_until_cancelled(tokio::time::sleep(sync)).await;
+        let sync = image.0.lock().sync_latency.unwrap_or(SYNC_LATENCY);
+        crash.run_until_cancelled(tokio::time::sleep(sync)).await;
         // A crash wins even if the sync completes at the same instant, because the disk may have been replaced by now.
-        if crashes.is_cancelled() {
+        if crash.is_cancelled() {
             break;
         }
-        platter.write(&written);
-        written.drain(..).for_each(|write| write.done.succeed());
+        image.write(&written);
+        written.drain(..).for_each(|write| write.waiter.succeed());
         if stops {
             return;
         }
     }
-    written.into_iter().for_each(|write| write.done.fail(&"the node has crashed"));
+    written.into_iter().for_each(|write| write.waiter.fail(&"the node has crashed"));
 }
 
 /// A simulated disk that a node has opened.
 pub(crate) struct SimulatedDisk {
-    platter: Platter,
-    orders: mpsc::Sender<Order>,
+    image: DiskImage,
+    commands: mpsc::Sender<WriterCommand>,
 }
 
 impl SimulatedDisk {
     fn group(&self, group: GroupId) -> GroupDisk {
-        GroupDisk { group, orders: self.orders.clone() }
+        GroupDisk { group, commands: self.commands.clone() }
     }
 }
 
 #[async_trait]
 impl Storage for SimulatedDisk {
-    fn open(&self, group: GroupId) -> Result<Option<(GroupDisk, Recovered)>, OpenError> {
-        let entries = (group, Record::Entry(0))..=(group, Record::Entry(u64::MAX));
+    fn open(&self, group: GroupId) -> Result<Option<(GroupDisk, StoredGroup)>, OpenError> {
+        let entries = (group, RecordId::Entry(0))..=(group, RecordId::Entry(u64::MAX));
         let entries =
-            self.platter.0.lock().records.range(entries).map(|(_, stored)| stored.clone()).collect::<Vec<_>>();
+            self.image.0.lock().records.range(entries).map(|(_, stored)| stored.clone()).collect::<Vec<_>>();
         let entries = entries.iter().map(|stored| codec::decode_entry(stored).expect("a stored record decodes"));
-        let found = Recovered {
-            vote: self.platter.read(group, Record::Vote, codec::decode_vote),
-            committed: self.platter.read(group, Record::Committed, codec::decode_log_id),
-            purged: self.platter.read(group, Record::Purged, codec::decode_log_id),
+        let stored_group = StoredGroup {
+            vote: self.image.read(group, RecordId::Vote, codec::decode_vote),
+            committed: self.image.read(group, RecordId::Committed, codec::decode_log_id),
+            purged: self.image.read(group, RecordId::Purged, codec::decode_log_id),
             entries: entries.map(|entry| (entry.log_id.index(), entry)).collect(),
-            snapshot: self.platter.read(group, Record::Snapshot, codec::decode_snapshot),
+            snapshot: self.image.read(group, RecordId::Snapshot, codec::decode_snapshot),
         };
-        Ok(Some((self.group(group), found)))
+        Ok(Some((self.group(group), stored_group)))
     }
 
     async fn sync(&self) -> io::Result<()> {
         self.group(GroupId::META).write_durably(Vec::new()).await
     }
 
-    fn recall(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
-        Ok(self.platter.read(GroupId::META, Record::Identity(name.to_owned()), codec::decode_value))
+    fn read_identity(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
+        Ok(self.image.read(GroupId::META, RecordId::Identity(name.to_owned()), codec::decode_value))
     }
 
-    async fn remember(&self, name: &str, value: Bytes) -> io::Result<()> {
-        let change = Change { record: Record::Identity(name.to_owned()), value: Some(codec::encode_value(&value)) };
+    async fn write_identity(&self, name: &str, value: Bytes) -> io::Result<()> {
+        let change = Change { record: RecordId::Identity(name.to_owned()), value: Some(codec::encode_value(&value)) };
         self.group(GroupId::META).write_durably(vec![change]).await
     }
 
     async fn stop(&self) {
         // Sending fails if the disk has crashed.
-        let _ = self.orders.send(Order::Stop).await;
-        self.orders.closed().await;
+        let _ = self.commands.send(WriterCommand::Stop).await;
+        self.commands.closed().await;
     }
 }

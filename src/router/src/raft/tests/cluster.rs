@@ -26,11 +26,11 @@ pub(super) const GROUP: GroupId = GroupId(1);
 
 /// A state machine that records all commands and replies with their count.
 #[derive(Default)]
-pub(super) struct Ledger {
+pub(super) struct RecordingMachine {
     pub(super) commands: Vec<Bytes>,
 }
 
-impl Machine for Ledger {
+impl Machine for RecordingMachine {
     fn apply(&mut self, _index: u64, command: &[u8]) -> Bytes {
         self.commands.push(Bytes::copy_from_slice(command));
         Bytes::from(self.commands.len().to_string())
@@ -58,7 +58,7 @@ pub(super) fn settings() -> RaftSettings {
 }
 
 /// A failure handler that panics.
-pub(super) fn no_failure() -> FailureHandler {
+pub(super) fn panic_on_failure() -> FailureHandler {
     Arc::new(|reason| panic!("the host failed: {reason}"))
 }
 
@@ -68,33 +68,33 @@ pub(super) fn router(node: u64) -> RouterInfo {
 
 /// The in-process network between the hosts of a test.
 #[derive(Default)]
-pub(super) struct Wires {
+pub(super) struct TestNetwork {
     hosts: RwLock<HashMap<NodeId, RaftHost>>,
-    cut: RwLock<HashSet<NodeId>>,
+    partitioned: RwLock<HashSet<NodeId>>,
     /// How many snapshots were sent.
     pub(super) snapshots: AtomicUsize,
     /// The total number of calls of all kinds.
     pub(super) calls: AtomicUsize,
 }
 
-impl Wires {
+impl TestNetwork {
     /// Partitions a node from all others.
-    pub(super) fn cut(&self, node: u64) {
-        self.cut.write().insert(NodeId(node));
+    pub(super) fn partition(&self, node: u64) {
+        self.partitioned.write().insert(NodeId(node));
     }
 
     /// Ends a node's partition.
     pub(super) fn heal(&self, node: u64) {
-        self.cut.write().remove(&NodeId(node));
+        self.partitioned.write().remove(&NodeId(node));
     }
 
     fn call(&self, from: NodeId, to: NodeId) -> Result<RaftHost, RaftCallError> {
         self.calls.fetch_add(1, Ordering::SeqCst);
-        self.between(from, to)
+        self.reachable_host(from, to)
     }
 
-    fn between(&self, from: NodeId, to: NodeId) -> Result<RaftHost, RaftCallError> {
-        let cut = self.cut.read();
+    fn reachable_host(&self, from: NodeId, to: NodeId) -> Result<RaftHost, RaftCallError> {
+        let cut = self.partitioned.read();
         let host = self.hosts.read().get(&to).cloned();
         match host {
             Some(host) if !cut.contains(&from) && !cut.contains(&to) => Ok(host),
@@ -103,49 +103,49 @@ impl Wires {
     }
 }
 
-struct Wire {
+struct TestDialer {
     from: NodeId,
-    wires: Arc<Wires>,
+    network: Arc<TestNetwork>,
 }
 
 #[async_trait]
-impl RaftDialer for Wire {
+impl RaftDialer for TestDialer {
     async fn append(&self, to: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError> {
-        let reply = self.wires.call(self.from, to.node)?.append(request).await?;
-        self.wires.between(self.from, to.node)?;
+        let reply = self.network.call(self.from, to.node)?.append(request).await?;
+        self.network.reachable_host(self.from, to.node)?;
         Ok(reply)
     }
 
     async fn vote(&self, to: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError> {
-        let reply = self.wires.call(self.from, to.node)?.vote(request).await?;
-        self.wires.between(self.from, to.node)?;
+        let reply = self.network.call(self.from, to.node)?.vote(request).await?;
+        self.network.reachable_host(self.from, to.node)?;
         Ok(reply)
     }
 
     async fn snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
-        self.wires.snapshots.fetch_add(1, Ordering::SeqCst);
-        Ok(self.wires.call(self.from, to.node)?.snapshot(request).await?)
+        self.network.snapshots.fetch_add(1, Ordering::SeqCst);
+        Ok(self.network.call(self.from, to.node)?.snapshot(request).await?)
     }
 
     async fn transfer(&self, to: &RouterInfo, request: TransferRequest) -> Result<(), RaftCallError> {
-        Ok(self.wires.call(self.from, to.node)?.transfer(request).await?)
+        Ok(self.network.call(self.from, to.node)?.transfer(request).await?)
     }
 
     async fn has_exited(&self, to: &RouterInfo) -> bool {
-        !self.wires.hosts.read().contains_key(&to.node)
+        !self.network.hosts.read().contains_key(&to.node)
     }
 }
 
 /// A node: its host and its replica of [`GROUP`].
 pub(super) struct Node {
     pub(super) host: RaftHost,
-    pub(super) group: Group<Ledger>,
+    pub(super) group: Group<RecordingMachine>,
 }
 
 /// Nodes by their ids, and their directories if they have any.
 pub(super) struct Cluster {
     pub(super) nodes: HashMap<u64, Node>,
-    pub(super) wires: Arc<Wires>,
+    pub(super) network: Arc<TestNetwork>,
     settings: RaftSettings,
     directories: Option<TempDir>,
 }
@@ -163,7 +163,7 @@ impl Cluster {
     }
 
     fn new(directories: Option<TempDir>, settings: RaftSettings) -> Self {
-        Cluster { nodes: HashMap::new(), wires: Arc::default(), settings, directories }
+        Cluster { nodes: HashMap::new(), network: Arc::default(), settings, directories }
     }
 
     async fn populated(mut self, size: u64, members: u64) -> Self {
@@ -180,22 +180,22 @@ impl Cluster {
     /// Starts a node from the content of its directory, if it has one.
     pub(super) async fn start(&mut self, node: u64) {
         let host = match &self.directories {
-            None => RaftHost::in_memory(self.settings.clone(), no_failure()),
+            None => RaftHost::in_memory(self.settings.clone(), panic_on_failure()),
             Some(root) => {
                 let directory = root.path().join(node.to_string());
-                RaftHost::on_disk(&directory, self.settings.clone(), no_failure()).unwrap()
+                RaftHost::on_disk(&directory, self.settings.clone(), panic_on_failure()).unwrap()
             }
         };
-        self.wires.hosts.write().insert(NodeId(node), host.clone());
-        let wire = Arc::new(Wire { from: NodeId(node), wires: self.wires.clone() });
-        let group = host.open_group(GROUP, NodeId(node), Ledger::default(), wire).await.unwrap();
+        self.network.hosts.write().insert(NodeId(node), host.clone());
+        let dialer = Arc::new(TestDialer { from: NodeId(node), network: self.network.clone() });
+        let group = host.open_group(GROUP, NodeId(node), RecordingMachine::default(), dialer).await.unwrap();
         self.nodes.insert(node, Node { host, group });
     }
 
     /// Stops a node; its directory stays.
     pub(super) async fn stop(&mut self, node: u64) {
         let stopped = self.nodes.remove(&node).unwrap();
-        self.wires.hosts.write().remove(&NodeId(node));
+        self.network.hosts.write().remove(&NodeId(node));
         stopped.host.stop().await;
     }
 
@@ -206,21 +206,21 @@ impl Cluster {
         }
     }
 
-    pub(super) fn group(&self, node: u64) -> &Group<Ledger> {
+    pub(super) fn group(&self, node: u64) -> &Group<RecordingMachine> {
         &self.nodes[&node].group
     }
 
     /// Waits until one of the nodes leads.
     pub(super) async fn leader(&self) -> u64 {
-        self.leader_but(0).await
+        self.leader_other_than(0).await
     }
 
     /// Waits until a node other than `other` leads, and returns its id.
-    pub(super) async fn leader_but(&self, other: u64) -> u64 {
+    pub(super) async fn leader_other_than(&self, other: u64) -> u64 {
         let candidates = self.nodes.iter().filter(|(node, _)| **node != other);
-        let leading = candidates.map(|(node, found)| {
+        let leading = candidates.map(|(node, member)| {
             Box::pin(async {
-                wait_for(&found.group, |leadership| leadership.leading).await;
+                wait_for(&member.group, |leadership| leadership.leading).await;
                 *node
             })
         });
@@ -239,11 +239,11 @@ impl Cluster {
 }
 
 /// Waits until the replica's leadership state satisfies `condition`.
-pub(super) async fn wait_for(group: &Group<Ledger>, condition: impl Fn(&Leadership) -> bool) -> Leadership {
+pub(super) async fn wait_for(group: &Group<RecordingMachine>, condition: impl Fn(&Leadership) -> bool) -> Leadership {
     *group.leadership().wait_for(|leadership| condition(leadership)).await.unwrap()
 }
 
 /// Waits until a replica has applied `count` commands.
-pub(super) async fn wait_for_commands(group: &Group<Ledger>, count: usize) {
-    group.applied().wait_for(|_| group.read(|ledger| ledger.commands.len() >= count)).await.unwrap();
+pub(super) async fn wait_for_commands(group: &Group<RecordingMachine>, count: usize) {
+    group.applied().wait_for(|_| group.read(|machine| machine.commands.len() >= count)).await.unwrap();
 }

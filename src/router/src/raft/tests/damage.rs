@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use vesta_wire::raft::GroupId;
 
-use super::cluster::no_failure;
+use super::cluster::panic_on_failure;
 use crate::raft::OpenError;
 use crate::raft::codec;
-use crate::raft::disk::{Change, Disk, Done};
+use crate::raft::disk::{Change, Disk, Waiter};
 use crate::raft::marks;
 use crate::raft::types::{Entry, log_id};
 
@@ -26,9 +26,9 @@ fn entry(index: u64) -> Entry {
 }
 
 /// A cleanly closed directory whose log holds [`ENTRIES`] durable entries, each in its own batch.
-async fn filled() -> TempDir {
+async fn filled_directory() -> TempDir {
     let directory = tempfile::tempdir().unwrap();
-    let disk = Disk::open(directory.path(), no_failure()).unwrap();
+    let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
     for index in 0..ENTRIES {
         disk.group(GROUP).write_durably(vec![Change::append(&entry(index))]).await.unwrap();
     }
@@ -37,14 +37,14 @@ async fn filled() -> TempDir {
 }
 
 /// Like [`filled_directory`], but with an identity, and with data flushed from the journal to tables, as after a long uptime.
-async fn settled() -> TempDir {
+async fn flushed_directory() -> TempDir {
     let directory = tempfile::tempdir().unwrap();
-    let disk = Disk::open(directory.path(), no_failure()).unwrap();
-    disk.remember(IDENTITY, b"node 1").await.unwrap();
+    let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
+    disk.write_identity(IDENTITY, b"node 1").await.unwrap();
     for index in 0..ENTRIES {
         disk.group(GROUP).write_durably(vec![Change::append(&entry(index))]).await.unwrap();
         if index == ENTRIES / 2 {
-            disk.settle().unwrap();
+            disk.flush_memtables().unwrap();
         }
     }
     disk.stop().await;
@@ -52,8 +52,8 @@ async fn settled() -> TempDir {
 }
 
 /// Opens the directory, and returns the number of entries or the error.
-async fn entries_in(directory: &Path) -> Result<usize, OpenError> {
-    let disk = Disk::open(directory, no_failure())?;
+async fn count_entries(directory: &Path) -> Result<usize, OpenError> {
+    let disk = Disk::open(directory, panic_on_failure())?;
     let found = disk.load(GROUP).map(|found| found.entries.len());
     disk.stop().await;
     found
@@ -65,10 +65,10 @@ fn journal(directory: &Path) -> PathBuf {
 }
 
 /// A copy of the directory with its journal changed.
-fn damaged(directory: &Path, change: impl FnOnce(&mut Vec<u8>)) -> TempDir {
+fn copy_with_changed_journal(directory: &Path, change: impl FnOnce(&mut Vec<u8>)) -> TempDir {
     let copy = tempfile::tempdir().unwrap();
     copy_all(directory, copy.path());
-    let mut bytes = marks::written(&fs::read(journal(copy.path())).unwrap()).to_vec();
+    let mut bytes = marks::trim_preallocated(&fs::read(journal(copy.path())).unwrap()).to_vec();
     change(&mut bytes);
     fs::write(journal(copy.path()), bytes).unwrap();
     copy
@@ -99,33 +99,33 @@ fn files(directory: &Path) -> Vec<PathBuf> {
 }
 
 /// The offsets of the integrity marks in a journal. Each batch starts a few bytes before its mark.
-fn places_of_marks(bytes: &[u8]) -> Vec<usize> {
-    bytes.windows(16).enumerate().filter(|(_, window)| window == b"vesta-raft-mark\0").map(|(place, _)| place).collect()
+fn mark_offsets(bytes: &[u8]) -> Vec<usize> {
+    bytes.windows(16).enumerate().filter(|(_, window)| window == b"vesta-raft-mark\0").map(|(offset, _)| offset).collect()
 }
 
 #[tokio::test]
 async fn written_entries_survive_reopening_the_directory() {
-    let directory = filled().await;
-    assert_eq!(entries_in(directory.path()).await.unwrap(), ENTRIES as usize);
-    assert_eq!(entries_in(directory.path()).await.unwrap(), ENTRIES as usize);
+    let directory = filled_directory().await;
+    assert_eq!(count_entries(directory.path()).await.unwrap(), ENTRIES as usize);
+    assert_eq!(count_entries(directory.path()).await.unwrap(), ENTRIES as usize);
 }
 
 #[tokio::test]
 async fn bit_flips_in_durable_batches_never_lose_entries_silently() {
-    let directory = filled().await;
+    let directory = filled_directory().await;
     let bytes = fs::read(journal(directory.path())).unwrap();
-    let last = *places_of_marks(&bytes).last().unwrap();
+    let last = *mark_offsets(&bytes).last().unwrap();
     let mut refused = 0;
-    for place in (0..last - 64).step_by(61) {
-        let copy = damaged(directory.path(), |bytes| bytes[place] ^= 1 << (place % 8));
-        match entries_in(copy.path()).await {
+    for offset in (0..last - 64).step_by(61) {
+        let copy = copy_with_changed_journal(directory.path(), |bytes| bytes[offset] ^= 1 << (offset % 8));
+        match count_entries(copy.path()).await {
             // The flipped bit is in the database's own metadata and has no effect, so all entries must be present.
-            Ok(found) => assert_eq!(found, ENTRIES as usize, "byte {place}"),
+            Ok(found) => assert_eq!(found, ENTRIES as usize, "byte {offset}"),
             Err(OpenError::Damaged { .. }) => {
                 refused += 1;
-                assert!(entries_in(copy.path()).await.is_err(), "byte {place}: a second start");
+                assert!(count_entries(copy.path()).await.is_err(), "byte {offset}: a second start");
             }
-            Err(other) => panic!("byte {place}: {other}"),
+            Err(other) => panic!("byte {offset}: {other}"),
         }
     }
     assert!(refused > 0);
@@ -133,21 +133,21 @@ async fn bit_flips_in_durable_batches_never_lose_entries_silently() {
 
 #[tokio::test]
 async fn directory_missing_a_file_is_rejected_or_intact_or_has_no_node_identity() {
-    let directory = settled().await;
+    let directory = flushed_directory().await;
     let mut refused = 0;
     for file in files(directory.path()) {
         let copy = tempfile::tempdir().unwrap();
         copy_all(directory.path(), copy.path());
         fs::remove_file(copy.path().join(&file)).unwrap();
-        let Ok(disk) = Disk::open(copy.path(), no_failure()) else {
+        let Ok(disk) = Disk::open(copy.path(), panic_on_failure()) else {
             refused += 1;
             continue;
         };
-        let (identity, log) = (disk.recall(IDENTITY).unwrap(), disk.load(GROUP).unwrap());
-        let what = format!("{}: {identity:?}, {} entries", file.display(), log.entries.len());
+        let (identity, log) = (disk.read_identity(IDENTITY).unwrap(), disk.load(GROUP).unwrap());
+        let context = format!("{}: {identity:?}, {} entries", file.display(), log.entries.len());
         match identity {
-            Some(_) => assert_eq!(log.entries.len(), ENTRIES as usize, "{what}"),
-            None => assert!(log.entries.is_empty() && log.vote.is_none(), "{what}"),
+            Some(_) => assert_eq!(log.entries.len(), ENTRIES as usize, "{context}"),
+            None => assert!(log.entries.is_empty() && log.vote.is_none(), "{context}"),
         }
         disk.stop().await;
     }
@@ -156,20 +156,20 @@ async fn directory_missing_a_file_is_rejected_or_intact_or_has_no_node_identity(
 
 #[tokio::test]
 async fn corrupt_table_files_never_lose_entries_silently() {
-    let directory = settled().await;
+    let directory = flushed_directory().await;
     let tables: Vec<_> = files(directory.path()).into_iter().filter(|file| file.components().any(is_tables)).collect();
     assert!(!tables.is_empty());
     let mut refused = 0;
     for table in tables {
         let length = fs::read(directory.path().join(&table)).unwrap().len();
-        for place in (0..length).step_by(length / 12 + 1) {
+        for offset in (0..length).step_by(length / 12 + 1) {
             let copy = tempfile::tempdir().unwrap();
             copy_all(directory.path(), copy.path());
             let mut bytes = fs::read(copy.path().join(&table)).unwrap();
-            bytes[place] ^= 1 << (place % 8);
+            bytes[offset] ^= 1 << (offset % 8);
             fs::write(copy.path().join(&table), bytes).unwrap();
-            match entries_in(copy.path()).await {
-                Ok(found) => assert_eq!(found, ENTRIES as usize, "byte {place} of {}", table.display()),
+            match count_entries(copy.path()).await {
+                Ok(found) => assert_eq!(found, ENTRIES as usize, "byte {offset} of {}", table.display()),
                 Err(_) => refused += 1,
             }
         }
@@ -184,72 +184,72 @@ fn is_tables(part: std::path::Component<'_>) -> bool {
 
 #[tokio::test]
 async fn zeroed_sector_in_durable_batches_fails_the_open() {
-    let directory = filled().await;
+    let directory = filled_directory().await;
     let bytes = fs::read(journal(directory.path())).unwrap();
-    let middle = places_of_marks(&bytes)[ENTRIES as usize / 2] / 512 * 512;
-    let copy = damaged(directory.path(), |bytes| bytes[middle..middle + 512].fill(0));
-    assert!(matches!(entries_in(copy.path()).await, Err(OpenError::Damaged { .. })));
+    let middle = mark_offsets(&bytes)[ENTRIES as usize / 2] / 512 * 512;
+    let copy = copy_with_changed_journal(directory.path(), |bytes| bytes[middle..middle + 512].fill(0));
+    assert!(matches!(count_entries(copy.path()).await, Err(OpenError::Damaged { .. })));
 }
 
 #[tokio::test]
 async fn a_damaged_directory_stays_refused() {
-    let directory = filled().await;
+    let directory = filled_directory().await;
     let bytes = fs::read(journal(directory.path())).unwrap();
-    let middle = places_of_marks(&bytes)[ENTRIES as usize / 2];
-    let copy = damaged(directory.path(), |bytes| bytes[middle + 3] ^= 1);
+    let middle = mark_offsets(&bytes)[ENTRIES as usize / 2];
+    let copy = copy_with_changed_journal(directory.path(), |bytes| bytes[middle + 3] ^= 1);
     for _ in 0..2 {
-        assert!(matches!(entries_in(copy.path()).await, Err(OpenError::Damaged { .. })));
+        assert!(matches!(count_entries(copy.path()).await, Err(OpenError::Damaged { .. })));
     }
 }
 
 #[tokio::test]
 async fn gap_in_the_log_fails_the_open() {
-    let directory = filled().await;
-    let disk = Disk::open(directory.path(), no_failure()).unwrap();
+    let directory = filled_directory().await;
+    let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
     disk.group(GROUP).write_durably(vec![Change::remove(7)]).await.unwrap();
     disk.stop().await;
-    assert!(matches!(entries_in(directory.path()).await, Err(OpenError::Damaged { .. })));
+    assert!(matches!(count_entries(directory.path()).await, Err(OpenError::Damaged { .. })));
 }
 
 #[tokio::test]
 async fn record_missing_from_the_database_fails_the_open() {
-    let directory = filled().await;
+    let directory = filled_directory().await;
     {
         let database = fjall::Database::builder(directory.path().join("log")).open().unwrap();
         let log = database.keyspace("log", fjall::KeyspaceCreateOptions::default).unwrap();
         let last = log.last_key_value().unwrap().key().unwrap();
         log.remove(last).unwrap();
     }
-    assert!(matches!(entries_in(directory.path()).await, Err(OpenError::Damaged { .. })));
+    assert!(matches!(count_entries(directory.path()).await, Err(OpenError::Damaged { .. })));
 }
 
 #[tokio::test]
 async fn torn_tail_that_was_never_durable_is_discarded() {
     let directory = tempfile::tempdir().unwrap();
-    let disk = Disk::open(directory.path(), no_failure()).unwrap();
+    let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
     disk.group(GROUP).write_durably(vec![Change::append(&entry(0))]).await.unwrap();
     disk.group(GROUP).write_durably(vec![Change::append(&entry(1))]).await.unwrap();
     // Simulate a crash by copying the files without a clean shutdown.
-    let crashed = damaged(directory.path(), |_| {});
+    let crashed = copy_with_changed_journal(directory.path(), |_| {});
     disk.stop().await;
-    assert_eq!(entries_in(crashed.path()).await.unwrap(), 2);
+    assert_eq!(count_entries(crashed.path()).await.unwrap(), 2);
 
     let whole = fs::read(journal(crashed.path())).unwrap();
-    let last = *places_of_marks(&whole).last().unwrap();
-    for end in (last..marks::written(&whole).len()).step_by(3) {
-        let torn = damaged(crashed.path(), |bytes| bytes.truncate(end));
-        let found = entries_in(torn.path()).await.unwrap();
+    let last = *mark_offsets(&whole).last().unwrap();
+    for end in (last..marks::trim_preallocated(&whole).len()).step_by(3) {
+        let torn = copy_with_changed_journal(crashed.path(), |bytes| bytes.truncate(end));
+        let found = count_entries(torn.path()).await.unwrap();
         assert!(found == 1 || found == 2, "cut at {end}, {} bytes into the last mark: {found} entries", end - last);
     }
 }
 
 #[tokio::test]
 async fn groups_do_not_see_each_others_entries() {
-    let directory = filled().await;
-    let disk = Disk::open(directory.path(), no_failure()).unwrap();
+    let directory = filled_directory().await;
+    let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
     for other in [GroupId::META, GroupId(GROUP.0 - 1), GroupId(GROUP.0 + 1), GroupId(u32::MAX)] {
-        disk.group(other).write(vec![Change::append(&entry(0))], Done::Nobody).await.unwrap();
+        disk.group(other).write(vec![Change::append(&entry(0))], Waiter::NoWaiter).await.unwrap();
     }
     disk.stop().await;
-    assert_eq!(entries_in(directory.path()).await.unwrap(), ENTRIES as usize);
+    assert_eq!(count_entries(directory.path()).await.unwrap(), ENTRIES as usize);
 }

@@ -17,7 +17,7 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, PresenceType, StanzaType};
 
 use super::super::codec;
 use super::super::types::{Entry, Member, Membership, Snapshot, SnapshotMeta, StoredMembership, Vote, log_id};
-use crate::meta::state::{FOUNDER, MetaCommand, MetaState, RouterEntry, Standing};
+use crate::meta::state::{BOOTSTRAP_NODE, MetaCommand, MetaState, RouterEntry, MemberStatus};
 use crate::shard::state::{Checkpoint, Command, Departed, Resumption, ShardState, Unacked, WindowStart};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/formats");
@@ -34,7 +34,7 @@ fn shard_commands() -> Vec<Command> {
         manager: manager("cm-1"),
         stream: StreamId(stream),
         at: Timestamp(1_700_000_000_000),
-        after: 0,
+        min_session: 0,
     };
     let romeo = Jid::parse("romeo@example.net/orchard").expect("a JID");
     let mut presence = Envelope::new(StanzaType::Presence(PresenceType::Available));
@@ -53,7 +53,7 @@ fn shard_commands() -> Vec<Command> {
         checkpoint: Vec::new(),
     };
     let change = |change| Command::Change { key, change };
-    let witch = |value| RecordChange { name: "firstwitch".into(), value };
+    let occupant_change = |value| RecordChange { name: "firstwitch".into(), value };
     let in_room = |changes| Command::ChangeRecords {
         entity: BareJid::parse("coven@rooms.example.com").expect("a bare JID"),
         changes,
@@ -74,7 +74,7 @@ fn shard_commands() -> Vec<Command> {
         change(SessionChange::RemoveDirected(romeo.clone())),
         change(SessionChange::AddDirected(romeo)),
         Command::Detach { key, at: Timestamp(1_700_000_002_000) },
-        Command::Checkpoints {
+        Command::SaveCheckpoints {
             checkpoints: vec![Checkpoint { key, frames: vec![Bytes::from_static(b"frames of a link")] }],
         },
         Command::Resume {
@@ -83,18 +83,18 @@ fn shard_commands() -> Vec<Command> {
             manager: manager("cm-2"),
             stream: StreamId(6),
             pending_entries: vec![StoredId(7)],
-            from: "where it stood".into(),
+            checkpoint: "where it stood".into(),
         },
-        Command::Unacked { sessions: vec![Unacked { key, messages: vec!["a message".into()] }] },
+        Command::SetUnacked { sessions: vec![Unacked { key, messages: vec!["a message".into()] }] },
         Command::DropUnacked { keys: vec![key] },
         bind(7),
-        Command::Forget { keys: vec![resumed] },
+        Command::ForgetDeparted { keys: vec![resumed] },
         Command::Change { key: next, change: SessionChange::Presence(None) },
         Command::End { key: next },
         bind(8),
-        in_room(vec![witch(Some(Bytes::from_static(b"<occupant/>")))]),
-        in_room(vec![witch(None)]),
-        in_room(vec![witch(Some(Bytes::from_static(b"<occupant role='visitor'/>")))]),
+        in_room(vec![occupant_change(Some(Bytes::from_static(b"<occupant/>")))]),
+        in_room(vec![occupant_change(None)]),
+        in_room(vec![occupant_change(Some(Bytes::from_static(b"<occupant role='visitor'/>")))]),
         Command::Inherit { last_session: 9, window_start, records: vec![inherited.clone()], departed: Vec::new() },
         Command::Inherit {
             last_session: 9,
@@ -102,7 +102,7 @@ fn shard_commands() -> Vec<Command> {
             records: Vec::new(),
             departed: vec![Departed { record: inherited, replaced: false }],
         },
-        Command::Turn { at: Timestamp(1_700_000_600_000) },
+        Command::AdvanceWindow { at: Timestamp(1_700_000_600_000) },
     ]
 }
 
@@ -112,21 +112,21 @@ fn meta_commands() -> Vec<MetaCommand> {
         info: RouterInfo { node: NodeId(0), name: name.into(), address: format!("{name}.example:5270").into() },
         disk,
         zone: "north".into(),
-        standing: Standing::Stays,
+        status: MemberStatus::Staying,
         version: 4,
     };
     let (shard, second) = (ShardId(1), NodeId(2));
     vec![
-        MetaCommand::Found { cluster: ClusterId(9), generation: 6, shards: 2, founder: router("sr-0", 1) },
-        MetaCommand::Admit { entry: router("sr-1", 2), instead_of: None },
-        MetaCommand::Move { shard, to: vec![FOUNDER, second] },
-        MetaCommand::Moved { shard, voters: vec![FOUNDER, second] },
-        MetaCommand::Reopen { shard, generation: 7, on: FOUNDER },
-        MetaCommand::Admit { entry: router("sr-1", 3), instead_of: Some(second) },
+        MetaCommand::Bootstrap { cluster: ClusterId(9), generation: 6, shards: 2, bootstrap_node: router("sr-0", 1) },
+        MetaCommand::Admit { entry: router("sr-1", 2), replaces_node: None },
+        MetaCommand::Move { shard, to: vec![BOOTSTRAP_NODE, second] },
+        MetaCommand::Moved { shard, voters: vec![BOOTSTRAP_NODE, second] },
+        MetaCommand::Recover { shard, generation: 7, on: BOOTSTRAP_NODE },
+        MetaCommand::Admit { entry: router("sr-1", 3), replaces_node: Some(second) },
         MetaCommand::Resize(Some(2)),
-        MetaCommand::Admit { entry: router("sr-2", 4), instead_of: None },
-        MetaCommand::Release(second),
-        MetaCommand::Leave(FOUNDER),
+        MetaCommand::Admit { entry: router("sr-2", 4), replaces_node: None },
+        MetaCommand::Remove(second),
+        MetaCommand::Leave(BOOTSTRAP_NODE),
     ]
 }
 

@@ -14,14 +14,14 @@ use vesta_wire::raft::{
     TransferRequest, Vote, VoteReply, VoteRequest,
 };
 
-use super::cluster::{Cluster, GROUP, Ledger, no_failure, router, settings, wait_for, wait_for_commands};
+use super::cluster::{Cluster, GROUP, RecordingMachine, panic_on_failure, router, settings, wait_for, wait_for_commands};
 use crate::raft::{Machine, OpenError, ProposeError, RaftHost, RaftSettings, RestoreError};
 
 /// The network of a node that has no peers.
-struct Nobody;
+struct NoPeers;
 
 #[async_trait]
-impl RaftDialer for Nobody {
+impl RaftDialer for NoPeers {
     async fn append(&self, _: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError> {
         Err(RaftRefusal::NoReplica(request.receiver.group).into())
     }
@@ -37,9 +37,9 @@ impl RaftDialer for Nobody {
 }
 
 /// Replies with the index of the entry that carried the command.
-struct Indexed;
+struct IndexMachine;
 
-impl Machine for Indexed {
+impl Machine for IndexMachine {
     const COMMANDS_PER_ENTRY: usize = 1;
     fn apply(&mut self, index: u64, _command: &[u8]) -> Bytes {
         Bytes::from(index.to_string())
@@ -62,7 +62,7 @@ fn long_timeouts() -> RaftSettings {
 async fn the_only_voter_leads_without_waiting_for_an_election_timeout() {
     let cluster = Cluster::in_memory(1, 1, long_timeouts()).await;
     assert_eq!(cluster.leader().await, 1);
-    assert!(cluster.group(1).leads_now());
+    assert!(cluster.group(1).is_leader_now());
     assert_eq!(cluster.propose("bind").await, "1");
 }
 
@@ -77,7 +77,7 @@ async fn the_only_voter_leads_at_once_after_a_restart_too() {
 
 /// Followers do not wait out the lease of a leader whose process has exited.
 #[tokio::test]
-async fn when_a_leader_s_process_has_ended_the_others_elect_another_at_once() {
+async fn followers_elect_a_new_leader_at_once_after_the_leader_exits() {
     let mut cluster = Cluster::in_memory(3, 3, long_timeouts()).await;
     cluster.propose("bind").await;
     let leader = cluster.leader().await;
@@ -93,9 +93,9 @@ async fn partitioned_leader_keeps_its_lease() {
     cluster.propose("bind").await;
     let leader = cluster.leader().await;
     let term = cluster.group(leader).status().term;
-    cluster.wires.cut(leader);
+    cluster.network.partition(leader);
     join_all(cluster.nodes.values().map(|node| node.host.link_lost(NodeId(leader)))).await;
-    cluster.wires.heal(leader);
+    cluster.network.heal(leader);
     cluster.propose("unbind").await;
     assert_eq!((cluster.leader().await, cluster.group(leader).status().term), (leader, term));
 }
@@ -103,7 +103,7 @@ async fn partitioned_leader_keeps_its_lease() {
 /// A standalone node has no replicas, so it needs no log.
 #[tokio::test]
 async fn standalone_node_applies_commands_in_order_without_a_log() {
-    let cluster = Cluster::in_memory(1, 1, RaftSettings::alone()).await;
+    let cluster = Cluster::in_memory(1, 1, RaftSettings::standalone()).await;
     let group = cluster.group(cluster.leader().await);
     let (logged, mut applied) = (group.status().last_log, group.applied());
     let before = *applied.borrow_and_update();
@@ -121,9 +121,9 @@ async fn idle_group_keeps_its_leader_and_sends_only_heartbeats() {
     cluster.propose("before").await;
     let leader = cluster.leader().await;
     let term = cluster.group(leader).status().term;
-    let before = cluster.wires.calls.load(Ordering::SeqCst);
+    let before = cluster.network.calls.load(Ordering::SeqCst);
     tokio::time::sleep(Duration::from_secs(60)).await;
-    let calls = cluster.wires.calls.load(Ordering::SeqCst) - before;
+    let calls = cluster.network.calls.load(Ordering::SeqCst) - before;
     assert_eq!((cluster.leader().await, cluster.group(leader).status().term), (leader, term));
     // Two followers, two heartbeats a second, each rounded up to the timer's milliseconds.
     assert!((230..=242).contains(&calls), "{calls} calls in a minute");
@@ -145,8 +145,8 @@ async fn concurrent_proposals_share_entries_and_each_gets_its_own_reply() {
 
 #[tokio::test]
 async fn state_machine_that_uses_log_indexes_gets_one_entry_per_command() {
-    let host = RaftHost::in_memory(long_timeouts(), no_failure());
-    let group = host.open_group(GROUP, NodeId(1), Indexed, Arc::new(Nobody)).await.unwrap();
+    let host = RaftHost::in_memory(long_timeouts(), panic_on_failure());
+    let group = host.open_group(GROUP, NodeId(1), IndexMachine, Arc::new(NoPeers)).await.unwrap();
     group.initialize(&[router(1)]).await.unwrap();
     group.leadership().wait_for(|leadership| leadership.leading).await.unwrap();
     let replies = join_all((0..50).map(|_| group.propose(Bytes::new()))).await;
@@ -159,7 +159,7 @@ async fn state_machine_that_uses_log_indexes_gets_one_entry_per_command() {
 #[tokio::test]
 async fn a_request_for_another_node_is_refused() {
     let cluster = Cluster::in_memory(1, 1, long_timeouts()).await;
-    let ask = async |node| {
+    let request_vote = async |node| {
         let vote = Vote { term: 9, node: NodeId(7), committed: false };
         let receiver = Receiver { group: GROUP, node: NodeId(node) };
         cluster.nodes[&1]
@@ -168,8 +168,8 @@ async fn a_request_for_another_node_is_refused() {
             .await
     };
     let refused = RaftRefusal::OtherNode("the request is for node 2, but this is node 1".into());
-    assert_eq!(ask(2).await, Err(refused));
-    assert!(ask(1).await.is_ok());
+    assert_eq!(request_vote(2).await, Err(refused));
+    assert!(request_vote(1).await.is_ok());
 }
 
 /// The leader may still rely on this follower for its lease, and serve reads locally.
@@ -183,18 +183,18 @@ async fn restarted_follower_refuses_other_candidates_until_the_lease_expires() {
     let (follower, candidate) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     wait_for_commands(cluster.group(follower), 1).await;
     // Contact with the leader after the restart would be a separate reason to refuse the vote.
-    cluster.wires.cut(leader);
+    cluster.network.partition(leader);
     cluster.stop(follower).await;
     cluster.start(follower).await;
-    let ask = async |leader_transfer| {
+    let request_vote = async |leader_transfer| {
         let vote = Vote { term: 99, node: NodeId(candidate), committed: false };
         let last = Some(LogId { term: 98, index: 1_000 });
         let receiver = Receiver { group: GROUP, node: NodeId(follower) };
         let request = VoteRequest { receiver, vote, last, pre_vote: false, leader_transfer };
         cluster.nodes[&follower].host.vote(request).await.unwrap().granted
     };
-    assert!(!ask(false).await);
-    assert!(ask(true).await, "a leadership transfer overrides the lease");
+    assert!(!request_vote(false).await);
+    assert!(request_vote(true).await, "a leadership transfer overrides the lease");
 }
 
 #[tokio::test]
@@ -202,7 +202,7 @@ async fn a_group_is_initialized_once_and_opened_once() {
     let cluster = Cluster::in_memory(1, 1, long_timeouts()).await;
     assert!(!cluster.group(1).initialize(&[router(1)]).await.unwrap());
     let host = &cluster.nodes[&1].host;
-    let again = host.open_group(GROUP, NodeId(1), Ledger::default(), Arc::new(Nobody)).await;
+    let again = host.open_group(GROUP, NodeId(1), RecordingMachine::default(), Arc::new(NoPeers)).await;
     assert!(matches!(again, Err(OpenError::AlreadyOpen(group)) if group == GROUP));
 }
 
@@ -214,7 +214,7 @@ async fn all_members_apply_the_same_commands() {
     }
     for node in 1..=3 {
         wait_for_commands(cluster.group(node), 3).await;
-        assert_eq!(cluster.group(node).read(|ledger| ledger.commands.clone()), ["one", "two", "three"]);
+        assert_eq!(cluster.group(node).read(|machine| machine.commands.clone()), ["one", "two", "three"]);
     }
 }
 
@@ -245,18 +245,18 @@ async fn partitioned_leader_steps_down_and_reports_its_proposal_undecided() {
     let cluster = Cluster::in_memory(3, 3, settings()).await;
     cluster.propose("before").await;
     let cut_off = cluster.leader().await;
-    cluster.wires.cut(cut_off);
+    cluster.network.partition(cut_off);
     let undecided = cluster.group(cut_off).propose(Bytes::from_static(b"lost")).await;
     assert_eq!(undecided, Err(ProposeError::Undecided));
     wait_for(cluster.group(cut_off), |leadership| !leadership.leading).await;
-    assert!(!cluster.group(cut_off).leads_now());
+    assert!(!cluster.group(cut_off).is_leader_now());
     assert_eq!(cluster.group(cut_off).propose(Bytes::new()).await, Err(ProposeError::NotLeader(None)));
 
-    let successor = cluster.leader_but(cut_off).await;
+    let successor = cluster.leader_other_than(cut_off).await;
     cluster.group(successor).propose(Bytes::from_static(b"after")).await.unwrap();
-    cluster.wires.heal(cut_off);
+    cluster.network.heal(cut_off);
     wait_for_commands(cluster.group(cut_off), 2).await;
-    assert_eq!(cluster.group(cut_off).read(|ledger| ledger.commands.clone()), ["before", "after"]);
+    assert_eq!(cluster.group(cut_off).read(|machine| machine.commands.clone()), ["before", "after"]);
 }
 
 #[tokio::test]
@@ -264,17 +264,17 @@ async fn a_follower_that_missed_purged_entries_gets_a_snapshot() {
     let settings = RaftSettings { snapshot_every: 10, keep_entries: 2, ..settings() };
     let cluster = Cluster::in_memory(3, 3, settings).await;
     cluster.propose("first").await;
-    let behind = cluster.leader().await % 3 + 1;
-    cluster.wires.cut(behind);
-    let known = cluster.group(behind).status().last_log;
+    let lagging = cluster.leader().await % 3 + 1;
+    cluster.network.partition(lagging);
+    let known = cluster.group(lagging).status().last_log;
     let mut count = 1;
-    while cluster.group(cluster.leader_but(behind).await).status().purged <= known {
+    while cluster.group(cluster.leader_other_than(lagging).await).status().purged <= known {
         cluster.propose("more").await;
         count += 1;
     }
-    cluster.wires.heal(behind);
-    wait_for_commands(cluster.group(behind), count).await;
-    assert!(cluster.wires.snapshots.load(Ordering::SeqCst) > 0);
+    cluster.network.heal(lagging);
+    wait_for_commands(cluster.group(lagging), count).await;
+    assert!(cluster.network.snapshots.load(Ordering::SeqCst) > 0);
 }
 
 #[tokio::test]
@@ -306,31 +306,31 @@ async fn closed_group_reopens_with_its_state_intact() {
     host.close_group(GROUP).await;
     let undecided = cluster.group(1).propose(Bytes::from_static(b"too late")).await;
     assert!(undecided.is_err());
-    let again = host.open_group(GROUP, NodeId(1), Ledger::default(), Arc::new(Nobody)).await.unwrap();
+    let again = host.open_group(GROUP, NodeId(1), RecordingMachine::default(), Arc::new(NoPeers)).await.unwrap();
     wait_for(&again, |leadership| leadership.leading).await;
-    assert_eq!(again.read(|ledger| ledger.commands.len()), 20);
+    assert_eq!(again.read(|machine| machine.commands.len()), 20);
     host.stop().await;
 }
 
 #[tokio::test]
-async fn a_node_remembers_its_identity() {
+async fn node_identity_survives_a_restart() {
     let directory = tempfile::tempdir().unwrap();
-    let host = RaftHost::on_disk(directory.path(), settings(), no_failure()).unwrap();
-    assert_eq!(host.recall("raft-id").unwrap(), None);
-    host.remember("raft-id", Bytes::from_static(b"7")).await.unwrap();
-    let second = RaftHost::on_disk(directory.path(), settings(), no_failure());
+    let host = RaftHost::on_disk(directory.path(), settings(), panic_on_failure()).unwrap();
+    assert_eq!(host.read_identity("raft-id").unwrap(), None);
+    host.write_identity("raft-id", Bytes::from_static(b"7")).await.unwrap();
+    let second = RaftHost::on_disk(directory.path(), settings(), panic_on_failure());
     assert!(matches!(second, Err(OpenError::InUse { .. })));
     host.stop().await;
-    let host = RaftHost::on_disk(directory.path(), settings(), no_failure()).unwrap();
-    assert_eq!(host.recall("raft-id").unwrap(), Some(Bytes::from_static(b"7")));
+    let host = RaftHost::on_disk(directory.path(), settings(), panic_on_failure()).unwrap();
+    assert_eq!(host.read_identity("raft-id").unwrap(), Some(Bytes::from_static(b"7")));
     host.stop().await;
 }
 
 #[tokio::test]
 async fn inconsistent_heartbeat_and_election_timeouts_are_rejected() {
     let settings = RaftSettings { heartbeat: Duration::from_secs(3), ..RaftSettings::default() };
-    let host = RaftHost::in_memory(settings, no_failure());
-    let opened = host.open_group(GROUP, NodeId(1), Ledger::default(), Arc::new(Nobody)).await;
+    let host = RaftHost::in_memory(settings, panic_on_failure());
+    let opened = host.open_group(GROUP, NodeId(1), RecordingMachine::default(), Arc::new(NoPeers)).await;
     assert!(matches!(opened, Err(OpenError::Start { .. })));
 }
 
@@ -343,7 +343,7 @@ async fn a_deferred_command_shares_the_next_entry_or_is_committed_alone() {
 
     let deferred = group.propose_deferred("deferred".into()).await;
     tokio::time::sleep(Duration::from_millis(100)).await;
-    assert_eq!(group.read(|ledger| ledger.commands.len()), 1);
+    assert_eq!(group.read(|machine| machine.commands.len()), 1);
     assert_eq!(group.propose("urgent".into()).await, Ok("3".into()));
     assert_eq!(deferred.await, Ok("2".into()));
     assert_eq!(*group.applied().borrow(), Some(before + 1));

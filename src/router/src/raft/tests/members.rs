@@ -12,20 +12,20 @@ use crate::raft::{ChangeError, RaftSettings};
 async fn group_grows_from_one_voter_to_three_and_removes_the_bootstrap_node() {
     let cluster = Cluster::in_memory(4, 1, settings()).await;
     cluster.propose("alone").await;
-    let founder = cluster.group(1);
-    founder.reshape(&[1, 2, 3].map(router), &[router(4)], ready(())).await.unwrap();
-    assert_eq!(founder.membership().voters, [[1, 2, 3].map(NodeId)]);
-    assert_eq!(founder.status().learners, [NodeId(4)]);
+    let bootstrap_node = cluster.group(1);
+    bootstrap_node.set_members(&[1, 2, 3].map(router), &[router(4)], ready(())).await.unwrap();
+    assert_eq!(bootstrap_node.membership().voters, [[1, 2, 3].map(NodeId)]);
+    assert_eq!(bootstrap_node.status().learners, [NodeId(4)]);
     wait_for_commands(cluster.group(4), 1).await;
 
-    let Err(ChangeError::NotLeader(Some(heir))) = founder.reshape(&[2, 3].map(router), &[], ready(())).await else {
+    let Err(ChangeError::NotLeader(Some(successor))) = bootstrap_node.set_members(&[2, 3].map(router), &[], ready(())).await else {
         panic!("a leaving leader transfers leadership first")
     };
-    let heir = cluster.group(heir.0);
-    wait_for(heir, |leadership| leadership.leading).await;
-    heir.reshape(&[2, 3].map(router), &[], ready(())).await.unwrap();
-    assert_eq!(heir.status().voters, [2, 3].map(NodeId));
-    assert_eq!(heir.membership().members, [2, 3].map(router));
+    let successor = cluster.group(successor.0);
+    wait_for(successor, |leadership| leadership.leading).await;
+    successor.set_members(&[2, 3].map(router), &[], ready(())).await.unwrap();
+    assert_eq!(successor.status().voters, [2, 3].map(NodeId));
+    assert_eq!(successor.membership().members, [2, 3].map(router));
 }
 
 #[tokio::test]
@@ -35,7 +35,7 @@ async fn a_group_of_one_moves_to_another_node() {
     while cluster.group(2).status().voters != [NodeId(2)] {
         let leader = cluster.leader().await;
         // This takes several calls: promote the new node, transfer leadership, remove the old voter.
-        let _ = cluster.group(leader).reshape(&[router(2)], &[], ready(())).await;
+        let _ = cluster.group(leader).set_members(&[router(2)], &[], ready(())).await;
     }
     assert_eq!(cluster.group(2).read(|ledger| ledger.commands.len()), 1);
 }
@@ -45,12 +45,12 @@ async fn a_group_of_one_moves_to_another_node() {
 async fn stalled_membership_change_is_superseded_by_the_next() {
     let cluster = Cluster::in_memory(3, 1, settings()).await;
     cluster.propose("alone").await;
-    cluster.wires.cut(2);
-    let founder = cluster.group(1);
-    assert_eq!(founder.reshape(&[1, 2].map(router), &[], ready(())).await, Err(ChangeError::Undecided));
+    cluster.network.partition(2);
+    let bootstrap_node = cluster.group(1);
+    assert_eq!(bootstrap_node.set_members(&[1, 2].map(router), &[], ready(())).await, Err(ChangeError::Undecided));
     assert_eq!(cluster.propose("still alone").await, "2");
-    founder.reshape(&[1, 3].map(router), &[], ready(())).await.unwrap();
-    assert_eq!(founder.membership().members, [1, 3].map(router));
+    bootstrap_node.set_members(&[1, 3].map(router), &[], ready(())).await.unwrap();
+    assert_eq!(bootstrap_node.membership().members, [1, 3].map(router));
 }
 
 #[tokio::test]
@@ -73,7 +73,7 @@ async fn leadership_is_not_transferred_to_an_unreachable_node() {
     cluster.propose("before").await;
     let leader = cluster.leader().await;
     let unreachable = leader % 3 + 1;
-    cluster.wires.cut(unreachable);
+    cluster.network.partition(unreachable);
     let begun = AtomicBool::new(false);
     let begin = async { begun.store(true, Ordering::Relaxed) };
     let undecided = cluster.group(leader).transfer_leadership(NodeId(unreachable), begin).await;
@@ -87,8 +87,8 @@ async fn leadership_is_not_transferred_to_an_unreachable_node() {
 async fn only_the_leader_can_transfer_leadership_and_only_to_a_voter() {
     let cluster = Cluster::in_memory(3, 3, settings()).await;
     let leader = cluster.leader().await;
-    let stranger = cluster.group(leader).transfer_leadership(NodeId(9), ready(())).await;
-    assert!(matches!(stranger, Err(ChangeError::Refused(_))));
+    let to_non_member = cluster.group(leader).transfer_leadership(NodeId(9), ready(())).await;
+    assert!(matches!(to_non_member, Err(ChangeError::Refused(_))));
     let follower = cluster.group(leader % 3 + 1);
     wait_for(follower, |known| known.leader == Some(NodeId(leader))).await;
     let refused = follower.transfer_leadership(NodeId(leader), ready(())).await;
@@ -98,7 +98,7 @@ async fn only_the_leader_can_transfer_leadership_and_only_to_a_voter() {
 /// A standalone node keeps no log that it could replicate to a new member.
 #[tokio::test]
 async fn standalone_node_rejects_new_members() {
-    let cluster = Cluster::in_memory(1, 1, RaftSettings::alone()).await;
-    let refused = cluster.group(1).reshape(&[1, 2].map(router), &[], ready(())).await;
+    let cluster = Cluster::in_memory(1, 1, RaftSettings::standalone()).await;
+    let refused = cluster.group(1).set_members(&[1, 2].map(router), &[], ready(())).await;
     assert!(matches!(refused, Err(ChangeError::Refused(_))), "{refused:?}");
 }

@@ -7,32 +7,32 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use tempfile::TempDir;
 use vesta_wire::raft::GroupId;
 
-use super::cluster::{Ledger, no_failure};
+use super::cluster::{RecordingMachine, panic_on_failure};
 use crate::raft::disk::Disk;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Replica, StateMachine};
 use crate::raft::types::Types;
 
-type Built<G> = Result<(G, LogStore, StateMachine<Ledger>), StorageError<Types>>;
+type Built<G> = Result<(G, LogStore, StateMachine<RecordingMachine>), StorageError<Types>>;
 
 struct InMemory;
 
-impl StoreBuilder<Types, LogStore, StateMachine<Ledger>> for InMemory {
+impl StoreBuilder<Types, LogStore, StateMachine<RecordingMachine>> for InMemory {
     async fn build(&self) -> Built<()> {
-        let replica = Arc::new(Replica::new(Ledger::default()));
+        let replica = Arc::new(Replica::new(RecordingMachine::default()));
         Ok(((), LogStore::in_memory(), StateMachine::in_memory(replica)))
     }
 }
 
 struct OnDisk;
 
-impl StoreBuilder<Types, LogStore, StateMachine<Ledger>, (Disk, TempDir)> for OnDisk {
+impl StoreBuilder<Types, LogStore, StateMachine<RecordingMachine>, (Disk, TempDir)> for OnDisk {
     async fn build(&self) -> Built<(Disk, TempDir)> {
         let directory = tempfile::tempdir().unwrap();
-        let disk = Disk::open(directory.path(), no_failure()).unwrap();
+        let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
         let group = GroupId(7);
         let found = disk.load(group).unwrap();
-        let replica = Arc::new(Replica::new(Ledger::default()));
+        let replica = Arc::new(Replica::new(RecordingMachine::default()));
         let log = LogStore::on_disk(disk.group(group), found);
         let machine = StateMachine::on_disk(replica, disk.group(group), None);
         Ok(((disk, directory), log, machine))

@@ -17,7 +17,7 @@ const BYTES_MAX: usize = 512 << 10;
 pub struct CsiBuffer {
     stanzas: Vec<Arc<Envelope>>,
     /// Whether an earlier leader's buffer may have been lost.
-    pub missed: bool,
+    pub may_have_missed: bool,
 }
 
 impl CsiBuffer {
@@ -25,13 +25,13 @@ impl CsiBuffer {
         vesta_telemetry::QueueLevel::of(self.stanzas.len(), BUFFERED_MAX)
     }
 
-    pub fn new(missed: bool) -> Self {
-        Self { stanzas: Vec::new(), missed }
+    pub fn new(may_have_missed: bool) -> Self {
+        Self { stanzas: Vec::new(), may_have_missed }
     }
 
     /// Buffers a stanza, replacing any older one that it supersedes. Returns `false` if the buffer must be flushed and the stanza sent
     /// after it.
-    pub fn keep(&mut self, stanza: &Arc<Envelope>) -> bool {
+    pub fn try_buffer(&mut self, stanza: &Arc<Envelope>) -> bool {
         if !stanza.is_ephemeral() {
             return false;
         }
@@ -70,7 +70,7 @@ mod tests {
     #[test]
     fn large_stanzas_flush_the_buffer_early() {
         let (mut buffer, show) = (CsiBuffer::default(), "x".repeat(200_000));
-        assert_eq!(["a@x/1", "a@x/2", "a@x/3"].map(|from| buffer.keep(&presence(from, &show))), [true, true, false]);
+        assert_eq!(["a@x/1", "a@x/2", "a@x/3"].map(|from| buffer.try_buffer(&presence(from, &show))), [true, true, false]);
     }
 
     fn message(flags: Flags) -> Arc<Envelope> {
@@ -82,42 +82,42 @@ mod tests {
 
     #[test]
     fn carbons_of_chat_states_are_dropped() {
-        let mut mailbox = CsiBuffer::default();
-        assert!(mailbox.keep(&message(Flags::CHAT_STATE | Flags::COPY)));
-        assert!(mailbox.take().is_empty());
+        let mut buffer = CsiBuffer::default();
+        assert!(buffer.try_buffer(&message(Flags::CHAT_STATE | Flags::COPY)));
+        assert!(buffer.take().is_empty());
     }
 
     #[test]
     fn latest_presence_and_chat_state_per_sender_are_buffered() {
-        let mut mailbox = CsiBuffer::default();
+        let mut buffer = CsiBuffer::default();
         let (romeo, nurse) = ("romeo@example.net/orchard", "nurse@example.com/house");
-        assert!(mailbox.keep(&presence(romeo, "away")));
-        assert!(mailbox.keep(&message(Flags::CHAT_STATE)));
-        assert!(mailbox.keep(&presence(nurse, "dnd")));
-        assert!(mailbox.keep(&presence(romeo, "xa")));
-        assert!(mailbox.keep(&message(Flags::CHAT_STATE | Flags::THREAD)));
+        assert!(buffer.try_buffer(&presence(romeo, "away")));
+        assert!(buffer.try_buffer(&message(Flags::CHAT_STATE)));
+        assert!(buffer.try_buffer(&presence(nurse, "dnd")));
+        assert!(buffer.try_buffer(&presence(romeo, "xa")));
+        assert!(buffer.try_buffer(&message(Flags::CHAT_STATE | Flags::THREAD)));
         let expected = [presence(nurse, "dnd"), presence(romeo, "xa"), message(Flags::CHAT_STATE | Flags::THREAD)];
-        assert_eq!(mailbox.take(), expected);
-        assert!(mailbox.take().is_empty());
+        assert_eq!(buffer.take(), expected);
+        assert!(buffer.take().is_empty());
     }
 
     #[test]
     fn important_stanzas_are_not_buffered() {
-        let mut mailbox = CsiBuffer::default();
+        let mut buffer = CsiBuffer::default();
         for flags in [Flags::BODY, Flags::CHAT_STATE | Flags::BODY, Flags::CHAT_STATE | Flags::OTHER, Flags::MARKER] {
-            assert!(!mailbox.keep(&message(flags)), "{flags:?}");
+            assert!(!buffer.try_buffer(&message(flags)), "{flags:?}");
         }
         let subscribe = Envelope::new(StanzaType::Presence(PresenceType::Subscribe));
-        assert!(!mailbox.keep(&Arc::new(subscribe)));
+        assert!(!buffer.try_buffer(&Arc::new(subscribe)));
     }
 
     #[test]
     fn csi_buffer_size_is_bounded() {
-        let mut mailbox = CsiBuffer::default();
+        let mut buffer = CsiBuffer::default();
         for number in 0..BUFFERED_MAX {
-            assert!(mailbox.keep(&presence(&format!("room@example.com/{number}"), "away")));
+            assert!(buffer.try_buffer(&presence(&format!("room@example.com/{number}"), "away")));
         }
-        assert!(mailbox.keep(&presence("room@example.com/0", "xa")), "it replaces an older presence");
-        assert!(!mailbox.keep(&presence("room@example.com/one-more", "away")));
+        assert!(buffer.try_buffer(&presence("room@example.com/0", "xa")), "it replaces an older presence");
+        assert!(!buffer.try_buffer(&presence("room@example.com/one-more", "away")));
     }
 }

@@ -10,13 +10,13 @@ use vesta_xmpp::Envelope;
 
 use super::mailbox::{CheckpointState, Mailbox};
 use super::outbox::Outbox;
-use super::{Delivery, Progress, end_all};
-use crate::metrics::THINNED;
+use super::{Delivery, SessionProgress, complete_guards};
+use crate::metrics::HIBERNATION_DROPS;
 
 /// The size limit for the stanzas in a checkpoint. A session whose unacked messages to its account exceed it does not hibernate.
 const CHECKPOINT_BYTES_MAX: usize = 256 * 1024;
 /// The outbox is thinned after this many stanzas. A large one counts once for each [`UNIT_BYTES`].
-const THIN_EVERY: usize = 128;
+const THINNING_INTERVAL: usize = 128;
 const UNIT_BYTES: usize = 4 * 1024;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,11 +30,11 @@ pub(super) struct Hibernation {
 impl Hibernation {
     pub(super) fn make_room(&mut self, outbox: &mut Outbox, stanza: &Envelope) {
         let added = usize::from(self.added) + 1 + stanza.weight() / UNIT_BYTES;
-        if added < THIN_EVERY && !outbox.is_full_for(stanza) {
+        if added < THINNING_INTERVAL && !outbox.is_full_for(stanza) {
             self.added = added as u8;
         } else {
             self.added = 0;
-            THINNED.inc_by(outbox.thin() as u64);
+            HIBERNATION_DROPS.inc_by(outbox.drop_nonessential() as u64);
         }
     }
 }
@@ -43,26 +43,26 @@ impl Delivery {
     /// Starts hibernation by unlinking a session from its manager. Returns `false` if the session already hibernates, its counts are
     /// unknown, or it has too many unacked stanzas that cannot be dropped.
     pub fn hibernate(&self, key: SessionKey) -> bool {
-        let released = self.with(key.number, Epoch(key.epoch), |mailbox| {
-            let is_whole = mailbox.inbox.is_some() && !mailbox.outbox.lacks();
-            if mailbox.hibernation.is_some() || !is_whole {
+        let released = self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
+            let is_complete = mailbox.inbox.is_some() && !mailbox.outbox.is_incomplete();
+            if mailbox.hibernation.is_some() || !is_complete {
                 return None;
             }
-            if mailbox.outbox.sent_essentials(CHECKPOINT_BYTES_MAX).is_none() {
+            if mailbox.outbox.essential_sent_stanzas(CHECKPOINT_BYTES_MAX).is_none() {
                 tracing::info!(
                     session = key.number,
                     "session cannot hibernate: more than 256 KiB of its messages are unacknowledged"
                 );
                 return None;
             }
-            mailbox.leave_manager(self.id(key.number));
+            mailbox.unlink_manager(self.id(key.number));
             mailbox.hibernation = Some(Hibernation::default());
             (mailbox.overflowing, mailbox.slow_reader) = (false, None);
-            let released = mailbox.go_away();
-            THINNED.inc_by(mailbox.outbox.thin() as u64);
+            let released = mailbox.detach();
+            HIBERNATION_DROPS.inc_by(mailbox.outbox.drop_nonessential() as u64);
             Some(released)
         });
-        released.flatten().map(end_all).is_some()
+        released.flatten().map(complete_guards).is_some()
     }
 
     /// Registers a session that began to hibernate under an earlier leader, so that no sender waits for its manager.
@@ -70,7 +70,7 @@ impl Delivery {
         if let Some(sessions) = self.sessions.lock().as_mut() {
             let hibernation = Some(Hibernation { is_inherited: true, ..Hibernation::default() });
             let checkpoint = CheckpointState::Saved;
-            sessions.insert(key.number, Mailbox { hibernation, checkpoint, is_away: true, ..Mailbox::inherited(key) });
+            sessions.insert(key.number, Mailbox { hibernation, checkpoint, is_detached: true, ..Mailbox::inherited(key) });
         }
     }
 
@@ -86,7 +86,7 @@ impl Delivery {
     /// Whether this leader's state is complete, so that the manager must drop the session. It is not complete if it comes from an earlier
     /// leader's checkpoint, because the manager may have newer state.
     pub fn has_replaced_manager(&self, key: SessionKey) -> bool {
-        let is_exact = |mailbox: &Mailbox| mailbox.checkpoint != CheckpointState::Heard;
+        let is_exact = |mailbox: &Mailbox| mailbox.checkpoint != CheckpointState::Restored;
         self.read(key, |mailbox| mailbox.hibernation.is_some_and(|it| !it.is_inherited) && is_exact(mailbox))
     }
 
@@ -95,23 +95,23 @@ impl Delivery {
     }
 
     /// The counts and stanzas for a hibernating session's checkpoint. `None` while inbound frames are still being processed.
-    pub fn hibernation_checkpoint(&self, key: SessionKey) -> Option<(Progress, Vec<Arc<Envelope>>)> {
+    pub fn hibernation_checkpoint(&self, key: SessionKey) -> Option<(SessionProgress, Vec<Arc<Envelope>>)> {
         self.read(key, |mailbox| {
             let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.is_settled())?;
             let (sent, confirmed) = mailbox.outbox.progress()?;
-            Some((mailbox.progress(inbox, sent, confirmed), mailbox.outbox.sent_essentials(CHECKPOINT_BYTES_MAX)?))
+            Some((mailbox.progress(inbox, sent, confirmed), mailbox.outbox.essential_sent_stanzas(CHECKPOINT_BYTES_MAX)?))
         })
     }
 
     /// The ids of the stored messages that have not been sent to any manager.
     pub fn unsent_entries(&self, key: SessionKey) -> Vec<StoredId> {
         let entries =
-            |mailbox: &Mailbox| mailbox.outbox.progress().map(|(sent, _)| mailbox.outbox.open(sent).collect());
+            |mailbox: &Mailbox| mailbox.outbox.progress().map(|(sent, _)| mailbox.outbox.undelivered_ids(sent).collect());
         self.read(key, entries).unwrap_or_default()
     }
 
     /// Whether a sender waits for one of the session's stanzas.
     pub fn is_awaited(&self, key: SessionKey) -> bool {
-        self.change(key.number, |mailbox| mailbox.outbox.last_guard().is_some())
+        self.update_mailbox(key.number, |mailbox| mailbox.outbox.last_guard().is_some())
     }
 }

@@ -26,7 +26,7 @@ pub struct Inbox {
     /// The end of the finished prefix.
     accepted: u64,
     /// The last frame that may have been sent to an earlier leader.
-    inherited: u64,
+    last_inherited: u64,
     /// Finished frames after `accepted`, sorted. Bounded by the manager's window.
     finished: Vec<u64>,
     /// All frames after `accepted`, for a hand-over. Empty in a single process.
@@ -36,7 +36,7 @@ pub struct Inbox {
 impl Inbox {
     /// Creates an inbox that continues from an earlier leader, which was sent the frames up to `sent` and accepted those up to `accepted`.
     pub fn inherited(accepted: Sequence, sent: Sequence) -> Self {
-        Self { received: accepted.0, accepted: accepted.0, inherited: sent.0, ..Self::default() }
+        Self { received: accepted.0, accepted: accepted.0, last_inherited: sent.0, ..Self::default() }
     }
 
     pub fn arrive(&mut self, sequence: Sequence) -> Arrival {
@@ -47,7 +47,7 @@ impl Inbox {
             return Arrival::Gap;
         }
         self.received = sequence.0;
-        if sequence.0 <= self.inherited { Arrival::Repeated } else { Arrival::Next }
+        if sequence.0 <= self.last_inherited { Arrival::Repeated } else { Arrival::Next }
     }
 
     /// Like [`Inbox::arrive`], and keeps a new frame until it is accepted.
@@ -108,8 +108,8 @@ impl Inbox {
     }
 
     /// The last frame that this or an earlier leader may have processed.
-    pub fn seen(&self) -> Sequence {
-        Sequence(self.received.max(self.inherited))
+    pub fn last_seen(&self) -> Sequence {
+        Sequence(self.received.max(self.last_inherited))
     }
 
     /// The frames after the accepted prefix, which are kept for a hand-over.

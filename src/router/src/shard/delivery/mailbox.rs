@@ -11,9 +11,9 @@ use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 use super::csi::CsiBuffer;
 use super::hibernation::Hibernation;
 use super::inbox::Inbox;
-use super::outbox::{Outbox, Released};
+use super::outbox::{Outbox, ReleasedGuards};
 use super::shares::SlowReader;
-use super::{Left, Progress, Unconfirmed};
+use super::{OrphanedStanzas, SessionProgress, Unconfirmed};
 use crate::routing::AckGuard;
 use crate::routing::managers::ManagerHandle;
 
@@ -25,7 +25,7 @@ pub(super) enum CheckpointState {
     /// This leader has saved a checkpoint.
     Saved,
     /// This leader has restored the mailbox from a checkpoint.
-    Heard,
+    Restored,
 }
 
 #[derive(Debug, Default)]
@@ -42,17 +42,17 @@ pub(super) struct Mailbox {
     pub(super) overflowing: bool,
     pub(super) slow_reader: Option<SlowReader>,
     /// Whether the session is detached or being resumed, until its manager announces it.
-    pub(super) is_away: bool,
+    pub(super) is_detached: bool,
     pub(super) hibernation: Option<Hibernation>,
     /// The stored messages that the manager had when it first announced the session here.
     pub(super) announced: ReceivedMessages,
     /// The high-water mark of each broadcast source.
-    pub(super) heard: Option<Box<HighWaterMarks>>,
+    pub(super) high_water_marks: Option<Box<HighWaterMarks>>,
     /// Set while the client is inactive (XEP-0352).
     pub(super) csi_buffer: Option<Box<CsiBuffer>>,
     pub(super) checkpoint: CheckpointState,
     /// The number of the last granted resumption request, or 0 if there was none.
-    pub(super) attempt: u64,
+    pub(super) resume_attempt: u64,
     /// Set during a resumption, and notified of each step towards [`Delivery::settled`].
     pub(super) fence: Option<Arc<Notify>>,
 }
@@ -64,142 +64,142 @@ impl Mailbox {
     }
 
     /// Wakes a resumption that waits for the session to settle.
-    pub(super) fn moved(&self) {
+    pub(super) fn notify_progress(&self) {
         if let Some(fence) = &self.fence {
             fence.notify_waiters();
         }
     }
 
     /// Marks the session as detached, and releases the senders of stanzas that cannot be replicated.
-    pub(super) fn go_away(&mut self) -> Released {
-        self.is_away = true;
-        self.outbox.release_unowed()
+    pub(super) fn detach(&mut self) -> ReleasedGuards {
+        self.is_detached = true;
+        self.outbox.release_unreplicable()
     }
 
     /// The counts with which a manager would announce the session, if it had the stanzas up to `last`.
-    pub(super) fn progress(&self, inbox: &Inbox, last: Sequence, confirmed: Sequence) -> Progress {
-        Progress {
+    pub(super) fn progress(&self, inbox: &Inbox, last: Sequence, confirmed: Sequence) -> SessionProgress {
+        SessionProgress {
             received: last,
             delivered: confirmed,
             accepted: inbox.accepted(),
-            sent: inbox.seen(),
-            entries: self.outbox.got(last),
-            heard: self.heard_up_to(last),
+            sent: inbox.last_seen(),
+            entries: self.outbox.delivered_entries(last),
+            high_water_marks: self.high_water_marks_up_to(last),
         }
     }
 
     /// Returns the stanzas that only this ending leadership holds. Leaves out those that a connected manager already has, and those of a
     /// hibernating session that are in its snapshot or may be dropped.
-    pub(super) fn into_left(self, number: u64, has_snapshot: bool) -> Left {
+    pub(super) fn into_orphaned(self, number: u64, has_snapshot: bool) -> OrphanedStanzas {
         let (sent, mut stanzas) = match (self.link, self.checkpoint, self.hibernation) {
             (None, CheckpointState::None, None) => (self.outbox.sent().count(), self.outbox.into_unconfirmed()),
-            _ => (0, self.outbox.into_untaken()),
+            _ => (0, self.outbox.into_unreceived()),
         };
         if self.hibernation.is_some() {
             let is_groupchat = |it: &Unconfirmed| it.stanza.kind == StanzaType::Message(MessageType::Groupchat);
             stanzas.retain(|it| it.guard.is_awaited() || !(has_snapshot || is_groupchat(it)));
         }
         let csi_buffer = self.csi_buffer.map(|mut csi_buffer| csi_buffer.take()).unwrap_or_default();
-        stanzas.extend(csi_buffer.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), others: 1 }));
-        Left { key: SessionKey { number, epoch: self.epoch.0 }, stanzas, sent }
+        stanzas.extend(csi_buffer.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), other_holders: 1 }));
+        OrphanedStanzas { key: SessionKey { number, epoch: self.epoch.0 }, stanzas, sent }
     }
 
     /// Unlinks the session from its manager. Stanzas in flight are held in the outbox again, with their guards.
-    pub(super) fn leave_manager(&mut self, id: SessionId) -> Option<Arc<ManagerHandle>> {
+    pub(super) fn unlink_manager(&mut self, id: SessionId) -> Option<Arc<ManagerHandle>> {
         self.lagging = false;
         let link = self.link.take()?;
-        link.on_its_way_to(id, |place, it| self.outbox.hold_sent(place, &it.stanza, &it.guard));
+        link.for_each_in_flight(id, |sequence, it| self.outbox.set_sent_guard(sequence, &it.stanza, &it.guard));
         Some(link)
     }
 
     /// Advances the high-water mark of a broadcast's source.
-    pub(super) fn hear(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
-        self.heard.get_or_insert_default().record_stanza(stanza, entry);
+    pub(super) fn advance_high_water_mark(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
+        self.high_water_marks.get_or_insert_default().record_stanza(stanza, entry);
     }
 
     /// Whether a broadcast comes late from an earlier leader of its source.
     pub(super) fn is_late(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
-        self.heard.as_ref().is_some_and(|heard| heard.is_late(stanza, entry))
+        self.high_water_marks.as_ref().is_some_and(|high_water_marks| high_water_marks.is_late(stanza, entry))
     }
 
     /// Whether the session is known to have received the stanza already. A carbon copy counts only once the client has it, because copies
     /// are not rerouted if the session ends.
-    pub(super) fn has_got(&self, stanza: &Envelope, entry: Option<BroadcastEntry>) -> bool {
+    pub(super) fn has_received(&self, stanza: &Envelope, entry: Option<BroadcastEntry>) -> bool {
         self.inbox.is_some()
             && match entry {
-                Some(entry) => self.heard.as_ref().is_none_or(|heard| heard.covers(entry)),
+                Some(entry) => self.high_water_marks.as_ref().is_none_or(|high_water_marks| high_water_marks.covers(entry)),
                 None => {
-                    let has_come = match stanza.flags.has(Flags::MAYBE_DELIVERED) {
+                    let was_announced = match stanza.flags.has(Flags::MAYBE_DELIVERED) {
                         true => self.announced.contains(stanza.logged),
                         // An offline message may be older than many that have arrived.
                         false => self.announced.contains_explicitly(stanza.logged),
                     };
-                    let is_known = has_come || self.outbox.names(stanza.logged);
-                    is_known && (stanza.flags.has(Flags::COPY) || !self.outbox.has_copy_alone(stanza.logged))
+                    let is_known = was_announced || self.outbox.has_seen_stored(stanza.logged);
+                    is_known && (stanza.flags.has(Flags::COPY) || !self.outbox.has_only_copy(stanza.logged))
                 }
             }
     }
 
     pub(super) fn flush_csi_buffer(&mut self, id: SessionId) {
         let Some(stanzas) = self.csi_buffer.as_mut().map(|csi_buffer| csi_buffer.take()) else { return };
-        self.take_all(&stanzas);
-        self.lag(id);
+        self.enqueue_all(&stanzas);
+        self.start_draining(id);
     }
 
     /// Adds stanzas that only this session gets to the outbox. An overflow is detected when the next stanza is added.
-    pub(super) fn take_all(&mut self, stanzas: &[Arc<Envelope>]) {
+    pub(super) fn enqueue_all(&mut self, stanzas: &[Arc<Envelope>]) {
         for stanza in stanzas {
-            let _is_room = self.take(stanza, 1);
+            let _has_room = self.enqueue(stanza, 1);
         }
     }
 
     /// Flushes and removes the CSI buffer when the client becomes active. Returns whether an earlier leader's buffer may have been lost.
-    pub(super) fn take_held_back(&mut self) -> bool {
+    pub(super) fn end_csi_buffering(&mut self) -> bool {
         let Some(mut csi_buffer) = self.csi_buffer.take() else { return false };
-        self.take_all(&csi_buffer.take());
-        csi_buffer.missed
+        self.enqueue_all(&csi_buffer.take());
+        csi_buffer.may_have_missed
     }
 
     /// Marks the session as lagging if it has unsent stanzas, so that the link's writer drains the outbox.
-    pub(super) fn lag(&mut self, id: SessionId) {
+    pub(super) fn start_draining(&mut self, id: SessionId) {
         if let Some(link) = self.link.as_ref().filter(|_| !self.lagging && self.outbox.has_unsent()) {
             self.lagging = true;
-            link.lag(id);
+            link.mark_lagging(id);
         }
     }
 
     /// The client's high-water marks, if it has everything up to `delivered`.
-    pub(super) fn heard_up_to(&self, delivered: Sequence) -> HighWaterMarks {
-        let mut heard = self.heard.as_deref().cloned().unwrap_or_default();
-        for open in self.outbox.behind(delivered).filter_map(|stanza| BroadcastEntry::of(stanza)) {
-            let of_room = heard.0.iter_mut().filter(|it| it.source == open.source);
-            of_room.for_each(|it| it.stored_id = it.stored_id.min(open.stored_id - 1));
+    pub(super) fn high_water_marks_up_to(&self, delivered: Sequence) -> HighWaterMarks {
+        let mut high_water_marks = self.high_water_marks.as_deref().cloned().unwrap_or_default();
+        for undelivered in self.outbox.stanzas_after(delivered).filter_map(|stanza| BroadcastEntry::of(stanza)) {
+            let of_room = high_water_marks.0.iter_mut().filter(|it| it.source == undelivered.source);
+            of_room.for_each(|it| it.stored_id = it.stored_id.min(undelivered.stored_id - 1));
         }
-        heard
+        high_water_marks
     }
 
     /// Discards the checkpoint, and any state restored from it. Called when the manager returns, because the checkpoint may then be stale.
-    pub(super) fn dismiss_witness(&mut self) {
-        if std::mem::replace(&mut self.checkpoint, CheckpointState::None) == CheckpointState::Heard {
+    pub(super) fn discard_checkpoint(&mut self) {
+        if std::mem::replace(&mut self.checkpoint, CheckpointState::None) == CheckpointState::Restored {
             self.inbox = None;
             self.outbox.forget_sent();
         }
     }
 
-    pub(super) fn is_behind(&self, link: &Arc<ManagerHandle>) -> bool {
+    pub(super) fn uses_link(&self, link: &Arc<ManagerHandle>) -> bool {
         self.link.as_ref().is_some_and(|it| Arc::ptr_eq(it, link))
     }
 
     /// Adds a stanza that `others` sessions also get. Returns `false` if the outbox overflowed and the session must end. Further stanzas
     /// are kept for rerouting, up to a hard limit.
-    pub(super) fn take(&mut self, stanza: &Arc<Envelope>, others: usize) -> bool {
+    pub(super) fn enqueue(&mut self, stanza: &Arc<Envelope>, others: usize) -> bool {
         if let Some(hibernation) = &mut self.hibernation {
             hibernation.make_room(&mut self.outbox, stanza);
         }
         if !self.overflowing && self.outbox.push(stanza.clone(), others).is_ok() {
             return true;
         }
-        if self.outbox.push_over(stanza.clone(), others).is_err() {
+        if self.outbox.push_over_limit(stanza.clone(), others).is_err() {
             tracing::warn!("dropped a stanza for a session that is closing because its outbox overflowed");
         }
         false

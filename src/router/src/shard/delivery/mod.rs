@@ -37,17 +37,17 @@ use vesta_xmpp::hash::HashMap;
 use self::csi::CsiBuffer;
 use self::inbox::Inbox;
 use self::mailbox::Mailbox;
-use self::outbox::{Released, Same, is_for_all};
+use self::outbox::{ReleasedGuards, ByMessage, is_to_bare_jid};
 use self::shares::SlowReader;
 use crate::routing::AckGuard;
-use crate::routing::managers::{ManagerHandle, OnItsWay};
+use crate::routing::managers::{ManagerHandle, InFlightStanza};
 
-pub use hand_over::Snapshot;
+pub use hand_over::MailboxSnapshot;
 pub use inbox::Arrival;
 #[cfg(test)]
 pub use outbox::STANZAS_MAX;
 pub use outbox::{Unconfirmed, outlives_session};
-pub use resumption::Settled;
+pub use resumption::SettledCounts;
 
 /// The mailboxes of one leadership.
 #[derive(Debug)]
@@ -67,12 +67,12 @@ pub struct Announcement {
     /// The last inbound frame that is finished, along with all earlier frames.
     pub accepted: Sequence,
     /// Whether unacked stanzas are missing here, so that the manager must restore them.
-    pub lacks: bool,
+    pub needs_restore: bool,
 }
 
 /// The remaining queue contents of a session that has ended.
 #[derive(Debug, Default)]
-pub struct Remains {
+pub struct EndedSession {
     pub link: Option<Arc<ManagerHandle>>,
     /// The stanzas that its client has not received, oldest first.
     pub undelivered: Vec<Unconfirmed>,
@@ -82,7 +82,7 @@ pub struct Remains {
 
 /// A session's stanzas that only an ended leadership holds.
 #[derive(Debug)]
-pub struct Left {
+pub struct OrphanedStanzas {
     pub key: SessionKey,
     /// The unconfirmed stanzas, oldest first.
     pub stanzas: Vec<Unconfirmed>,
@@ -92,7 +92,7 @@ pub struct Left {
 
 /// A session's sequence numbers at its manager.
 #[derive(Clone, Debug, Default)]
-pub struct Progress {
+pub struct SessionProgress {
     /// The last outbound stanza that the manager has.
     pub received: Sequence,
     /// The last outbound stanza that the client has.
@@ -104,12 +104,12 @@ pub struct Progress {
     /// The stored messages that the manager has.
     pub entries: ReceivedMessages,
     /// The manager's high-water mark for each broadcast source.
-    pub heard: HighWaterMarks,
+    pub high_water_marks: HighWaterMarks,
 }
 
 /// The sessions that need follow-up work after a delivery, because stanzas are queued for them.
 #[derive(Debug, Default)]
-pub struct Behind {
+pub struct LaggingSessions {
     /// Sessions that must end because their outboxes are full.
     pub overflowing: SmallVec<[SessionKey; 1]>,
     /// Sessions with a backlog, which must be checked with [`Delivery::overflows_account`].
@@ -136,49 +136,49 @@ impl Delivery {
     }
 
     /// Creates the mailbox of a session that was just bound over `link`.
-    pub fn bound(&self, key: SessionKey, link: Arc<ManagerHandle>) {
+    pub fn on_bound(&self, key: SessionKey, link: Arc<ManagerHandle>) {
         let mut sessions = self.sessions.lock();
         let Some(mailbox) = sessions.as_mut().map(|sessions| sessions.entry(key.number)) else { return };
         let mailbox = mailbox.or_insert_with(|| Mailbox::inherited(key));
         mailbox.inbox = Some(Inbox::default());
-        let released = self.attach(mailbox, key, Some(link), Progress::default());
+        let released = self.attach(mailbox, key, Some(link), SessionProgress::default());
         drop(sessions);
-        end_all(released);
+        complete_guards(released);
     }
 
     /// Handles a manager's announcement of a session's progress. Returns `None` if the leadership has ended.
-    pub fn announced(&self, key: SessionKey, link: Arc<ManagerHandle>, progress: Progress) -> Option<Announcement> {
+    pub fn on_announced(&self, key: SessionKey, link: Arc<ManagerHandle>, progress: SessionProgress) -> Option<Announcement> {
         let mut sessions = self.sessions.lock();
         let mailbox = sessions.as_mut()?.entry(key.number).or_insert_with(|| Mailbox::inherited(key));
         let inbox = Inbox::inherited(progress.accepted, progress.sent);
-        mailbox.dismiss_witness();
+        mailbox.discard_checkpoint();
         let released = self.attach(mailbox, key, Some(link), progress);
         let accepted = mailbox.inbox.get_or_insert(inbox).accepted();
-        mailbox.moved();
-        let announcement = Announcement { accepted, lacks: mailbox.outbox.lacks() };
+        mailbox.notify_progress();
+        let announcement = Announcement { accepted, needs_restore: mailbox.outbox.is_incomplete() };
         drop(sessions);
-        end_all(released);
+        complete_guards(released);
         Some(announcement)
     }
 
     /// Restores the unacked stanzas that an earlier leader sent and that the manager has returned.
     pub fn restore(&self, number: u64, epoch: Epoch, last: Sequence, stanzas: Vec<Arc<Envelope>>) {
-        self.with(number, epoch, |mailbox| {
+        self.update_in_epoch(number, epoch, |mailbox| {
             mailbox.outbox.restore(last, stanzas);
-            mailbox.moved();
+            mailbox.notify_progress();
         });
     }
 
     /// Records that the client has become active or inactive. Returns whether it may have missed presence that an earlier leader buffered.
-    pub fn set_state(&self, number: u64, epoch: Epoch, state: ClientState, since_before: bool) -> bool {
+    pub fn set_state(&self, number: u64, epoch: Epoch, state: ClientState, was_inactive_before: bool) -> bool {
         let mut missed = false;
-        self.with(number, epoch, |mailbox| match state {
+        self.update_in_epoch(number, epoch, |mailbox| match state {
             ClientState::Inactive => {
-                mailbox.csi_buffer.get_or_insert_with(|| Box::new(CsiBuffer::new(since_before)));
+                mailbox.csi_buffer.get_or_insert_with(|| Box::new(CsiBuffer::new(was_inactive_before)));
             }
             ClientState::Active => {
-                missed = mailbox.take_held_back();
-                mailbox.lag(self.id(number));
+                missed = mailbox.end_csi_buffering();
+                mailbox.start_draining(self.id(number));
             }
         });
         missed
@@ -189,88 +189,88 @@ impl Delivery {
         mailbox: &mut Mailbox,
         key: SessionKey,
         link: Option<Arc<ManagerHandle>>,
-        progress: Progress,
-    ) -> Released {
+        progress: SessionProgress,
+    ) -> ReleasedGuards {
         // Record only the first announcement. This leader tracks later messages itself, and they may not have arrived in id order.
         if mailbox.inbox.is_none() {
             mailbox.announced = progress.entries.clone();
         }
-        let mut released = mailbox.outbox.announced(&progress.entries, &progress.heard);
-        progress.heard.0.into_iter().for_each(|entry| mailbox.heard.get_or_insert_default().record(entry));
+        let mut released = mailbox.outbox.apply_announcement(&progress.entries, &progress.high_water_marks);
+        progress.high_water_marks.0.into_iter().for_each(|entry| mailbox.high_water_marks.get_or_insert_default().record(entry));
         // The link's writer is already draining this outbox.
-        let is_queued = mailbox.lagging && link.as_ref().is_some_and(|link| mailbox.is_behind(link));
+        let is_queued = mailbox.lagging && link.as_ref().is_some_and(|link| mailbox.uses_link(link));
         released.extend(mailbox.outbox.resynchronise(progress.received, progress.delivered));
         mailbox.lagging = link.is_some() && mailbox.outbox.has_unsent() && !mailbox.overflowing;
         if let Some(link) = link.as_ref().filter(|_| mailbox.lagging && !is_queued) {
-            link.lag(self.id(key.number));
+            link.mark_lagging(self.id(key.number));
         }
         if link.is_some() {
             mailbox.hibernation = None;
         }
         // `link_lost` is not called again for a link that is already gone.
-        mailbox.link = link.filter(|link| !link.is_gone());
-        mailbox.is_away &= mailbox.link.is_none();
+        mailbox.link = link.filter(|link| !link.is_closed());
+        mailbox.is_detached &= mailbox.link.is_none();
         released
     }
 
     /// Whether the session's manager has bound or announced it here.
-    pub fn knows(&self, key: SessionKey) -> bool {
+    pub fn is_linked(&self, key: SessionKey) -> bool {
         self.read(key, |mailbox| mailbox.link.is_some())
     }
 
     /// Whether a message is known to have been sent to a session.
-    pub fn has_had(&self, key: SessionKey, stanza: &Envelope) -> bool {
-        let has_had = |mailbox: &mut Mailbox| match stanza.unstored_dedup_key() {
-            Some(postmark) => mailbox.outbox.has_had(postmark),
-            None => mailbox.outbox.names(stanza.logged),
+    pub fn was_sent_to(&self, key: SessionKey, stanza: &Envelope) -> bool {
+        let was_sent_to = |mailbox: &mut Mailbox| match stanza.unstored_dedup_key() {
+            Some(dedup_key) => mailbox.outbox.has_seen_unstored(dedup_key),
+            None => mailbox.outbox.has_seen_stored(stanza.logged),
         };
-        self.with(key.number, Epoch(key.epoch), has_had).unwrap_or(false)
+        self.update_in_epoch(key.number, Epoch(key.epoch), was_sent_to).unwrap_or(false)
     }
 
     pub fn is_inactive(&self, key: SessionKey) -> bool {
-        self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.csi_buffer.is_some()).unwrap_or(false)
+        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.csi_buffer.is_some()).unwrap_or(false)
     }
 
     /// The stanzas that a session's client has not confirmed, oldest first.
     pub fn unacked(&self, key: SessionKey) -> Vec<Arc<Envelope>> {
-        self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.outbox.behind(Sequence(0)).cloned().collect())
+        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.outbox.stanzas_after(Sequence(0)).cloned().collect())
             .unwrap_or_default()
     }
 
     /// Whether a stanza would go to the session's manager at once.
-    pub fn is_prompt(&self, key: SessionKey) -> bool {
-        self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.link.is_some() && !mailbox.lagging).unwrap_or(false)
+    pub fn can_deliver_now(&self, key: SessionKey) -> bool {
+        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.link.is_some() && !mailbox.lagging).unwrap_or(false)
     }
 
     /// Handles a lost link: the `in_flight` stanzas are held in their outboxes again, with their guards. Returns `false` if the leadership
     /// has ended.
-    pub fn link_lost(&self, link: &Arc<ManagerHandle>, on_their_way: &[OnItsWay]) -> bool {
+    pub fn link_lost(&self, link: &Arc<ManagerHandle>, in_flight: &[InFlightStanza]) -> bool {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return false };
-        for lost in on_their_way.iter().filter(|lost| self.has_sent(lost)) {
-            hold_again(sessions, lost);
+        for lost in in_flight.iter().filter(|lost| self.has_sent(lost)) {
+            restore_guard(sessions, lost);
         }
-        let mut released = Released::new();
-        for mailbox in sessions.values_mut().filter(|mailbox| mailbox.is_behind(link)) {
+        let mut released = ReleasedGuards::new();
+        for mailbox in sessions.values_mut().filter(|mailbox| mailbox.uses_link(link)) {
             mailbox.link = None;
             mailbox.lagging = false;
-            if mailbox.is_away {
-                released.extend(mailbox.outbox.release_unowed());
+            if mailbox.is_detached {
+                released.extend(mailbox.outbox.release_unreplicable());
             }
         }
         drop(guard);
-        end_all(released);
+        complete_guards(released);
         true
     }
 
     /// Holds a stanza that a manager refused until the session is announced again or ends. Returns `false` if the leadership that sent it
     /// has ended.
-    pub fn refused(&self, refused: &OnItsWay) -> bool {
-        self.has_sent(refused) && self.sessions.lock().as_mut().map(|sessions| hold_again(sessions, refused)).is_some()
+    pub fn on_refused(&self, on_refused: &InFlightStanza) -> bool {
+        self.has_sent(on_refused) && self.sessions.lock().as_mut().map(|sessions| restore_guard(sessions, on_refused)).is_some()
     }
 
     /// Whether this leadership sent a stanza, rather than an earlier one on this router.
-    pub fn has_sent(&self, sent: &OnItsWay) -> bool {
+    pub fn has_sent(&self, sent: &InFlightStanza) -> bool {
         (sent.shard, sent.term) == (self.shard, self.term)
     }
 
@@ -281,22 +281,22 @@ impl Delivery {
     }
 
     /// Unlinks a session whose stream has ended, so that further stanzas stay in its outbox.
-    pub fn left(&self, key: SessionKey) {
-        self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.leave_manager(self.id(key.number)));
+    pub fn on_stream_ended(&self, key: SessionKey) {
+        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.unlink_manager(self.id(key.number)));
     }
 
     /// Marks a session as detached. Only the senders of messages with a deduplication id keep waiting.
-    pub fn detached(&self, key: SessionKey) {
-        end_all(self.change(key.number, Mailbox::go_away));
+    pub fn on_detached(&self, key: SessionKey) {
+        complete_guards(self.update_mailbox(key.number, Mailbox::detach));
     }
 
     /// Returns the messages that were sent only to these sessions, without duplicates. Each then counts as sent to one more session.
     pub fn share(&self, keys: &[SessionKey]) -> Vec<Arc<Envelope>> {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return Vec::new() };
-        let mut holders: Same<usize> = Same::new();
+        let mut holders: ByMessage<usize> = ByMessage::new();
         for Mailbox { outbox, .. } in keys.iter().filter_map(|key| sessions.get(&key.number)) {
-            for stanza in outbox.sent().chain(outbox.unsent()).filter(|stanza| is_for_all(stanza)) {
+            for stanza in outbox.sent().chain(outbox.unsent()).filter(|stanza| is_to_bare_jid(stanza)) {
                 *holders.entry(Arc::as_ptr(stanza)).or_default() += 1;
             }
         }
@@ -310,25 +310,25 @@ impl Delivery {
     }
 
     /// Removes an ended session. Messages that the account's `others` sessions also hold are left for those sessions to deliver.
-    pub fn ended(&self, key: SessionKey, others: &[SessionKey]) -> Remains {
+    pub fn remove_session(&self, key: SessionKey, others: &[SessionKey]) -> EndedSession {
         let mut guard = self.sessions.lock();
-        let Some(sessions) = guard.as_mut() else { return Remains::default() };
-        let Some(mut mailbox) = sessions.remove(&key.number) else { return Remains::default() };
-        let link = mailbox.leave_manager(self.id(key.number));
+        let Some(sessions) = guard.as_mut() else { return EndedSession::default() };
+        let Some(mut mailbox) = sessions.remove(&key.number) else { return EndedSession::default() };
+        let link = mailbox.unlink_manager(self.id(key.number));
         let mut undelivered = mailbox.outbox.into_unconfirmed();
-        leave(&mut undelivered, others, sessions);
-        Remains { accepted: mailbox.inbox.map(|inbox| inbox.accepted()), link, undelivered }
+        leave_to_other_sessions(&mut undelivered, others, sessions);
+        EndedSession { accepted: mailbox.inbox.map(|inbox| inbox.accepted()), link, undelivered }
     }
 
     /// Drops the stanzas that raced with a session's end.
     pub fn forget(&self, key: SessionKey) {
-        self.ended(key, &[]).undelivered.into_iter().for_each(|it| it.guard.done());
+        self.remove_session(key, &[]).undelivered.into_iter().for_each(|it| it.guard.done());
     }
 
     /// Registers an inbound frame, and keeps `frame` for a hand-over. Returns `None` if the session is unknown in this epoch, is not yet
     /// announced, is being resumed or hibernates.
-    pub fn arrive(&self, number: u64, epoch: Epoch, sequence: Sequence, frame: Option<&Inbound>) -> Option<Arrival> {
-        self.with(number, epoch, |it| {
+    pub fn register_frame(&self, number: u64, epoch: Epoch, sequence: Sequence, frame: Option<&Inbound>) -> Option<Arrival> {
+        self.update_in_epoch(number, epoch, |it| {
             let inbox = it.inbox.as_mut().filter(|_| it.fence.is_none() && it.hibernation.is_none())?;
             Some(match frame {
                 Some(frame) => inbox.arrive_and_keep(sequence, frame),
@@ -338,19 +338,19 @@ impl Delivery {
     }
 
     /// Marks an inbound frame as done, and tells the manager if the finished prefix has grown.
-    pub fn finish(&self, number: u64, epoch: Epoch, sequence: Sequence) {
-        self.with(number, epoch, |mailbox| {
+    pub fn finish_frame(&self, number: u64, epoch: Epoch, sequence: Sequence) {
+        self.update_in_epoch(number, epoch, |mailbox| {
             let Some(accepted) = mailbox.inbox.as_mut().and_then(|inbox| inbox.finish(sequence)) else { return };
             if let Some(link) = &mailbox.link {
                 link.accept(self.id(number), epoch, accepted);
             }
-            mailbox.moved();
+            mailbox.notify_progress();
         });
     }
 
     /// Handles the manager's confirmation of the stanzas up to `sequence`.
     pub fn confirm(&self, number: u64, epoch: Epoch, sequence: Sequence) {
-        let released = self.with(number, epoch, |mailbox| {
+        let released = self.update_in_epoch(number, epoch, |mailbox| {
             let before = mailbox.outbox.bytes();
             let released = mailbox.outbox.confirm(sequence);
             if mailbox.outbox.bytes() < before {
@@ -358,72 +358,72 @@ impl Delivery {
             }
             released
         });
-        end_all(released.unwrap_or_default());
+        complete_guards(released.unwrap_or_default());
     }
 
     /// Reads a session's mailbox in any epoch. Returns the default value if there is no mailbox.
-    fn read<R: Default>(&self, key: SessionKey, look: impl FnOnce(&Mailbox) -> R) -> R {
-        self.sessions.lock().as_ref().and_then(|all| all.get(&key.number)).map(look).unwrap_or_default()
+    fn read<R: Default>(&self, key: SessionKey, reader: impl FnOnce(&Mailbox) -> R) -> R {
+        self.sessions.lock().as_ref().and_then(|all| all.get(&key.number)).map(reader).unwrap_or_default()
     }
 
     /// Updates a session's mailbox in any epoch. Returns the default value if there is no mailbox.
-    fn change<R: Default>(&self, number: u64, act: impl FnOnce(&mut Mailbox) -> R) -> R {
-        self.sessions.lock().as_mut().and_then(|all| all.get_mut(&number)).map(act).unwrap_or_default()
+    fn update_mailbox<R: Default>(&self, number: u64, update: impl FnOnce(&mut Mailbox) -> R) -> R {
+        self.sessions.lock().as_mut().and_then(|all| all.get_mut(&number)).map(update).unwrap_or_default()
     }
 
     /// Changes a session's mailbox if it is in this epoch.
-    fn with<R>(&self, number: u64, epoch: Epoch, act: impl FnOnce(&mut Mailbox) -> R) -> Option<R> {
-        self.change(number, |mailbox| (mailbox.epoch == epoch).then(|| act(mailbox)))
+    fn update_in_epoch<R>(&self, number: u64, epoch: Epoch, update: impl FnOnce(&mut Mailbox) -> R) -> Option<R> {
+        self.update_mailbox(number, |mailbox| (mailbox.epoch == epoch).then(|| update(mailbox)))
     }
 }
 
 /// Holds a sent stanza again, with its guard, because it may not have arrived.
-fn hold_again(sessions: &mut HashMap<u64, Mailbox>, sent: &OnItsWay) {
+fn restore_guard(sessions: &mut HashMap<u64, Mailbox>, sent: &InFlightStanza) {
     // A resumption replicates which stored messages are still to be delivered, and sends them again. The new manager may have
     // confirmed them already, so no receipt would release their senders.
     let is_settled =
         |mailbox: &Mailbox, target: &Target| mailbox.epoch > target.epoch && sent.stanza.account_stored_id() > 0;
     for target in &sent.targets {
         if let Some(mailbox) = sessions.get_mut(&target.session).filter(|mailbox| !is_settled(mailbox, target)) {
-            mailbox.outbox.hold_sent(target.sequence, &sent.stanza, &sent.guard);
+            mailbox.outbox.set_sent_guard(target.sequence, &sent.stanza, &sent.guard);
         }
     }
 }
 
 /// Merges another session's messages into `shared`, each once, keeping both orders (P3).
 fn merge(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
-    let places: Same<usize> = shared.iter().enumerate().map(|(place, it)| (Arc::as_ptr(it), place)).collect();
-    let (mut others, mut taken, mut alone) = (std::mem::take(shared).into_iter(), 0, Vec::new());
+    let positions: ByMessage<usize> = shared.iter().enumerate().map(|(position, it)| (Arc::as_ptr(it), position)).collect();
+    let (mut others, mut taken, mut unique) = (std::mem::take(shared).into_iter(), 0, Vec::new());
     for stanza in mailbox {
-        match places.get(&Arc::as_ptr(&stanza)) {
-            Some(place) if *place >= taken => {
-                shared.extend(others.by_ref().take(place - taken));
-                shared.append(&mut alone);
-                taken = *place;
+        match positions.get(&Arc::as_ptr(&stanza)) {
+            Some(position) if *position >= taken => {
+                shared.extend(others.by_ref().take(position - taken));
+                shared.append(&mut unique);
+                taken = *position;
             }
             // The CSI buffer delayed this stanza in that session, and it is already in `shared`.
             Some(_) => {}
-            None => alone.push(stanza),
+            None => unique.push(stanza),
         }
     }
     shared.extend(others);
-    shared.append(&mut alone);
+    shared.append(&mut unique);
 }
 
 /// Leaves the delivery of an ended session's messages to the `others` sessions that also hold them.
-fn leave(undelivered: &mut [Unconfirmed], heirs: &[SessionKey], sessions: &mut HashMap<u64, Mailbox>) {
+fn leave_to_other_sessions(undelivered: &mut [Unconfirmed], others: &[SessionKey], sessions: &mut HashMap<u64, Mailbox>) {
     let messages = undelivered.iter_mut().filter(|it| outlives_session(&it.stanza));
-    let mut left: Same<_> = messages.map(|it| (Arc::as_ptr(&it.stanza), &mut it.others)).collect();
-    if left.is_empty() {
+    let mut counts: ByMessage<_> = messages.map(|it| (Arc::as_ptr(&it.stanza), &mut it.other_holders)).collect();
+    if counts.is_empty() {
         return;
     }
-    for heir in heirs {
-        if let Some(mailbox) = sessions.get_mut(&heir.number) {
-            mailbox.outbox.inherit(&mut left);
+    for other in others {
+        if let Some(mailbox) = sessions.get_mut(&other.number) {
+            mailbox.outbox.inherit_responsibility(&mut counts);
         }
     }
 }
 
-fn end_all(released: Released) {
+fn complete_guards(released: ReleasedGuards) {
     released.into_iter().for_each(AckGuard::done);
 }

@@ -26,7 +26,7 @@ const _: () = assert!(STANZAS_MAX >= 2 * crate::routing::queued::BROADCASTS_MAX)
 /// The most bytes in an outbox, as measured by [`Envelope::weight`].
 pub const BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The stanza limit including [bulk stanzas](is_bulk), which also have `BYTES_MAX` of their own.
-const WITH_BULK_MAX: usize = 5 * STANZAS_MAX;
+const STANZAS_WITH_BULK_MAX: usize = 5 * STANZAS_MAX;
 
 /// The outbox is full, and its session must end.
 #[derive(Debug, PartialEq, Eq)]
@@ -38,11 +38,11 @@ pub struct Unconfirmed {
     /// Released when a manager has the stanza.
     pub guard: AckGuard,
     /// How many other sessions have the stanza or are responsible for it.
-    pub others: usize,
+    pub other_holders: usize,
 }
 
 /// A map keyed by a message's address in memory, which all sessions' copies of that message share.
-pub type Same<T> = BTreeMap<*const Envelope, T>;
+pub type ByMessage<T> = BTreeMap<*const Envelope, T>;
 
 /// Whether a stanza is rerouted if its session ends without receiving it.
 pub fn outlives_session(stanza: &Envelope) -> bool {
@@ -50,12 +50,12 @@ pub fn outlives_session(stanza: &Envelope) -> bool {
 }
 
 /// Whether a stanza is a message to the bare JID.
-pub fn is_for_all(stanza: &Envelope) -> bool {
+pub fn is_to_bare_jid(stanza: &Envelope) -> bool {
     outlives_session(stanza) && stanza.to.as_ref().is_some_and(|to| to.resource().is_none())
 }
 
 /// Whether a stanza arrives in large bursts: offline messages, a group's presence, or the occupant lists of many group chats.
-fn comes_in_bulk(stanza: &Envelope) -> bool {
+fn is_bulk(stanza: &Envelope) -> bool {
     let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
     stanza.flags.has(Flags::DELAY)
         || stanza.flags.has(Flags::BULK)
@@ -79,7 +79,7 @@ impl Load {
         }
         let weight = stanza.weight();
         self.bytes += weight;
-        if comes_in_bulk(stanza) {
+        if is_bulk(stanza) {
             self.bulk += 1;
             self.bulk_bytes += weight;
         }
@@ -91,7 +91,7 @@ impl Load {
         }
         let weight = stanza.weight();
         self.bytes -= weight;
-        if comes_in_bulk(stanza) {
+        if is_bulk(stanza) {
             self.bulk -= 1;
             self.bulk_bytes -= weight;
         }
@@ -99,7 +99,7 @@ impl Load {
 }
 
 /// Guards to complete outside any lock, because that may accept their frames.
-pub type Released = Vec<AckGuard>;
+pub type ReleasedGuards = Vec<AckGuard>;
 
 /// An idle outbox owns no heap memory.
 #[derive(Debug, Default)]
@@ -108,7 +108,7 @@ pub struct Outbox {
     stanzas: VecDeque<Unconfirmed>,
     load: Load,
     /// The first stanza's number. `None` until the manager has announced the session.
-    first: Option<u64>,
+    first_sequence: Option<u64>,
     /// How many of `stanzas` were sent to the link.
     sent: usize,
     /// The last stanza that the client is known to have.
@@ -125,7 +125,7 @@ impl Outbox {
     /// The outbox of a new session.
     #[cfg(test)]
     pub fn fresh() -> Self {
-        Self { first: Some(1), ..Self::default() }
+        Self { first_sequence: Some(1), ..Self::default() }
     }
 
     /// The outbox of a session taken over from another leader. [`Outbox::resynchronise`] supplies the numbers.
@@ -134,11 +134,11 @@ impl Outbox {
     }
 
     /// Appends a stanza that `other_holders` other sessions also get.
-    pub fn push(&mut self, stanza: Arc<Envelope>, others: usize) -> Result<(), Full> {
+    pub fn push(&mut self, stanza: Arc<Envelope>, other_holders: usize) -> Result<(), Full> {
         if self.is_full_for(&stanza) {
             return Err(Full);
         }
-        self.append(stanza, others);
+        self.append(stanza, other_holders);
         Ok(())
     }
 
@@ -147,11 +147,11 @@ impl Outbox {
         let (stanzas, bytes) = (self.stanzas.len() - placeholders, self.load.bytes + stanza.weight());
         // One stanza of any size is allowed. Otherwise a stanza of the largest configurable size would end every session.
         let is_full_without_bulk =
-            stanzas - bulk >= STANZAS_MAX || (bytes - bulk_bytes > BYTES_MAX && !self.has_few_bytes());
-        is_full_without_bulk || stanzas >= WITH_BULK_MAX || bytes > 2 * BYTES_MAX
+            stanzas - bulk >= STANZAS_MAX || (bytes - bulk_bytes > BYTES_MAX && !self.is_under_half_byte_limit());
+        is_full_without_bulk || stanzas >= STANZAS_WITH_BULK_MAX || bytes > 2 * BYTES_MAX
     }
 
-    fn has_few_bytes(&self) -> bool {
+    fn is_under_half_byte_limit(&self) -> bool {
         self.load.bytes < BYTES_MAX / 2
     }
 
@@ -169,57 +169,57 @@ impl Outbox {
     pub fn is_nearly_filled_by(&self, is_selected: impl Fn(&Envelope) -> bool) -> bool {
         let selected = || self.stanzas.iter().map(|it| &it.stanza).filter(|it| is_selected(it));
         let (stanzas, bytes) = (self.stanzas.len(), self.load.bytes);
-        let has_many = stanzas - self.load.bulk >= STANZAS_MAX * 3 / 4 || stanzas >= WITH_BULK_MAX * 3 / 4;
+        let has_many = stanzas - self.load.bulk >= STANZAS_MAX * 3 / 4 || stanzas >= STANZAS_WITH_BULK_MAX * 3 / 4;
         (has_many && 2 * selected().count() >= stanzas)
             || (bytes >= BYTES_MAX * 5 / 8 && 2 * selected().map(|it| it.weight()).sum::<usize>() >= bytes)
     }
 
     /// Whether the client keeps up, so that more offline messages may be sent.
     pub fn has_capacity(&self) -> bool {
-        !self.lacks() && self.stanzas.len() < STANZAS_MAX / 4 && self.load.bytes < BYTES_MAX / 4
+        !self.is_incomplete() && self.stanzas.len() < STANZAS_MAX / 4 && self.load.bytes < BYTES_MAX / 4
     }
 
     /// Appends beyond the limit, up to a hard one, so that an overflowed session's stanzas can be rerouted.
-    pub fn push_over(&mut self, stanza: Arc<Envelope>, others: usize) -> Result<(), Full> {
-        if self.is_far_too_full_for(1, stanza.weight()) {
+    pub fn push_over_limit(&mut self, stanza: Arc<Envelope>, other_holders: usize) -> Result<(), Full> {
+        if self.would_exceed_hard_limit(1, stanza.weight()) {
             return Err(Full);
         }
-        self.append(stanza, others);
+        self.append(stanza, other_holders);
         Ok(())
     }
 
-    fn is_far_too_full_for(&self, stanzas: usize, bytes: usize) -> bool {
-        self.stanzas.len() + stanzas > WITH_BULK_MAX + STANZAS_MAX || self.load.bytes + bytes > 3 * BYTES_MAX
+    fn would_exceed_hard_limit(&self, stanzas: usize, bytes: usize) -> bool {
+        self.stanzas.len() + stanzas > STANZAS_WITH_BULK_MAX + STANZAS_MAX || self.load.bytes + bytes > 3 * BYTES_MAX
     }
 
-    fn append(&mut self, stanza: Arc<Envelope>, others: usize) {
+    fn append(&mut self, stanza: Arc<Envelope>, other_holders: usize) {
         self.load.add(&stanza);
         self.entries.record_stanza(&stanza);
-        self.stanzas.push_back(Unconfirmed { stanza, guard: AckGuard::none(), others });
+        self.stanzas.push_back(Unconfirmed { stanza, guard: AckGuard::none(), other_holders });
     }
 
     /// Makes this session solely responsible for a message, after a duplicate was dropped because this outbox holds the message.
-    pub fn answer_for(&mut self, message: MessageId) {
-        let same = self.stanzas.iter_mut().filter(|it| message.is(&it.stanza));
-        same.for_each(|it| it.others = 0);
+    pub fn take_sole_responsibility(&mut self, message: MessageId) {
+        let same = self.stanzas.iter_mut().filter(|it| message.matches(&it.stanza));
+        same.for_each(|it| it.other_holders = 0);
     }
 
     /// Takes over responsibility for an ended session's `undelivered` messages that are also in this outbox.
-    pub fn inherit(&mut self, left: &mut Same<&mut usize>) {
+    pub fn inherit_responsibility(&mut self, undelivered: &mut ByMessage<&mut usize>) {
         for it in &mut self.stanzas {
-            if let Some(others) = left.get_mut(&Arc::as_ptr(&it.stanza)) {
-                **others = usize::max(**others, 1);
-                it.others = it.others.saturating_sub(1);
+            if let Some(other_holders) = undelivered.get_mut(&Arc::as_ptr(&it.stanza)) {
+                **other_holders = usize::max(**other_holders, 1);
+                it.other_holders = it.other_holders.saturating_sub(1);
             }
         }
     }
 
     /// Returns the messages that were sent only to the sessions counted in `holders`, and counts one more holder for each.
-    pub fn share(&mut self, holders: &Same<usize>) -> Vec<Arc<Envelope>> {
+    pub fn share(&mut self, holders: &ByMessage<usize>) -> Vec<Arc<Envelope>> {
         let mut shared = Vec::new();
         for it in &mut self.stanzas {
-            if holders.get(&Arc::as_ptr(&it.stanza)).is_some_and(|holders| it.others < *holders) {
-                it.others += 1;
+            if holders.get(&Arc::as_ptr(&it.stanza)).is_some_and(|holders| it.other_holders < *holders) {
+                it.other_holders += 1;
                 shared.push(it.stanza.clone());
             }
         }
@@ -227,7 +227,7 @@ impl Outbox {
     }
 
     /// Sets the last stanza's guard.
-    pub fn hold(&mut self, guard: AckGuard) {
+    pub fn set_last_guard(&mut self, guard: AckGuard) {
         if let Some(last) = self.stanzas.back_mut() {
             last.guard = guard;
         }
@@ -235,8 +235,8 @@ impl Outbox {
 
     /// A message's ack guard, if a sender is waiting on it.
     pub fn guard_of(&mut self, message: MessageId) -> Option<&mut AckGuard> {
-        let mailbox = self.stanzas.iter_mut().find(|it| message.is(&it.stanza))?;
-        Some(&mut mailbox.guard).filter(|guard| guard.is_awaited())
+        let unconfirmed = self.stanzas.iter_mut().find(|it| message.matches(&it.stanza))?;
+        Some(&mut unconfirmed.guard).filter(|guard| guard.is_awaited())
     }
 
     /// The newest ack guard that a sender is waiting on.
@@ -245,8 +245,8 @@ impl Outbox {
     }
 
     /// Holds a guard for a sent stanza that may not have arrived, unless it is confirmed.
-    pub fn hold_sent(&mut self, sequence: Sequence, stanza: &Arc<Envelope>, guard: &AckGuard) {
-        let at = self.first.and_then(|first| usize::try_from(sequence.0.checked_sub(first)?).ok());
+    pub fn set_sent_guard(&mut self, sequence: Sequence, stanza: &Arc<Envelope>, guard: &AckGuard) {
+        let at = self.first_sequence.and_then(|first| usize::try_from(sequence.0.checked_sub(first)?).ok());
         if let Some(sent) = at.and_then(|at| self.stanzas.get_mut(at)).filter(|it| Arc::ptr_eq(&it.stanza, stanza)) {
             match sent.guard.is_awaited() {
                 true => sent.guard.join(guard),
@@ -256,8 +256,8 @@ impl Outbox {
     }
 
     /// Releases the guards of stanzas that cannot be replicated: broadcasts, and stanzas without an id.
-    pub fn release_unowed(&mut self) -> Released {
-        self.release(|stanza| MessageId::to_account(stanza).is_none())
+    pub fn release_unreplicable(&mut self) -> ReleasedGuards {
+        self.release(|stanza| MessageId::of_account_message(stanza).is_none())
     }
 
     /// Takes the guard of the last [`Outbox::next_unsent`], for the link to hold.
@@ -268,7 +268,7 @@ impl Outbox {
 
     /// The next stanza to send, with its number. `None`: all are sent, or the numbers are unknown.
     pub fn next_unsent(&mut self) -> Option<(Sequence, Arc<Envelope>)> {
-        let number = self.first? + self.sent as u64;
+        let number = self.first_sequence? + self.sent as u64;
         let stanza = self.stanzas.get(self.sent)?.stanza.clone();
         self.sent += 1;
         Some((Sequence(number), stanza))
@@ -280,20 +280,20 @@ impl Outbox {
     }
 
     pub fn has_unsent(&self) -> bool {
-        self.first.is_some() && self.sent < self.stanzas.len()
+        self.first_sequence.is_some() && self.sent < self.stanzas.len()
     }
 
     /// Drops the confirmed stanzas. Numbers that were never sent are ignored.
-    pub fn confirm(&mut self, up_to: Sequence) -> Released {
-        let Some(first) = self.first else { return Released::new() };
+    pub fn confirm(&mut self, up_to: Sequence) -> ReleasedGuards {
+        let Some(first) = self.first_sequence else { return ReleasedGuards::new() };
         self.delivered = self.delivered.max(up_to.0.min(first - 1 + self.sent as u64));
         let confirmed = up_to.0.saturating_add(1).saturating_sub(first).min(self.sent as u64) as usize;
-        let mut released = Released::new();
+        let mut released = ReleasedGuards::new();
         for Unconfirmed { stanza, guard, .. } in self.stanzas.drain(..confirmed) {
             self.load.remove(&stanza);
             released.extend(Some(guard).filter(AckGuard::is_awaited));
         }
-        self.first = Some(first + confirmed as u64);
+        self.first_sequence = Some(first + confirmed as u64);
         self.sent -= confirmed;
         if self.stanzas.is_empty() {
             self.stanzas = VecDeque::new();
@@ -303,93 +303,93 @@ impl Outbox {
 
     /// Aligns the sequence numbers with the manager, which has all stanzas up to `received`. Its client has those up to `delivered`. Later
     /// stanzas are sent again.
-    pub fn resynchronise(&mut self, received: Sequence, delivered: Sequence) -> Released {
+    pub fn resynchronise(&mut self, received: Sequence, delivered: Sequence) -> ReleasedGuards {
         let mut released = self.confirm(delivered);
-        let first = *self.first.get_or_insert(received.0.saturating_add(1));
+        let first = *self.first_sequence.get_or_insert(received.0.saturating_add(1));
         self.delivered = self.delivered.max(delivered.0.min(received.0));
         let kept = received.0.saturating_add(1).saturating_sub(first);
         self.sent = usize::try_from(kept).unwrap_or(usize::MAX).min(self.sent);
-        let come = self.stanzas.iter_mut().take(self.sent).map(|come| std::mem::take(&mut come.guard));
-        released.extend(come.filter(AckGuard::is_awaited));
+        let received_stanzas = self.stanzas.iter_mut().take(self.sent).map(|received_stanzas| std::mem::take(&mut received_stanzas.guard));
+        released.extend(received_stanzas.filter(AckGuard::is_awaited));
         self.remove_unsent_placeholders();
         released
     }
 
     /// Drops the possible duplicates that the manager's announcement covers, and broadcasts that came late from an
     /// earlier leader.
-    pub fn announced(&mut self, entries: &ReceivedMessages, heard: &HighWaterMarks) -> Released {
+    pub fn apply_announcement(&mut self, entries: &ReceivedMessages, marks: &HighWaterMarks) -> ReleasedGuards {
         self.entries.merge(entries);
-        if self.first.is_some() {
-            return Released::new();
+        if self.first_sequence.is_some() {
+            return ReleasedGuards::new();
         }
-        let has_come = |stanza: &Envelope| match (BroadcastEntry::of(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED)) {
+        let is_duplicate = |stanza: &Envelope| match (BroadcastEntry::of(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED)) {
             _ if stanza.flags.has(Flags::JOIN_RESPONSE) => false,
-            (Some(entry), true) => heard.covers(entry),
-            (Some(entry), false) => heard.is_late(stanza, entry),
-            (None, _) if let Some(postmark) = stanza.unstored_dedup_key() => entries.unstored().contains(postmark),
+            (Some(entry), true) => marks.covers(entry),
+            (Some(entry), false) => marks.is_late(stanza, entry),
+            (None, _) if let Some(dedup_key) = stanza.unstored_dedup_key() => entries.unstored().contains(dedup_key),
             (None, true) => entries.contains(stanza.logged),
             (None, false) => stanza.flags.has(Flags::DELAY) && entries.contains_explicitly(stanza.logged),
         };
-        let (come, open) = std::mem::take(&mut self.stanzas).into_iter().partition(|it| has_come(&it.stanza));
-        self.stanzas = open;
+        let (received_stanzas, remaining) = std::mem::take(&mut self.stanzas).into_iter().partition(|it| is_duplicate(&it.stanza));
+        self.stanzas = remaining;
         self.load = Load::default();
         self.stanzas.iter().for_each(|it| self.load.add(&it.stanza));
-        let come: VecDeque<Unconfirmed> = come;
-        come.into_iter().map(|come| come.guard).collect()
+        let received_stanzas: VecDeque<Unconfirmed> = received_stanzas;
+        received_stanzas.into_iter().map(|received_stanzas| received_stanzas.guard).collect()
     }
 
     /// Whether this outbox or the manager is known to have had this stored message.
-    pub fn names(&self, entry: u64) -> bool {
+    pub fn has_seen_stored(&self, entry: u64) -> bool {
         self.entries.contains_explicitly(entry)
     }
 
     /// Whether this outbox or the manager is known to have had the unstored message with this deduplication key.
-    pub fn has_had(&self, postmark: DedupKey) -> bool {
-        self.entries.unstored().contains(postmark)
+    pub fn has_seen_unstored(&self, dedup_key: DedupKey) -> bool {
+        self.entries.unstored().contains(dedup_key)
     }
 
     /// Whether only an unconfirmed copy of a stored message is here. A copy is not rerouted if the session ends.
-    pub fn has_copy_alone(&self, entry: u64) -> bool {
-        let mut open = self.stanzas.iter().filter(|it| it.stanza.account_stored_id() == entry).peekable();
-        open.peek().is_some() && open.all(|it| it.stanza.flags.has(Flags::COPY))
+    pub fn has_only_copy(&self, entry: u64) -> bool {
+        let mut matching = self.stanzas.iter().filter(|it| it.stanza.account_stored_id() == entry).peekable();
+        matching.peek().is_some() && matching.all(|it| it.stanza.flags.has(Flags::COPY))
     }
 
     /// The ids of the messages that the client has, given that it has received all stanzas up to `delivered`.
-    pub fn got(&self, delivered: Sequence) -> ReceivedMessages {
-        let mut unlogged = self.entries.unstored().clone();
-        self.behind(delivered).filter_map(|stanza| stanza.unstored_dedup_key()).for_each(|open| unlogged.forget(open));
-        let open: Vec<_> = self.open(delivered).map(|entry| entry.0).collect();
-        self.entries.without(&open).with_unstored(unlogged)
+    pub fn delivered_entries(&self, delivered: Sequence) -> ReceivedMessages {
+        let mut unstored = self.entries.unstored().clone();
+        self.stanzas_after(delivered).filter_map(|stanza| stanza.unstored_dedup_key()).for_each(|dedup_key| unstored.forget(dedup_key));
+        let undelivered: Vec<_> = self.undelivered_ids(delivered).map(|entry| entry.0).collect();
+        self.entries.without(&undelivered).with_unstored(unstored)
     }
 
     /// Whether some unacked stanzas are only at the manager.
-    pub fn lacks(&self) -> bool {
-        self.first.is_some_and(|first| first > self.delivered.saturating_add(1))
+    pub fn is_incomplete(&self) -> bool {
+        self.first_sequence.is_some_and(|first| first > self.delivered.saturating_add(1))
     }
 
     /// Prepends unacked stanzas that an earlier leader sent, ending at `last`. They are ignored if that leaves a gap or
     /// exceeds the hard limit, and then the client cannot resume.
     pub fn restore(&mut self, last: Sequence, stanzas: Vec<Arc<Envelope>>) {
-        let Some(first) = self.first.filter(|first| *first == last.0.saturating_add(1)) else { return };
+        let Some(first) = self.first_sequence.filter(|first| *first == last.0.saturating_add(1)) else { return };
         let bytes: usize = stanzas.iter().map(|stanza| stanza.weight()).sum();
-        if self.is_far_too_full_for(stanzas.len(), bytes) {
+        if self.would_exceed_hard_limit(stanzas.len(), bytes) {
             return;
         }
         let count = stanzas.len() as u64;
         if count >= first {
             return; // More stanzas than were ever sent: the manager is faulty.
         }
-        self.first = Some(first - count);
+        self.first_sequence = Some(first - count);
         self.sent += stanzas.len();
         stanzas.iter().for_each(|stanza| self.load.add(stanza));
         // Their other recipients are unknown, so each session is responsible for them. Duplicates are skipped later.
-        let restored = stanzas.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), others: 0 });
+        let restored = stanzas.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), other_holders: 0 });
         restored.rev().for_each(|stanza| self.stanzas.push_front(stanza));
     }
 
     /// Like [`Outbox::restore`], but the stanzas may overlap with those that are here.
     pub fn restore_missing(&mut self, last: Sequence, mut stanzas: Vec<Arc<Envelope>>) {
-        let Some(first) = self.first.filter(|_| self.lacks()) else { return };
+        let Some(first) = self.first_sequence.filter(|_| self.is_incomplete()) else { return };
         let Some(overlap) = last.0.saturating_add(1).checked_sub(first) else { return };
         stanzas.truncate(stanzas.len().saturating_sub(overlap as usize));
         stanzas.drain(..stanzas.len().saturating_sub((first - 1 - self.delivered) as usize));
@@ -399,7 +399,7 @@ impl Outbox {
     /// The last stanza sent and the last one confirmed. `None`: the numbers are unknown, or unacked stanzas are
     /// missing.
     pub fn progress(&self) -> Option<(Sequence, Sequence)> {
-        let first = self.first.filter(|_| !self.lacks())?;
+        let first = self.first_sequence.filter(|_| !self.is_incomplete())?;
         Some((Sequence(first - 1 + self.sent as u64), Sequence(first - 1)))
     }
 
@@ -417,14 +417,14 @@ impl Outbox {
         for Unconfirmed { stanza, .. } in self.stanzas.drain(..self.sent) {
             self.load.remove(&stanza);
         }
-        (self.first, self.sent, self.delivered) = (None, 0, 0);
+        (self.first_sequence, self.sent, self.delivered) = (None, 0, 0);
     }
 
     /// The stanzas that were not sent or may not have arrived, oldest first.
-    pub fn into_untaken(self) -> Vec<Unconfirmed> {
+    pub fn into_unreceived(self) -> Vec<Unconfirmed> {
         let sent = self.sent;
-        let untaken = self.stanzas.into_iter().enumerate().filter(|(at, it)| *at >= sent || it.guard.is_awaited());
-        untaken.map(|(_, it)| it).collect()
+        let unreceived = self.stanzas.into_iter().enumerate().filter(|(at, it)| *at >= sent || it.guard.is_awaited());
+        unreceived.map(|(_, it)| it).collect()
     }
 
     pub fn into_unconfirmed(self) -> Vec<Unconfirmed> {
@@ -432,7 +432,7 @@ impl Outbox {
     }
 
     /// The ids of the stored messages whose guards are awaited, sorted.
-    pub fn awaited(&self) -> Vec<StoredId> {
+    pub fn awaited_ids(&self) -> Vec<StoredId> {
         let awaited = self.stanzas.iter().filter(|it| it.guard.is_awaited() && it.stanza.account_stored_id() > 0);
         let mut awaited: Vec<_> = awaited.map(|it| StoredId(it.stanza.account_stored_id())).collect();
         awaited.sort_unstable();
@@ -440,19 +440,19 @@ impl Outbox {
     }
 
     /// Releases the guards of the stanzas that match `is_safe`.
-    pub fn release(&mut self, is_safe: impl Fn(&Envelope) -> bool) -> Released {
+    pub fn release(&mut self, is_safe: impl Fn(&Envelope) -> bool) -> ReleasedGuards {
         let safe = self.stanzas.iter_mut().filter(|it| is_safe(&it.stanza));
         safe.map(|it| std::mem::take(&mut it.guard)).filter(AckGuard::is_awaited).collect()
     }
 
     /// The stanzas after `delivered`.
-    pub fn behind(&self, delivered: Sequence) -> impl Iterator<Item = &Arc<Envelope>> {
-        let got = self.first.map_or(0, |first| delivered.0.saturating_add(1).saturating_sub(first));
-        self.stanzas.iter().skip(usize::try_from(got).unwrap_or(usize::MAX)).map(|it| &it.stanza)
+    pub fn stanzas_after(&self, delivered: Sequence) -> impl Iterator<Item = &Arc<Envelope>> {
+        let delivered_count = self.first_sequence.map_or(0, |first| delivered.0.saturating_add(1).saturating_sub(first));
+        self.stanzas.iter().skip(usize::try_from(delivered_count).unwrap_or(usize::MAX)).map(|it| &it.stanza)
     }
 
     /// The ids of the stored messages after `delivered`.
-    pub fn open(&self, delivered: Sequence) -> impl Iterator<Item = StoredId> {
-        self.behind(delivered).map(|stanza| StoredId(stanza.account_stored_id())).filter(|logged| *logged > StoredId(0))
+    pub fn undelivered_ids(&self, delivered: Sequence) -> impl Iterator<Item = StoredId> {
+        self.stanzas_after(delivered).map(|stanza| StoredId(stanza.account_stored_id())).filter(|stored_id| *stored_id > StoredId(0))
     }
 }

@@ -12,15 +12,15 @@ use crate::routing::managers::ManagerHandle;
 impl Delivery {
     /// Whether each message has reached the manager of at least one of its `recipients`. If all those sessions are abandoned, one of the
     /// `eligible` sessions must be connected instead.
-    pub async fn have_taken(&self, takers: &[SessionKey], handed: &[Vec<SessionKey>]) -> bool {
-        let mut open: Vec<_> = handed.iter().map(|sessions| self.present_of(sessions, takers)).collect();
-        let mut asked = open.concat();
-        asked.sort_unstable();
-        asked.dedup();
-        let mut answers: FuturesUnordered<_> = asked.into_iter().map(|key| self.has_taken(key)).collect();
-        while !open.is_empty() {
+    pub async fn confirm_all_received(&self, eligible: &[SessionKey], recipients: &[Vec<SessionKey>]) -> bool {
+        let mut pending: Vec<_> = recipients.iter().map(|sessions| self.reachable_or_eligible(sessions, eligible)).collect();
+        let mut to_confirm = pending.concat();
+        to_confirm.sort_unstable();
+        to_confirm.dedup();
+        let mut answers: FuturesUnordered<_> = to_confirm.into_iter().map(|key| self.confirm_received(key)).collect();
+        while !pending.is_empty() {
             match answers.next().await {
-                Some((key, true)) => open.retain(|sessions| !sessions.contains(&key)),
+                Some((key, true)) => pending.retain(|sessions| !sessions.contains(&key)),
                 Some((_, false)) => {}
                 None => return false,
             }
@@ -28,38 +28,38 @@ impl Delivery {
         true
     }
 
-    fn present_of(&self, sessions: &[SessionKey], takers: &[SessionKey]) -> Vec<SessionKey> {
-        let present: Vec<_> = sessions.iter().copied().filter(|key| !self.is_away(*key)).collect();
-        if present.is_empty() { takers.to_vec() } else { present }
+    fn reachable_or_eligible(&self, sessions: &[SessionKey], eligible: &[SessionKey]) -> Vec<SessionKey> {
+        let reachable: Vec<_> = sessions.iter().copied().filter(|key| !self.is_abandoned(*key)).collect();
+        if reachable.is_empty() { eligible.to_vec() } else { reachable }
     }
 
     /// Whether a session is detached and has no manager.
-    fn is_away(&self, key: SessionKey) -> bool {
-        !self.read(key, |mailbox| mailbox.link.is_some() || !mailbox.is_away)
+    fn is_abandoned(&self, key: SessionKey) -> bool {
+        !self.read(key, |mailbox| mailbox.link.is_some() || !mailbox.is_detached)
     }
 
     /// Waits until a session's manager has all its stanzas. Returns `false` if some exist only on this leader.
-    pub async fn has_taken(&self, key: SessionKey) -> (SessionKey, bool) {
-        let is_taken = match self.link_of(key) {
+    pub async fn confirm_received(&self, key: SessionKey) -> (SessionKey, bool) {
+        let is_received = match self.link_if_all_sent(key) {
             // A manager reports a session's end before it refuses the session's stanzas.
-            Some(link) => link.all_taken().await && self.link_of(key).is_some(),
+            Some(link) => link.wait_for_receipts().await && self.link_if_all_sent(key).is_some(),
             None => false,
         };
-        (key, is_taken || self.has_left_with_all(key))
+        (key, is_received || self.has_closed_with_all_confirmed(key))
     }
 
     /// Whether a session's client has confirmed all messages, and has closed its stream since.
-    fn has_left_with_all(&self, key: SessionKey) -> bool {
+    fn has_closed_with_all_confirmed(&self, key: SessionKey) -> bool {
         self.read(key, |mailbox| {
-            let is_known = mailbox.inbox.is_some() && !mailbox.is_away && !mailbox.outbox.lacks();
+            let is_known = mailbox.inbox.is_some() && !mailbox.is_detached && !mailbox.outbox.is_incomplete();
             is_known
                 && mailbox.link.is_none()
-                && !mailbox.outbox.behind(Sequence(0)).any(|stanza| outlives_session(stanza))
+                && !mailbox.outbox.stanzas_after(Sequence(0)).any(|stanza| outlives_session(stanza))
         })
     }
 
     /// A session's link, if the outbox has been sent completely.
-    fn link_of(&self, key: SessionKey) -> Option<Arc<ManagerHandle>> {
+    fn link_if_all_sent(&self, key: SessionKey) -> Option<Arc<ManagerHandle>> {
         self.read(key, |mailbox| mailbox.link.clone().filter(|_| !mailbox.outbox.has_unsent()))
     }
 }

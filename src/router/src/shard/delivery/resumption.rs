@@ -14,13 +14,13 @@ use vesta_xmpp::Envelope;
 
 use super::inbox::Inbox;
 use super::mailbox::{CheckpointState, Mailbox};
-use super::{Delivery, Progress, end_all};
+use super::{Delivery, SessionProgress, complete_guards};
 use crate::routing::MessageId;
 use crate::routing::managers::ManagerHandle;
 
 /// The counts of a session that has no frame in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Settled {
+pub struct SettledCounts {
     /// The last frame from its client.
     pub accepted: Sequence,
     /// The last frame sent to the client.
@@ -38,90 +38,90 @@ impl Delivery {
         if mailbox.epoch > Epoch(key.epoch) {
             return None;
         }
-        let step = mailbox.fence.get_or_insert_default().clone();
-        let released = mailbox.go_away();
+        let notifier = mailbox.fence.get_or_insert_default().clone();
+        let released = mailbox.detach();
         drop(sessions);
-        end_all(released);
-        Some(step)
+        complete_guards(released);
+        Some(notifier)
     }
 
     pub fn is_fenced(&self, key: SessionKey) -> bool {
-        self.with(key.number, Epoch(key.epoch), |mailbox| mailbox.fence.is_some()).unwrap_or(false)
+        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.fence.is_some()).unwrap_or(false)
     }
 
     /// The ids of a session's stored messages whose guards are awaited.
-    pub fn awaited(&self, key: SessionKey) -> Vec<StoredId> {
-        self.read(key, |mailbox| mailbox.outbox.awaited())
+    pub fn awaited_ids(&self, key: SessionKey) -> Vec<StoredId> {
+        self.read(key, |mailbox| mailbox.outbox.awaited_ids())
     }
 
     /// Releases the guards of a session's stanzas that match `is_safe`.
     pub fn release(&self, key: SessionKey, is_safe: impl Fn(&Envelope) -> bool) {
-        end_all(self.change(key.number, |mailbox| mailbox.outbox.release(is_safe)));
+        complete_guards(self.update_mailbox(key.number, |mailbox| mailbox.outbox.release(is_safe)));
     }
 
     /// The ids of a session's stored messages after `delivered`.
-    pub fn open(&self, key: SessionKey, delivered: Sequence) -> Vec<StoredId> {
-        self.read(key, |mailbox| mailbox.outbox.open(delivered).collect())
+    pub fn undelivered_ids(&self, key: SessionKey, delivered: Sequence) -> Vec<StoredId> {
+        self.read(key, |mailbox| mailbox.outbox.undelivered_ids(delivered).collect())
     }
 
     /// A session's messages after `delivered` that have an id for deduplication, stored or not, oldest first.
-    pub fn open_messages(&self, key: SessionKey, delivered: Sequence) -> Vec<Arc<Envelope>> {
-        let is_recognisable = |stanza: &&Arc<Envelope>| MessageId::to_account(stanza).is_some();
-        self.read(key, |mailbox| mailbox.outbox.behind(delivered).filter(is_recognisable).cloned().collect())
+    pub fn undelivered_messages(&self, key: SessionKey, delivered: Sequence) -> Vec<Arc<Envelope>> {
+        let is_recognisable = |stanza: &&Arc<Envelope>| MessageId::of_account_message(stanza).is_some();
+        self.read(key, |mailbox| mailbox.outbox.stanzas_after(delivered).filter(is_recognisable).cloned().collect())
     }
 
     /// The session's counts. `None`: frames are in progress, or it was not announced here.
-    pub fn settled(&self, key: SessionKey) -> Option<Settled> {
+    pub fn settled_counts(&self, key: SessionKey) -> Option<SettledCounts> {
         let sessions = self.sessions.lock();
         let mailbox = sessions.as_ref()?.get(&key.number)?;
         let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.is_settled())?;
         let (sent, confirmed) = mailbox.outbox.progress()?;
-        Some(Settled { accepted: inbox.accepted(), sent, confirmed })
+        Some(SettledCounts { accepted: inbox.accepted(), sent, confirmed })
     }
 
     /// The ids of the messages that a session's client has, given that it has received all stanzas up to `delivered`.
-    pub fn got(&self, key: SessionKey, delivered: Sequence) -> ReceivedMessages {
-        self.read(key, |mailbox| mailbox.outbox.got(delivered))
+    pub fn delivered_entries(&self, key: SessionKey, delivered: Sequence) -> ReceivedMessages {
+        self.read(key, |mailbox| mailbox.outbox.delivered_entries(delivered))
     }
 
     /// A session's broadcast high-water marks, given that its client has received all stanzas up to `delivered`.
-    pub fn heard(&self, key: SessionKey, delivered: Sequence) -> HighWaterMarks {
-        self.read(key, |mailbox| mailbox.heard_up_to(delivered))
+    pub fn high_water_marks(&self, key: SessionKey, delivered: Sequence) -> HighWaterMarks {
+        self.read(key, |mailbox| mailbox.high_water_marks_up_to(delivered))
     }
 
     /// Whether the session's inbound count and all its unacked stanzas are known here.
-    pub fn is_whole(&self, key: SessionKey) -> bool {
-        self.read(key, |mailbox| mailbox.inbox.is_some() && !mailbox.outbox.lacks())
+    pub fn has_complete_state(&self, key: SessionKey) -> bool {
+        self.read(key, |mailbox| mailbox.inbox.is_some() && !mailbox.outbox.is_incomplete())
     }
 
     /// Whether a later resumption request has been granted.
-    pub fn is_granted_after(&self, key: SessionKey, attempt: u64) -> bool {
-        self.read(key, |mailbox| mailbox.attempt > attempt)
+    pub fn is_attempt_superseded(&self, key: SessionKey, attempt: u64) -> bool {
+        self.read(key, |mailbox| mailbox.resume_attempt > attempt)
     }
 
     /// Attaches a resumed session to `link`, and retransmits the stanzas after `delivered`. Returns whether the session may have missed
     /// presence.
-    pub fn resumed(&self, key: SessionKey, link: Arc<ManagerHandle>, attempt: u64, delivered: Sequence) -> bool {
+    pub fn attach_resumed(&self, key: SessionKey, link: Arc<ManagerHandle>, attempt: u64, delivered: Sequence) -> bool {
         let mut sessions = self.sessions.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|mailbox| mailbox.get_mut(&key.number)) else { return false };
         mailbox.epoch = Epoch(key.epoch);
-        mailbox.attempt = attempt;
+        mailbox.resume_attempt = attempt;
         mailbox.fence = None;
         mailbox.link = None;
         mailbox.lagging = false;
-        let missed = mailbox.take_held_back() || mailbox.hibernation.is_some_and(|it| it.is_inherited);
+        let missed = mailbox.end_csi_buffering() || mailbox.hibernation.is_some_and(|it| it.is_inherited);
         let progress =
-            Progress { received: delivered, delivered, entries: mailbox.announced.clone(), ..Progress::default() };
+            SessionProgress { received: delivered, delivered, entries: mailbox.announced.clone(), ..SessionProgress::default() };
         mailbox.checkpoint = CheckpointState::None;
         let released = self.attach(mailbox, key, Some(link), progress);
         drop(sessions);
-        end_all(released);
+        complete_guards(released);
         missed
     }
 
     /// The progress and unacked stanzas of a session without a manager. `None`: it has one, frames are in progress, or
     /// it is unknown.
-    pub fn last_of(&self, key: SessionKey) -> Option<(Progress, Vec<Arc<Envelope>>)> {
+    pub fn checkpoint_data(&self, key: SessionKey) -> Option<(SessionProgress, Vec<Arc<Envelope>>)> {
         let sessions = self.sessions.lock();
         let mailbox =
             sessions.as_ref()?.get(&key.number).filter(|mailbox| mailbox.link.is_none() && mailbox.fence.is_none())?;
@@ -131,7 +131,7 @@ impl Delivery {
     }
 
     /// Marks the session's checkpoint as saved. Returns `false` if the manager is back, which makes the checkpoint stale.
-    pub fn note_checkpoint(&self, key: SessionKey) -> bool {
+    pub fn mark_checkpoint_saved(&self, key: SessionKey) -> bool {
         let mut sessions = self.sessions.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|mailbox| mailbox.get_mut(&key.number)) else { return true };
         if mailbox.link.is_none() {
@@ -141,7 +141,7 @@ impl Delivery {
     }
 
     /// Restores a checkpoint. Returns `false` if this leader already has newer state for the session.
-    pub fn restore_checkpoint(&self, key: SessionKey, progress: Progress) -> bool {
+    pub fn restore_checkpoint(&self, key: SessionKey, progress: SessionProgress) -> bool {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return false };
         let mailbox = sessions.entry(key.number).or_insert_with(|| Mailbox::inherited(key));
@@ -151,9 +151,9 @@ impl Delivery {
         let inbox = Inbox::inherited(progress.accepted, progress.sent);
         let released = self.attach(mailbox, key, None, progress);
         mailbox.inbox = Some(inbox);
-        mailbox.checkpoint = CheckpointState::Heard;
+        mailbox.checkpoint = CheckpointState::Restored;
         drop(guard);
-        end_all(released);
+        complete_guards(released);
         true
     }
 }

@@ -12,7 +12,7 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, Flags};
 
 use super::mailbox::Mailbox;
-use super::{Behind, Delivery};
+use super::{LaggingSessions, Delivery};
 use crate::routing::managers::ManagerHandle;
 use crate::routing::{AckGuard, MessageId};
 
@@ -32,40 +32,40 @@ type Frames = SmallVec<[(Arc<ManagerHandle>, Vec<Target>); 2]>;
 impl Delivery {
     /// Puts a stanza into the sessions' outboxes and sends it. `guard` is held until a manager has it. `None`: the
     /// leadership has ended.
-    pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> Option<Behind> {
+    pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> Option<LaggingSessions> {
         // A dead manager must not let presence fill other routers' lanes (P7).
-        let guard = if stanza.is_ephemeral() && guard.is_in_crowd() { &AckGuard::none() } else { guard };
+        let guard = if stanza.is_ephemeral() && guard.is_from_congested_router() { &AckGuard::none() } else { guard };
         let outgoing = Outgoing { stanza, entry: BroadcastEntry::of(stanza), targets: targets.len(), guard };
-        let (mut behind, mut frames) = (Behind::default(), Frames::new());
-        let mut asked = Vec::new();
+        let (mut backlogged, mut frames) = (LaggingSessions::default(), Frames::new());
+        let mut searched_links = Vec::new();
         let mut sessions = self.sessions.lock();
         let sessions = sessions.as_mut()?;
         for key in targets {
             // Matches the session in any epoch, because it may have been resumed meanwhile.
             let mailbox = sessions.entry(key.number).or_insert_with(|| Mailbox::inherited(*key));
-            if self.is_passed_over(key.number, mailbox, outgoing) {
+            if self.should_skip(key.number, mailbox, outgoing) {
                 if guard.is_awaited() {
-                    self.await_first(mailbox, outgoing, &mut asked);
+                    self.await_first_copy(mailbox, outgoing, &mut searched_links);
                 }
                 continue;
             }
-            if mailbox.csi_buffer.as_mut().is_some_and(|csi_buffer| csi_buffer.keep(stanza)) {
+            if mailbox.csi_buffer.as_mut().is_some_and(|csi_buffer| csi_buffer.try_buffer(stanza)) {
                 continue;
             }
             mailbox.flush_csi_buffer(self.id(key.number));
             if mailbox.has_backlog() {
-                behind.with_backlog.push(*key);
+                backlogged.with_backlog.push(*key);
             }
-            if !mailbox.take(stanza, targets.len() - 1) {
+            if !mailbox.enqueue(stanza, targets.len() - 1) {
                 if !std::mem::replace(&mut mailbox.overflowing, true) {
-                    behind.overflowing.push(*key);
+                    backlogged.overflowing.push(*key);
                 }
                 continue;
             }
-            if mailbox.hibernation.is_some() && guard.is_awaited() && MessageId::to_account(stanza).is_some() {
-                behind.hibernating.push(*key);
+            if mailbox.hibernation.is_some() && guard.is_awaited() && MessageId::of_account_message(stanza).is_some() {
+                backlogged.hibernating.push(*key);
             }
-            if let Some((link, target)) = place(key.number, mailbox, outgoing) {
+            if let Some((link, target)) = assign_target(key.number, mailbox, outgoing) {
                 match frames.iter_mut().find(|(it, _)| Arc::ptr_eq(it, link)) {
                     Some((_, targets)) => targets.push(target),
                     None => frames.push((link.clone(), vec![target])),
@@ -74,18 +74,18 @@ impl Delivery {
         }
         // Under the lock, to keep each session's numbers in order. Sending never blocks.
         self.send(frames, sessions, outgoing);
-        Some(behind)
+        Some(backlogged)
     }
 
     /// Whether a session skips a stanza, as a duplicate or as a late broadcast from an earlier leader.
-    fn is_passed_over(&self, number: u64, mailbox: &mut Mailbox, outgoing: Outgoing<'_>) -> bool {
+    fn should_skip(&self, number: u64, mailbox: &mut Mailbox, outgoing: Outgoing<'_>) -> bool {
         let Outgoing { stanza, entry, .. } = outgoing;
-        if let Some(postmark) = stanza.unstored_dedup_key() {
-            let has_come = mailbox.outbox.has_had(postmark);
-            if has_come && outgoing.targets == 1 {
-                mailbox.outbox.answer_for(MessageId::Unlogged(postmark));
+        if let Some(dedup_key) = stanza.unstored_dedup_key() {
+            let is_duplicate = mailbox.outbox.has_seen_unstored(dedup_key);
+            if is_duplicate && outgoing.targets == 1 {
+                mailbox.outbox.take_sole_responsibility(MessageId::Unstored(dedup_key));
             }
-            return has_come;
+            return is_duplicate;
         }
         if stanza.flags.has(Flags::JOIN_RESPONSE) {
             return false;
@@ -93,39 +93,39 @@ impl Delivery {
         if entry.is_some_and(|entry| mailbox.is_late(stanza, entry)) {
             return true;
         }
-        let is_again = stanza.flags.has(Flags::MAYBE_DELIVERED);
+        let is_retransmitted = stanza.flags.has(Flags::MAYBE_DELIVERED);
         // An offline message can come again from its sender, from an ended session or from the store. A broadcast can
         // come again from its source's next leader, before the session's high-water marks are known.
-        let is_early = entry.is_some() && mailbox.inbox.is_none();
-        let has_waited = stanza.flags.has(Flags::DELAY) && stanza.logged > 0;
-        if !is_again && !is_early && !has_waited {
+        let is_before_announcement = entry.is_some() && mailbox.inbox.is_none();
+        let is_offline = stanza.flags.has(Flags::DELAY) && stanza.logged > 0;
+        if !is_retransmitted && !is_before_announcement && !is_offline {
             return false;
         }
         let name = self.recent.hash_key((number, entry.map(|entry| entry.source), stanza.logged));
-        let may_have_come = is_again || (has_waited && entry.is_none());
-        let has_come = may_have_come && (mailbox.has_got(stanza, entry) || self.recent.contains(name));
-        if !has_come {
+        let may_be_duplicate = is_retransmitted || (is_offline && entry.is_none());
+        let is_duplicate = may_be_duplicate && (mailbox.has_received(stanza, entry) || self.recent.contains(name));
+        if !is_duplicate {
             self.recent.insert(name);
             return false;
         }
         if entry.is_none() && outgoing.targets == 1 {
-            mailbox.outbox.answer_for(MessageId::Logged(stanza.logged));
+            mailbox.outbox.take_sole_responsibility(MessageId::Stored(stanza.logged));
         }
         true
     }
 
     /// Makes a skipped duplicate wait for the first copy to reach the manager. Otherwise later stanzas could overtake it at the next
     /// leader. `searched_links` lists the links that were already searched for the first copy.
-    fn await_first(&self, mailbox: &mut Mailbox, outgoing: Outgoing<'_>, asked: &mut Vec<Arc<ManagerHandle>>) {
-        let Some(message) = outgoing.entry.map(MessageId::Broadcast).or_else(|| MessageId::to_account(outgoing.stanza))
+    fn await_first_copy(&self, mailbox: &mut Mailbox, outgoing: Outgoing<'_>, searched_links: &mut Vec<Arc<ManagerHandle>>) {
+        let Some(message) = outgoing.entry.map(MessageId::Broadcast).or_else(|| MessageId::of_account_message(outgoing.stanza))
         else {
             return;
         };
-        if let Some(waiting) = mailbox.outbox.guard_of(message) {
-            waiting.join(outgoing.guard);
-        } else if let Some(link) = mailbox.link.as_ref().filter(|_| !asked.iter().any(|link| mailbox.is_behind(link))) {
-            link.await_message(self.shard, message, outgoing.guard);
-            asked.push(link.clone());
+        if let Some(existing_guard) = mailbox.outbox.guard_of(message) {
+            existing_guard.join(outgoing.guard);
+        } else if let Some(link) = mailbox.link.as_ref().filter(|_| !searched_links.iter().any(|link| mailbox.uses_link(link))) {
+            link.join_guard_to_message(self.shard, message, outgoing.guard);
+            searched_links.push(link.clone());
         }
     }
 
@@ -138,9 +138,9 @@ impl Delivery {
             for number in numbers {
                 if let Some(mailbox) = sessions.get_mut(&number) {
                     mailbox.outbox.unsend();
-                    mailbox.outbox.hold(outgoing.guard.clone());
+                    mailbox.outbox.set_last_guard(outgoing.guard.clone());
                     mailbox.lagging = true;
-                    link.lag(self.id(number));
+                    link.mark_lagging(self.id(number));
                 }
             }
         }
@@ -148,17 +148,17 @@ impl Delivery {
 
     /// Keeps `guard` pending until the first copy of a message reaches the manager, if that copy is still in flight.
     pub fn await_message(&self, number: u64, message: MessageId, guard: &AckGuard) {
-        self.change(number, |mailbox| match mailbox.outbox.guard_of(message) {
-            Some(waiting) => waiting.join(guard),
-            None => mailbox.link.iter().for_each(|link| link.await_message(self.shard, message, guard)),
+        self.update_mailbox(number, |mailbox| match mailbox.outbox.guard_of(message) {
+            Some(existing_guard) => existing_guard.join(guard),
+            None => mailbox.link.iter().for_each(|link| link.join_guard_to_message(self.shard, message, guard)),
         });
     }
 
     /// Keeps `guard` pending until the session's last awaited stanza reaches the manager.
     pub fn await_last(&self, number: u64, guard: &AckGuard) {
-        self.change(number, |mailbox| match mailbox.outbox.last_guard() {
-            Some(waiting) => waiting.join(guard),
-            None => mailbox.link.iter().for_each(|link| link.await_last(self.id(number), guard)),
+        self.update_mailbox(number, |mailbox| match mailbox.outbox.last_guard() {
+            Some(existing_guard) => existing_guard.join(guard),
+            None => mailbox.link.iter().for_each(|link| link.join_guard_to_last_stanza(self.id(number), guard)),
         });
     }
 
@@ -171,7 +171,7 @@ impl Delivery {
     ) -> Option<AckGuard> {
         let mut sessions = self.sessions.lock();
         let mailbox =
-            sessions.as_mut()?.get_mut(&number).filter(|mailbox| mailbox.is_behind(link) && mailbox.lagging)?;
+            sessions.as_mut()?.get_mut(&number).filter(|mailbox| mailbox.uses_link(link) && mailbox.lagging)?;
         let Some((sequence, stanza)) = mailbox.outbox.next_unsent() else {
             mailbox.lagging = false;
             return None;
@@ -189,18 +189,18 @@ impl Delivery {
 }
 
 /// The link and sequence number for the outbox's new stanza. `None`: it stays in the outbox with its guard.
-fn place<'a>(
+fn assign_target<'a>(
     number: u64,
     mailbox: &'a mut Mailbox,
     outgoing: Outgoing<'_>,
 ) -> Option<(&'a Arc<ManagerHandle>, Target)> {
     let Outgoing { stanza, entry, guard, .. } = outgoing;
     if let Some(entry) = entry {
-        mailbox.hear(stanza, entry);
+        mailbox.advance_high_water_mark(stanza, entry);
     }
     let Some(link) = mailbox.link.as_ref().filter(|_| !mailbox.lagging) else {
-        if !mailbox.is_away || MessageId::to_account(stanza).is_some() {
-            mailbox.outbox.hold(guard.clone());
+        if !mailbox.is_detached || MessageId::of_account_message(stanza).is_some() {
+            mailbox.outbox.set_last_guard(guard.clone());
         }
         return None;
     };

@@ -27,8 +27,8 @@ impl Mailbox {
 
     /// Updates the slow-reader marker after the client has confirmed stanzas. A client that reads nothing is never marked, so its session
     /// overflows and ends.
-    pub(super) fn note_progress(&mut self, mark: &SlowReader) {
-        self.slow_reader = self.outbox.is_far_behind().then(|| mark.clone());
+    pub(super) fn note_progress(&mut self, marker: &SlowReader) {
+        self.slow_reader = self.outbox.is_far_behind().then(|| marker.clone());
     }
 }
 
@@ -45,17 +45,17 @@ impl Delivery {
     pub fn is_flooded_by(&self, key: SessionKey, party: &str) -> bool {
         self.read(key, |mailbox| {
             mailbox.slow_reader.is_some()
-                && !mailbox.is_away
+                && !mailbox.is_detached
                 && mailbox.outbox.is_nearly_filled_by(|it| it.from.as_ref().is_some_and(|it| is_of_party(it, party)))
         })
     }
 
     /// Marks a session as overflowing if the sessions of its account hold too much. Returns whether it must now end.
-    pub fn overflows_account(&self, key: SessionKey, of_account: &[SessionKey]) -> bool {
+    pub fn overflows_account(&self, key: SessionKey, account_sessions: &[SessionKey]) -> bool {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return false };
         let bytes: usize =
-            of_account.iter().filter_map(|it| sessions.get(&it.number)).map(|it| it.outbox.bytes()).sum();
+            account_sessions.iter().filter_map(|it| sessions.get(&it.number)).map(|it| it.outbox.bytes()).sum();
         bytes > ACCOUNT_BYTES_MAX
             && sessions.get_mut(&key.number).is_some_and(|mailbox| !std::mem::replace(&mut mailbox.overflowing, true))
     }

@@ -12,8 +12,8 @@ use super::*;
 
 const KEY: SessionKey = SessionKey { number: 1, epoch: 1 };
 
-fn link(room: usize) -> (Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
-    let (sender, receiver) = mpsc::channel(room);
+fn link(capacity: usize) -> (Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
+    let (sender, receiver) = mpsc::channel(capacity);
     let name = ManagerName { name: "cm-1".into(), incarnation: 1 };
     (Arc::new(ManagerHandle::new(name, sender, true)), receiver)
 }
@@ -25,14 +25,14 @@ fn message(id: &str) -> Arc<Envelope> {
 }
 
 /// The next frame that the link's writer sends for the session.
-fn next(delivery: &Delivery, link: &Arc<ManagerHandle>) -> Option<ToManager> {
+fn next_frame(delivery: &Delivery, link: &Arc<ManagerHandle>) -> Option<ToManager> {
     let (sender, mut receiver) = mpsc::channel(1);
     let permit = sender.try_reserve().expect("a new link has room");
     delivery.send_next(KEY.number, link, permit)?.done();
     receiver.try_recv().ok()
 }
 
-fn left(stanzas: Vec<Unconfirmed>) -> Vec<Arc<Envelope>> {
+fn envelopes(stanzas: Vec<Unconfirmed>) -> Vec<Arc<Envelope>> {
     stanzas.into_iter().map(|it| it.stanza).collect()
 }
 
@@ -48,12 +48,12 @@ fn received(receiver: &mut mpsc::Receiver<ToManager>) -> Vec<(u64, u64, String)>
 }
 
 #[test]
-fn two_sessions_behind_one_manager_share_a_frame() {
+fn two_sessions_on_one_manager_share_a_frame() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     let other = SessionKey { number: 2, epoch: 1 };
-    delivery.bound(KEY, link.clone());
-    delivery.bound(other, link);
+    delivery.on_bound(KEY, link.clone());
+    delivery.on_bound(other, link);
     delivery.deliver(&[KEY, other], &message("a"), &AckGuard::none());
     let Ok(ToManager::Deliver { targets, .. }) = receiver.try_recv() else { panic!("no frame was delivered") };
     assert_eq!(targets.len(), 2);
@@ -64,13 +64,13 @@ fn two_sessions_behind_one_manager_share_a_frame() {
 fn stanzas_blocked_by_a_full_link_are_sent_later_in_order() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(1);
-    delivery.bound(KEY, link.clone());
+    delivery.on_bound(KEY, link.clone());
     for id in ["a", "b", "c"] {
         delivery.deliver(&[KEY], &message(id), &AckGuard::none());
     }
     assert_eq!(received(&mut receiver), [(1, 1, "a".into())]);
     let mut later = Vec::new();
-    while let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) {
+    while let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) {
         later.push(stanza.id.as_deref().unwrap_or_default().to_owned());
     }
     assert_eq!(later, ["b", "c"]);
@@ -83,22 +83,22 @@ fn inherited_session_gets_its_stanzas_once_its_manager_announces_it() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
     delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
-    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1), None), None);
+    assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), None);
     let progress =
-        Progress { received: Sequence(9), delivered: Sequence(9), accepted: Sequence(4), ..Progress::default() };
-    let announcement = delivery.announced(KEY, link.clone(), progress);
+        SessionProgress { received: Sequence(9), delivered: Sequence(9), accepted: Sequence(4), ..SessionProgress::default() };
+    let announcement = delivery.on_announced(KEY, link.clone(), progress);
     assert_eq!(announcement.map(|it| it.accepted), Some(Sequence(4)));
-    let Some(ToManager::Deliver { targets, .. }) = next(&delivery, &link) else { panic!("no frame was delivered") };
+    let Some(ToManager::Deliver { targets, .. }) = next_frame(&delivery, &link) else { panic!("no frame was delivered") };
     assert_eq!(targets[0].sequence, Sequence(10));
-    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(5), None), Some(Arrival::Next));
+    assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(5), None), Some(Arrival::Next));
 }
 
 #[test]
 fn old_epoch_is_ignored_and_its_stanzas_go_to_the_new_epoch() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
-    delivery.bound(SessionKey { number: 1, epoch: 2 }, link);
-    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1), None), None);
+    delivery.on_bound(SessionKey { number: 1, epoch: 2 }, link);
+    assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), None);
     delivery.confirm(1, Epoch(1), Sequence(1));
     delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     assert_eq!(received(&mut receiver), [(1, 1, "a".into())]);
@@ -110,23 +110,23 @@ fn old_epoch_is_ignored_and_its_stanzas_go_to_the_new_epoch() {
 fn pending_resumption_of_stale_epoch_does_not_fence_the_new_epoch() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
-    delivery.bound(KEY, link.clone());
+    delivery.on_bound(KEY, link.clone());
     assert!(delivery.fence(KEY).is_some());
-    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1), None), None, "the old stream is fenced");
-    delivery.resumed(SessionKey { epoch: 2, ..KEY }, link, 2, Sequence(0));
+    assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), None, "the old stream is fenced");
+    delivery.attach_resumed(SessionKey { epoch: 2, ..KEY }, link, 2, Sequence(0));
     assert!(delivery.fence(KEY).is_none());
-    assert_eq!(delivery.arrive(1, Epoch(2), Sequence(1), None), Some(Arrival::Next));
+    assert_eq!(delivery.register_frame(1, Epoch(2), Sequence(1), None), Some(Arrival::Next));
 }
 
 #[test]
 fn unconfirmed_stanzas_are_returned_when_the_session_ends() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
-    delivery.bound(KEY, link);
+    delivery.on_bound(KEY, link);
     delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     delivery.deliver(&[KEY], &message("b"), &AckGuard::none());
     delivery.confirm(1, Epoch(1), Sequence(1));
-    assert_eq!(left(delivery.ended(KEY, &[]).undelivered), [message("b")]);
+    assert_eq!(envelopes(delivery.remove_session(KEY, &[]).undelivered), [message("b")]);
 }
 
 /// P1: the manager may no longer accept an in-flight stanza, so its ack guard stays with the undelivered stanza.
@@ -134,13 +134,13 @@ fn unconfirmed_stanzas_are_returned_when_the_session_ends() {
 fn in_flight_stanza_keeps_its_ack_guard_when_the_session_ends() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
-    delivery.bound(KEY, link);
+    delivery.on_bound(KEY, link);
     let mut awaited = AckGuard::none();
     awaited.join(&AckGuard::none());
     delivery.deliver(&[KEY], &message("nobody waits"), &AckGuard::none());
     delivery.deliver(&[KEY], &message("in no log"), &awaited);
     delivery.deliver(&[KEY], &Arc::new(Envelope { logged: 10, ..Envelope::clone(&message("a")) }), &awaited);
-    let undelivered = delivery.ended(KEY, &[]).undelivered;
+    let undelivered = delivery.remove_session(KEY, &[]).undelivered;
     assert_eq!(undelivered.iter().map(|it| it.guard.is_awaited()).collect::<Vec<_>>(), [false, true, true]);
 }
 
@@ -150,17 +150,17 @@ fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again()
     for (logged, is_held) in [(7, false), (0, true)] {
         let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
         let ((old, _old_frames), (new, _new_frames)) = (link(8), link(8));
-        delivery.bound(KEY, old.clone());
+        delivery.on_bound(KEY, old.clone());
         let stanza = Arc::new(Envelope { logged, ..Envelope::clone(&message("a")) });
         let mut guard = AckGuard::none();
         guard.join(&AckGuard::none());
         delivery.deliver(&[KEY], &stanza, &guard);
         let resumed = SessionKey { epoch: 2, ..KEY };
-        delivery.resumed(resumed, new.clone(), 1, Sequence(0));
-        while next(&delivery, &new).is_some() {}
+        delivery.attach_resumed(resumed, new.clone(), 1, Sequence(0));
+        while next_frame(&delivery, &new).is_some() {}
 
-        assert!(delivery.link_lost(&old, &old.set_gone()));
-        let is_awaited = delivery.with(KEY.number, Epoch(2), |mailbox| mailbox.outbox.last_guard().is_some());
+        assert!(delivery.link_lost(&old, &old.mark_closed()));
+        let is_awaited = delivery.update_in_epoch(KEY.number, Epoch(2), |mailbox| mailbox.outbox.last_guard().is_some());
         assert_eq!(is_awaited, Some(is_held));
     }
 }
@@ -169,80 +169,80 @@ fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again()
 fn stanzas_for_a_session_that_left_its_manager_stay_in_the_outbox() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
-    delivery.bound(KEY, link);
+    delivery.on_bound(KEY, link);
     let mut awaited = AckGuard::none();
     awaited.join(&AckGuard::none());
     let entry = |id, logged| Arc::new(Envelope { logged, ..Envelope::clone(&message(id)) });
     delivery.deliver(&[KEY], &entry("on its way", 10), &awaited);
-    delivery.left(KEY);
+    delivery.on_stream_ended(KEY);
     delivery.deliver(&[KEY], &entry("late", 20), &awaited);
     assert_eq!(received(&mut receiver), [(1, 1, "on its way".into())]);
-    assert_eq!(delivery.awaited(KEY), [StoredId(10), StoredId(20)]);
+    assert_eq!(delivery.awaited_ids(KEY), [StoredId(10), StoredId(20)]);
 }
 
 /// P1: an offline message stays in the message store until the manager of one of its recipient sessions has received it.
 #[test]
-fn message_is_not_taken_while_all_its_recipient_sessions_lag_or_just_left() {
+fn message_is_unconfirmed_while_all_its_recipient_sessions_lag_or_just_left() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let other = SessionKey { number: 2, epoch: 1 };
     let [(narrow, _narrow), (wide, _wide)] = [1, 8].map(link);
-    delivery.bound(KEY, narrow.clone());
-    delivery.bound(other, wide.clone());
+    delivery.on_bound(KEY, narrow.clone());
+    delivery.on_bound(other, wide.clone());
     let (one_for_both, one_for_each) = ([vec![KEY, other]], [vec![KEY], vec![other]]);
     // `None` means that the result is still pending.
-    let are_taken = |handed: &[Vec<SessionKey>]| delivery.have_taken(&[KEY, other], handed).now_or_never();
+    let are_received = |recipients: &[Vec<SessionKey>]| delivery.confirm_all_received(&[KEY, other], recipients).now_or_never();
     delivery.deliver(&[KEY, other], &message("a"), &AckGuard::none());
-    assert_eq!(are_taken(&one_for_both), None);
-    wide.taken(1, &[]);
-    assert_eq!(are_taken(&one_for_both), Some(true));
-    assert_eq!(are_taken(&one_for_each), None);
-    narrow.taken(1, &[]);
-    assert_eq!(are_taken(&one_for_each), Some(true));
+    assert_eq!(are_received(&one_for_both), None);
+    wide.handle_receipt(1, &[]);
+    assert_eq!(are_received(&one_for_both), Some(true));
+    assert_eq!(are_received(&one_for_each), None);
+    narrow.handle_receipt(1, &[]);
+    assert_eq!(are_received(&one_for_each), Some(true));
     delivery.deliver(&[KEY], &message("b"), &AckGuard::none());
-    assert_eq!(are_taken(&one_for_each), Some(false), "there was no room");
-    assert_eq!(are_taken(&one_for_both), Some(true));
-    assert!(next(&delivery, &narrow).is_some());
-    narrow.taken(2, &[]);
-    assert_eq!(are_taken(&one_for_each), Some(true));
-    delivery.left(other);
-    assert_eq!(are_taken(&one_for_each), Some(false), "the unconfirmed message exists only on the leader");
+    assert_eq!(are_received(&one_for_each), Some(false), "there was no room");
+    assert_eq!(are_received(&one_for_both), Some(true));
+    assert!(next_frame(&delivery, &narrow).is_some());
+    narrow.handle_receipt(2, &[]);
+    assert_eq!(are_received(&one_for_each), Some(true));
+    delivery.on_stream_ended(other);
+    assert_eq!(are_received(&one_for_each), Some(false), "the unconfirmed message exists only on the leader");
     delivery.confirm(other.number, Epoch(1), Sequence(1));
-    assert_eq!(are_taken(&one_for_each), Some(true), "its client got the message before it left");
-    delivery.detached(other);
-    assert_eq!(are_taken(&one_for_each), Some(true), "a detached session is not waited for");
+    assert_eq!(are_received(&one_for_each), Some(true), "its client got the message before it left");
+    delivery.on_detached(other);
+    assert_eq!(are_received(&one_for_each), Some(true), "a detached session is not waited for");
     // The client is about to resume on another stream, and closes this one.
     assert!(delivery.fence(KEY).is_some());
-    delivery.left(KEY);
-    assert_eq!(are_taken(&one_for_each), Some(false), "no connected session has the message");
+    delivery.on_stream_ended(KEY);
+    assert_eq!(are_received(&one_for_each), Some(false), "no connected session has the message");
 }
 
 #[test]
 fn rebind_over_a_new_link_retransmits_all_stanzas() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (first, _receiver) = link(8);
-    delivery.bound(KEY, first.clone());
+    delivery.on_bound(KEY, first.clone());
     delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
-    first.set_gone();
+    first.mark_closed();
     delivery.link_lost(&first, &[]);
     let (second, mut receiver) = link(8);
-    delivery.bound(KEY, second.clone());
-    let Some(frame) = next(&delivery, &second) else { panic!("no frame was delivered") };
+    delivery.on_bound(KEY, second.clone());
+    let Some(frame) = next_frame(&delivery, &second) else { panic!("no frame was delivered") };
     let ToManager::Deliver { targets, .. } = frame else { panic!("{frame:?}") };
     assert_eq!(targets[0].sequence, Sequence(1));
-    assert!(next(&delivery, &second).is_none());
+    assert!(next_frame(&delivery, &second).is_none());
     delivery.deliver(&[KEY], &message("b"), &AckGuard::none());
     assert_eq!(received(&mut receiver), [(1, 2, "b".into())]);
-    assert_eq!(delivery.arrive(1, Epoch(1), Sequence(1), None), Some(Arrival::Next));
+    assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), Some(Arrival::Next));
 }
 
 #[test]
 fn session_bound_over_a_lost_link_counts_as_unannounced() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
-    link.set_gone();
+    link.mark_closed();
     delivery.link_lost(&link, &[]);
-    delivery.bound(KEY, link);
-    assert!(!delivery.knows(KEY));
+    delivery.on_bound(KEY, link);
+    assert!(!delivery.is_linked(KEY));
 }
 
 #[test]
@@ -255,7 +255,7 @@ fn a_full_outbox_ends_its_session_once_and_loses_nothing() {
         .map(|behind| behind.overflowing.len())
         .sum();
     assert_eq!(overflowing, 1);
-    assert_eq!(delivery.ended(KEY, &[]).undelivered.len(), more + 1);
+    assert_eq!(delivery.remove_session(KEY, &[]).undelivered.len(), more + 1);
 }
 
 /// P1: even the stanza that overflows the outbox must not count as held by other sessions.
@@ -265,7 +265,7 @@ fn stanzas_in_a_full_outbox_do_not_count_as_held_by_other_sessions() {
     for _ in 0..=super::outbox::STANZAS_MAX {
         delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     }
-    assert!(delivery.ended(KEY, &[]).undelivered.iter().all(|it| it.others == 0));
+    assert!(delivery.remove_session(KEY, &[]).undelivered.iter().all(|it| it.other_holders == 0));
 }
 
 /// P1: a message for a vanished resource went to all other sessions (RFC 6121 §8.5.3.2.1). Each session that ends leaves the
@@ -276,9 +276,9 @@ fn last_session_holding_a_rerouted_message_is_responsible_for_it() {
     let other = SessionKey { number: 2, epoch: 1 };
     let gone = Jid::parse("juliet@example.com/gone").expect("a JID");
     delivery.deliver(&[KEY, other], &Arc::new(Envelope::clone(&message("a")).with_to(gone)), &AckGuard::none());
-    for (key, heirs, others) in [(KEY, vec![other], 1), (other, Vec::new(), 0)] {
-        let undelivered = delivery.ended(key, &heirs).undelivered;
-        assert_eq!(undelivered.iter().map(|it| it.others).collect::<Vec<_>>(), [others]);
+    for (key, remaining, others) in [(KEY, vec![other], 1), (other, Vec::new(), 0)] {
+        let undelivered = delivery.remove_session(key, &remaining).undelivered;
+        assert_eq!(undelivered.iter().map(|it| it.other_holders).collect::<Vec<_>>(), [others]);
     }
 }
 
@@ -286,13 +286,13 @@ fn last_session_holding_a_rerouted_message_is_responsible_for_it() {
 fn close_stops_delivery_and_returns_unsent_stanzas() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(1);
-    delivery.bound(KEY, link);
+    delivery.on_bound(KEY, link);
     delivery.deliver(&[KEY], &message("sent"), &AckGuard::none());
     delivery.deliver(&[KEY], &message("not sent"), &AckGuard::none());
-    let Left { key, stanzas, .. } = delivery.close(|_| false).0.pop().expect("something was not sent");
-    assert_eq!((key, left(stanzas)), (KEY, vec![message("not sent")]));
+    let OrphanedStanzas { key, stanzas, .. } = delivery.close(|_| false).0.pop().expect("something was not sent");
+    assert_eq!((key, envelopes(stanzas)), (KEY, vec![message("not sent")]));
     assert!(delivery.deliver(&[KEY], &message("late"), &AckGuard::none()).is_none());
-    delivery.finish(1, Epoch(1), Sequence(1));
+    delivery.finish_frame(1, Epoch(1), Sequence(1));
     assert_eq!(received(&mut receiver), [(1, 1, "sent".into())]);
 }
 
@@ -307,23 +307,23 @@ fn presence(show: &str) -> Arc<Envelope> {
 fn csi_buffer_is_flushed_before_the_next_urgent_stanza() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
-    delivery.bound(KEY, link.clone());
+    delivery.on_bound(KEY, link.clone());
     assert!(!delivery.set_state(1, Epoch(1), ClientState::Inactive, false));
     delivery.deliver(&[KEY], &presence("away"), &AckGuard::none());
     delivery.deliver(&[KEY], &presence("xa"), &AckGuard::none());
     assert_eq!(received(&mut receiver), []);
     delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     for expected in [Some((1, "xa")), Some((2, "a")), None] {
-        let next = next(&delivery, &link).map(|frame| match frame {
+        let next = next_frame(&delivery, &link).map(|frame| match frame {
             ToManager::Deliver { targets, stanza, .. } => (targets[0].sequence.0, stanza.id.clone().expect("an id")),
             other => panic!("{other:?}"),
         });
-        assert_eq!(next.as_ref().map(|(place, id)| (*place, &**id)), expected);
+        assert_eq!(next.as_ref().map(|(sequence, id)| (*sequence, &**id)), expected);
     }
     delivery.deliver(&[KEY], &presence("dnd"), &AckGuard::none());
     assert!(!delivery.set_state(1, Epoch(1), ClientState::Active, false));
-    assert!(next(&delivery, &link).is_some());
-    assert!(next(&delivery, &link).is_none());
+    assert!(next_frame(&delivery, &link).is_some());
+    assert!(next_frame(&delivery, &link).is_none());
     delivery.deliver(&[KEY], &presence("chat"), &AckGuard::none());
     assert_eq!(received(&mut receiver), [(1, 4, "chat".into())]);
 }
@@ -332,7 +332,7 @@ fn csi_buffer_is_flushed_before_the_next_urgent_stanza() {
 fn new_leader_assumes_an_already_inactive_client_missed_presence() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
-    delivery.announced(KEY, link, Progress::default());
+    delivery.on_announced(KEY, link, SessionProgress::default());
     assert!(!delivery.set_state(1, Epoch(1), ClientState::Inactive, true));
     assert!(delivery.set_state(1, Epoch(1), ClientState::Active, false));
     assert!(!delivery.set_state(1, Epoch(1), ClientState::Active, false));
@@ -344,7 +344,7 @@ fn repeated_session_announcements_do_not_grow_the_lagging_list() {
     let (link, _receiver) = link(8);
     delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     for _ in 0..3 {
-        delivery.announced(KEY, link.clone(), Progress::default());
+        delivery.on_announced(KEY, link.clone(), SessionProgress::default());
     }
     assert_eq!(link.lagging(), 1);
 }
@@ -361,8 +361,8 @@ fn older_stored_message_is_delivered_after_a_newer_one() {
     };
     let announce = |received, entries: &[u64]| {
         let entries = ReceivedMessages::new(0, entries.iter().copied());
-        let progress = Progress { received: Sequence(received), entries, ..Progress::default() };
-        delivery.announced(KEY, link.clone(), progress);
+        let progress = SessionProgress { received: Sequence(received), entries, ..SessionProgress::default() };
+        delivery.on_announced(KEY, link.clone(), progress);
     };
     announce(4, &[10]);
     delivery.deliver(&[KEY], &entry("younger", 30), &AckGuard::none());
@@ -379,7 +379,7 @@ fn older_stored_message_is_delivered_after_two_leader_changes() {
     let delivery = Delivery::new(ShardId(0), Term(3), Arc::default());
     let (link, mut receiver) = link(8);
     let entries = ReceivedMessages::new(0, [10, 30]);
-    delivery.announced(KEY, link.clone(), Progress { received: Sequence(2), entries, ..Progress::default() });
+    delivery.on_announced(KEY, link.clone(), SessionProgress { received: Sequence(2), entries, ..SessionProgress::default() });
     for (id, logged) in [("younger", 30), ("older", 20), ("had before", 10)] {
         let mut entry = Envelope { logged, ..Envelope::clone(&message(id)) };
         entry.flags.set(Flags::MAYBE_DELIVERED);
@@ -393,16 +393,16 @@ fn older_stored_message_is_delivered_after_two_leader_changes() {
 fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
     let flush_offline = |delivery: &Delivery| {
         for (id, logged) in [("waits for long", 10), ("had before", 20), ("waits", 30)] {
-            let mut waited = Envelope { logged, ..Envelope::clone(&message(id)) };
-            waited.flags.set(Flags::DELAY);
-            delivery.deliver(&[KEY], &Arc::new(waited), &AckGuard::none());
+            let mut offline = Envelope { logged, ..Envelope::clone(&message(id)) };
+            offline.flags.set(Flags::DELAY);
+            delivery.deliver(&[KEY], &Arc::new(offline), &AckGuard::none());
         }
     };
-    let progress = Progress { received: Sequence(2), entries: ReceivedMessages::new(15, [20, 40]), ..Progress::default() };
+    let progress = SessionProgress { received: Sequence(2), entries: ReceivedMessages::new(15, [20, 40]), ..SessionProgress::default() };
     let expected: [(u64, u64, String); 2] = [(1, 3, "waits for long".into()), (1, 4, "waits".into())];
     let (first, mut receiver) = link(8);
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
-    delivery.announced(KEY, first, progress.clone());
+    delivery.on_announced(KEY, first, progress.clone());
     flush_offline(&delivery);
     flush_offline(&delivery);
     assert_eq!(received(&mut receiver), expected);
@@ -410,12 +410,12 @@ fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
     let (second, _receiver) = link(8);
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     flush_offline(&delivery);
-    delivery.announced(KEY, second.clone(), progress);
-    for (_, place, id) in expected {
-        let Some(ToManager::Deliver { targets, stanza, .. }) = next(&delivery, &second) else { panic!("no frame was delivered") };
-        assert_eq!((targets[0].sequence.0, stanza.id.as_deref()), (place, Some(&*id)));
+    delivery.on_announced(KEY, second.clone(), progress);
+    for (_, sequence, id) in expected {
+        let Some(ToManager::Deliver { targets, stanza, .. }) = next_frame(&delivery, &second) else { panic!("no frame was delivered") };
+        assert_eq!((targets[0].sequence.0, stanza.id.as_deref()), (sequence, Some(&*id)));
     }
-    assert!(next(&delivery, &second).is_none());
+    assert!(next_frame(&delivery, &second).is_none());
 }
 
 /// XEP-0280 §7: the session received carbons while it declined messages. An offline message is flushed to it only if the carbon might not
@@ -424,7 +424,7 @@ fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
 fn offline_message_is_not_flushed_to_a_session_that_has_its_carbon() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
-    delivery.bound(KEY, link);
+    delivery.on_bound(KEY, link);
     let send = |id: &str, logged, flags| {
         let stanza = Envelope { logged, flags, ..Envelope::clone(&message(id)) };
         delivery.deliver(&[KEY], &Arc::new(stanza), &AckGuard::none());
@@ -435,8 +435,8 @@ fn offline_message_is_not_flushed_to_a_session_that_has_its_carbon() {
     for (id, logged) in [("first", 10), ("second", 20), ("third", 30)] {
         send(id, logged, Flags::DELAY);
     }
-    let came: Vec<_> = received(&mut receiver).into_iter().map(|(.., id)| id).collect();
-    assert_eq!(came, ["first copy", "second copy", "second", "third"]);
+    let received_ids: Vec<_> = received(&mut receiver).into_iter().map(|(.., id)| id).collect();
+    assert_eq!(received_ids, ["first copy", "second copy", "second", "third"]);
 }
 
 /// P1: an earlier leader sent the session two carbons, and its client acked one. The session that had the originals has ended, so they are
@@ -446,15 +446,15 @@ fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, mut receiver) = link(8);
     let entry = |id: &str, logged, flags| Arc::new(Envelope { logged, flags, ..Envelope::clone(&message(id)) });
-    let progress = Progress { received: Sequence(2), entries: ReceivedMessages::new(0, [10, 20]), ..Progress::default() };
-    delivery.announced(KEY, link, progress);
+    let progress = SessionProgress { received: Sequence(2), entries: ReceivedMessages::new(0, [10, 20]), ..SessionProgress::default() };
+    delivery.on_announced(KEY, link, progress);
     assert!(!delivery.has_capacity(KEY), "the unacked stanzas are not restored yet");
     let copies = [10, 20].map(|logged| entry("copy", logged, Flags::COPY));
     delivery.restore(KEY.number, Epoch(1), Sequence(2), copies.into());
     assert!(delivery.has_capacity(KEY));
     delivery.confirm(KEY.number, Epoch(1), Sequence(1));
-    let comes = [("first", 10, Flags::MAYBE_DELIVERED), ("second", 20, Flags::MAYBE_DELIVERED), ("copy", 20, Flags::MAYBE_DELIVERED | Flags::COPY)];
-    for (id, logged, flags) in comes {
+    let arrivals = [("first", 10, Flags::MAYBE_DELIVERED), ("second", 20, Flags::MAYBE_DELIVERED), ("copy", 20, Flags::MAYBE_DELIVERED | Flags::COPY)];
+    for (id, logged, flags) in arrivals {
         delivery.deliver(&[KEY], &entry(id, logged, flags), &AckGuard::none());
     }
     assert_eq!(received(&mut receiver), [(1, 3, "second".into())]);
@@ -466,13 +466,13 @@ fn session_skipped_as_a_duplicate_becomes_responsible_for_the_message() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     let other = SessionKey { number: 2, epoch: 1 };
-    delivery.bound(KEY, link.clone());
-    delivery.bound(other, link);
+    delivery.on_bound(KEY, link.clone());
+    delivery.on_bound(other, link);
     let entry = |flags| Arc::new(Envelope { logged: 10, flags, ..Envelope::clone(&message("a")) });
     delivery.deliver(&[KEY, other], &entry(Flags::default()), &AckGuard::none());
     delivery.deliver(&[KEY], &entry(Flags::MAYBE_DELIVERED), &AckGuard::none());
-    let undelivered = delivery.ended(KEY, &[]).undelivered;
-    assert_eq!(undelivered.iter().map(|it| it.others).collect::<Vec<_>>(), [0], "one copy, with no other holder");
+    let undelivered = delivery.remove_session(KEY, &[]).undelivered;
+    assert_eq!(undelivered.iter().map(|it| it.other_holders).collect::<Vec<_>>(), [0], "one copy, with no other holder");
 }
 
 /// P3: the session that was bound first became available later than the other.
@@ -482,8 +482,8 @@ fn messages_of_detached_sessions_are_shared_in_order() {
     let other = SessionKey { number: 2, epoch: 1 };
     let juliet = Jid::parse("juliet@example.com").expect("a JID");
     let all = ["1", "2", "3"].map(|id| Arc::new(Envelope::clone(&message(id)).with_to(juliet.clone())));
-    let takers: [&[SessionKey]; 3] = [&[other], &[KEY, other], &[KEY, other]];
-    for (stanza, targets) in all.iter().zip(takers) {
+    let recipients: [&[SessionKey]; 3] = [&[other], &[KEY, other], &[KEY, other]];
+    for (stanza, targets) in all.iter().zip(recipients) {
         delivery.deliver(targets, stanza, &AckGuard::none());
     }
     assert_eq!(delivery.share(&[KEY, other]), all);
@@ -500,10 +500,10 @@ fn differently_ordered_queues_of_detached_sessions_merge_without_duplicates() {
 }
 
 /// A room's groupchat message with the archive id `logged`.
-fn said(id: &str, logged: u64, flags: Flags) -> Arc<Envelope> {
+fn groupchat(id: &str, logged: u64, flags: Flags) -> Arc<Envelope> {
     let room = Jid::parse("coven@rooms.example.com").expect("a JID");
-    let said = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room);
-    Arc::new(Envelope { id: Some(id.into()), logged, flags, ..said })
+    let stanza = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room);
+    Arc::new(Envelope { id: Some(id.into()), logged, flags, ..stanza })
 }
 
 /// P2: a room's new leader has already retransmitted the newest messages when the old leader's originals arrive, which are not flagged as
@@ -512,17 +512,17 @@ fn said(id: &str, logged: u64, flags: Flags) -> Arc<Envelope> {
 fn late_messages_from_old_room_leader_are_deduplicated() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
-    delivery.bound(KEY, link);
+    delivery.on_bound(KEY, link);
     let none = Flags::default();
-    let comes =
+    let arrivals =
         [("enters", 10, Flags::COPY), ("a", 11, Flags::MAYBE_DELIVERED), ("b", 12, none), ("a", 11, none), ("b", 12, none)];
     // A user who rejoins gets the subject again, even if the room was recreated and its ids are lower.
-    let anew = [("again", 12, Flags::COPY), ("anew", 1, Flags::COPY), ("c", 2, none)];
-    for (id, logged, flags) in comes.into_iter().chain(anew) {
-        delivery.deliver(&[KEY], &said(id, logged, flags), &AckGuard::none());
+    let rejoins = [("again", 12, Flags::COPY), ("anew", 1, Flags::COPY), ("c", 2, none)];
+    for (id, logged, flags) in arrivals.into_iter().chain(rejoins) {
+        delivery.deliver(&[KEY], &groupchat(id, logged, flags), &AckGuard::none());
     }
-    let heard: Vec<_> = received(&mut receiver).into_iter().map(|(.., id)| id).collect();
-    assert_eq!(heard, ["enters", "a", "b", "again", "anew", "c"]);
+    let received_ids: Vec<_> = received(&mut receiver).into_iter().map(|(.., id)| id).collect();
+    assert_eq!(received_ids, ["enters", "a", "b", "again", "anew", "c"]);
 }
 
 /// P2: the room's messages are also deduplicated if the session's shard has a new leader too, to which the manager has not yet announced
@@ -533,13 +533,13 @@ fn room_messages_are_deduplicated_before_the_session_is_announced() {
     let (link, _receiver) = link(8);
     let none = Flags::default();
     for (id, logged, flags) in [("a", 11, none), ("b", 12, none), ("a", 11, Flags::MAYBE_DELIVERED), ("b", 12, Flags::MAYBE_DELIVERED)] {
-        delivery.deliver(&[KEY], &said(id, logged, flags), &AckGuard::none());
+        delivery.deliver(&[KEY], &groupchat(id, logged, flags), &AckGuard::none());
     }
-    let heard = HighWaterMarks(BroadcastEntry::of(&said("a", 11, none)).into_iter().collect());
-    delivery.announced(KEY, link.clone(), Progress { received: Sequence(4), heard, ..Progress::default() });
-    let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) else { panic!("no frame was delivered") };
+    let high_water_marks = HighWaterMarks(BroadcastEntry::of(&groupchat("a", 11, none)).into_iter().collect());
+    delivery.on_announced(KEY, link.clone(), SessionProgress { received: Sequence(4), high_water_marks, ..SessionProgress::default() });
+    let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) else { panic!("no frame was delivered") };
     assert_eq!(stanza.id.as_deref(), Some("b"));
-    assert!(next(&delivery, &link).is_none());
+    assert!(next_frame(&delivery, &link).is_none());
 }
 
 /// A client waits for the subject that ends its join, so a retransmitted one is never dropped as a duplicate.
@@ -547,9 +547,9 @@ fn room_messages_are_deduplicated_before_the_session_is_announced() {
 fn retransmitted_subject_of_a_join_is_delivered() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
-    delivery.bound(KEY, link);
+    delivery.on_bound(KEY, link);
     let flags = Flags::JOIN_RESPONSE | Flags::COPY | Flags::MAYBE_DELIVERED;
-    delivery.deliver(&[KEY], &said("subject", 10, flags), &AckGuard::none());
+    delivery.deliver(&[KEY], &groupchat("subject", 10, flags), &AckGuard::none());
     assert_eq!(received(&mut receiver), [(1, 1, "subject".into())]);
 }
 
@@ -559,20 +559,20 @@ fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
     for (id, logged) in [("newer", 12), ("older", 11)] {
-        delivery.deliver(&[KEY], &said(id, logged, Flags::MAYBE_DELIVERED), &AckGuard::none());
+        delivery.deliver(&[KEY], &groupchat(id, logged, Flags::MAYBE_DELIVERED), &AckGuard::none());
     }
-    let heard = HighWaterMarks(BroadcastEntry::of(&said("last", 10, Flags::default())).into_iter().collect());
-    delivery.announced(KEY, link.clone(), Progress { received: Sequence(4), heard, ..Progress::default() });
-    let Some(ToManager::Deliver { stanza, .. }) = next(&delivery, &link) else { panic!("no frame was delivered") };
+    let high_water_marks = HighWaterMarks(BroadcastEntry::of(&groupchat("last", 10, Flags::default())).into_iter().collect());
+    delivery.on_announced(KEY, link.clone(), SessionProgress { received: Sequence(4), high_water_marks, ..SessionProgress::default() });
+    let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) else { panic!("no frame was delivered") };
     assert_eq!(stanza.id.as_deref(), Some("newer"));
-    assert!(next(&delivery, &link).is_none());
+    assert!(next_frame(&delivery, &link).is_none());
 }
 
 #[test]
-fn only_a_client_that_reads_is_protected_and_only_from_the_sender_of_most_stanzas() {
+fn flood_protection_applies_only_to_slow_readers_and_their_dominant_sender() {
     let (delivery, (link, _receiver)) = (Delivery::new(ShardId(0), Term(1), Arc::default()), link(STANZAS_MAX));
     let from = |sender| Arc::new(Envelope::clone(&message("a")).with_from(Jid::parse(sender).expect("a JID")));
-    delivery.bound(KEY, link);
+    delivery.on_bound(KEY, link);
     delivery.deliver(&[KEY], &from("nurse@example.com/hall"), &AckGuard::none());
     for _ in 0..STANZAS_MAX * 4 / 5 {
         delivery.deliver(&[KEY], &from("tybalt@example.com/street"), &AckGuard::none());

@@ -14,18 +14,18 @@ use super::{Event, Failover};
 use crate::shard::state::{Command, Redelivery};
 
 /// Roughly how many ids one proposal holds, so that it does not delay other commands.
-const ENTRIES_AT_ONCE: usize = 10_000;
+const ENTRIES_PER_PROPOSAL: usize = 10_000;
 
 /// The leading non-empty redeliveries that fit into one proposal.
-fn first_of(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery> {
+fn first_batch(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery> {
     let mut entries = 0;
     let has_capacity = |redelivery: &Redelivery| {
-        let has_capacity = entries < ENTRIES_AT_ONCE;
-        entries += redelivery.more.len() + redelivery.got.len();
+        let has_capacity = entries < ENTRIES_PER_PROPOSAL;
+        entries += redelivery.to_add.len() + redelivery.to_remove.len();
         has_capacity
     };
     redeliveries
-        .filter(|redelivery| !redelivery.more.is_empty() || !redelivery.got.is_empty())
+        .filter(|redelivery| !redelivery.to_add.is_empty() || !redelivery.to_remove.is_empty())
         .take_while(has_capacity)
         .collect()
 }
@@ -33,27 +33,27 @@ fn first_of(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery> {
 impl Failover {
     /// Replicates these sessions' unacked messages or their ids, then releases their senders. Messages that fail to replicate or do not fit
     /// into one proposal are left for the next call.
-    pub async fn secure_unacked(&self, sessions: &[SessionKey]) {
+    pub async fn replicate_and_release(&self, sessions: &[SessionKey]) {
         self.replicate_unacked(sessions, Sequence(0)).await;
         let redelivery =
-            |key: &SessionKey| Redelivery { key: *key, more: self.delivery.awaited(*key), got: Vec::new() };
-        let redeliveries = first_of(sessions.iter().map(redelivery));
+            |key: &SessionKey| Redelivery { key: *key, to_add: self.delivery.awaited_ids(*key), to_remove: Vec::new() };
+        let redeliveries = first_batch(sessions.iter().map(redelivery));
         if redeliveries.is_empty() {
             return;
         }
         if self.state.propose(Command::TrackRedeliveries { redeliveries: redeliveries.clone() }).await.is_ok() {
-            for Redelivery { key, more, .. } in redeliveries {
-                self.delivery.release(key, |stanza| more.binary_search(&StoredId(stanza.account_stored_id())).is_ok());
+            for Redelivery { key, to_add, .. } in redeliveries {
+                self.delivery.release(key, |stanza| to_add.binary_search(&StoredId(stanza.account_stored_id())).is_ok());
             }
         }
     }
 
     /// The stored messages after `delivered`, which only this leader holds until the new manager has them.
     pub fn entries_to_redeliver(&self, key: SessionKey, delivered: Sequence) -> Vec<StoredId> {
-        let got = self.delivery.got(key, delivered);
-        let mut pending_entries = self.delivery.open(key, delivered);
+        let delivered_entries = self.delivery.delivered_entries(key, delivered);
+        let mut pending_entries = self.delivery.undelivered_ids(key, delivered);
         // An earlier leader's pending entries may not be loaded yet.
-        pending_entries.extend(self.pending_entries(key).into_iter().filter(|entry| !got.contains(entry.0)));
+        pending_entries.extend(self.pending_entries(key).into_iter().filter(|entry| !delivered_entries.contains(entry.0)));
         pending_entries.sort_unstable();
         pending_entries.dedup();
         pending_entries
@@ -64,13 +64,13 @@ impl Failover {
         let attached = self
             .sessions_with_entries()
             .into_iter()
-            .filter(|key| !self.state.is_detached(*key) && self.delivery.is_whole(*key));
+            .filter(|key| !self.state.is_detached(*key) && self.delivery.has_complete_state(*key));
         let redelivery = |key| {
-            let got = self.delivery.got(key, Sequence(0));
-            let got = self.pending_entries(key).into_iter().filter(|entry| got.contains(entry.0)).collect();
-            Redelivery { key, more: Vec::new(), got }
+            let delivered = self.delivery.delivered_entries(key, Sequence(0));
+            let to_remove = self.pending_entries(key).into_iter().filter(|entry| delivered.contains(entry.0)).collect();
+            Redelivery { key, to_add: Vec::new(), to_remove }
         };
-        let redeliveries = first_of(attached.map(redelivery));
+        let redeliveries = first_batch(attached.map(redelivery));
         if !redeliveries.is_empty() {
             let this = self.clone();
             // The next sweep retries a failure.
@@ -90,9 +90,9 @@ impl Failover {
 
     fn sessions_with_entries(&self) -> Vec<SessionKey> {
         self.state.read(|state| {
-            let owing =
+            let with_pending =
                 state.all().filter(|it| it.resumption.as_ref().is_some_and(|it| !it.pending_entries.is_empty()));
-            owing.map(|record| record.session.key).collect()
+            with_pending.map(|record| record.session.key).collect()
         })
     }
 
@@ -112,15 +112,15 @@ mod tests {
     fn redeliveries_over_the_entry_limit_go_into_the_next_proposal() {
         let redelivery = |number, entries: usize| Redelivery {
             key: SessionKey { number, epoch: 1 },
-            more: (0..entries as u64).map(StoredId).collect(),
-            got: Vec::new(),
+            to_add: (0..entries as u64).map(StoredId).collect(),
+            to_remove: Vec::new(),
         };
         let numbers = |redeliveries: Vec<Redelivery>| {
             redeliveries.iter().map(|redelivery| redelivery.key.number).collect::<Vec<_>>()
         };
-        let redeliveries = [redelivery(1, ENTRIES_AT_ONCE - 1), redelivery(2, 0), redelivery(3, 2), redelivery(4, 1)];
-        assert_eq!(numbers(first_of(redeliveries.iter().cloned())), [1, 3]);
-        assert_eq!(numbers(first_of(redeliveries[3..].iter().cloned())), [4]);
-        assert_eq!(numbers(first_of([redelivery(5, 2 * ENTRIES_AT_ONCE)].into_iter())), [5], "an oversized one is allowed");
+        let redeliveries = [redelivery(1, ENTRIES_PER_PROPOSAL - 1), redelivery(2, 0), redelivery(3, 2), redelivery(4, 1)];
+        assert_eq!(numbers(first_batch(redeliveries.iter().cloned())), [1, 3]);
+        assert_eq!(numbers(first_batch(redeliveries[3..].iter().cloned())), [4]);
+        assert_eq!(numbers(first_batch([redelivery(5, 2 * ENTRIES_PER_PROPOSAL)].into_iter())), [5], "an oversized one is allowed");
     }
 }

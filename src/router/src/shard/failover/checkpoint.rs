@@ -15,11 +15,11 @@ use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, StreamId};
 use vesta_xmpp::Envelope;
 
 use super::{Event, Failover};
-use crate::shard::delivery::Progress;
+use crate::shard::delivery::SessionProgress;
 use crate::shard::state::{Checkpoint, Command, Record};
 
 /// Sessions per proposal, which must fit into one message between nodes.
-const AT_ONCE: usize = 64;
+const SESSIONS_PER_PROPOSAL: usize = 64;
 /// The most bytes of unacked stanzas in a checkpoint. With more, the session does not survive a leader change.
 const BYTES_MAX: usize = 64 * 1024;
 
@@ -27,13 +27,13 @@ impl Failover {
     /// Replicates checkpoints of the sessions that have no manager and no frame in progress.
     pub async fn save_checkpoints(self: &Arc<Self>, sessions: &[SessionKey]) {
         let checkpoints: Vec<_> = sessions.iter().filter_map(|key| self.checkpoint_of(*key)).collect();
-        for checkpoints in checkpoints.chunks(AT_ONCE) {
-            if self.state.propose(Command::Checkpoints { checkpoints: checkpoints.to_vec() }).await.is_err() {
+        for checkpoints in checkpoints.chunks(SESSIONS_PER_PROPOSAL) {
+            if self.state.propose(Command::SaveCheckpoints { checkpoints: checkpoints.to_vec() }).await.is_err() {
                 return;
             }
             for Checkpoint { key, .. } in checkpoints {
                 // The manager may have come back meanwhile.
-                if !self.delivery.note_checkpoint(*key)
+                if !self.delivery.mark_checkpoint_saved(*key)
                     && let Some(account) = self.state.account_of(*key)
                 {
                     self.enqueue(&account, Event::Attach(*key));
@@ -58,12 +58,12 @@ impl Failover {
     }
 
     fn checkpoint_of(&self, key: SessionKey) -> Option<Checkpoint> {
-        let is_open = |record: &&Record| record.resumption.as_deref().is_some_and(|it| it.checkpoint.is_empty());
-        let record = self.state.read(|state| state.record(key).filter(is_open).cloned())?;
+        let needs_checkpoint = |record: &&Record| record.resumption.as_deref().is_some_and(|it| it.checkpoint.is_empty());
+        let record = self.state.read(|state| state.record(key).filter(needs_checkpoint).cloned())?;
         if self.delivery.is_hibernating(key) {
             return None;
         }
-        let (progress, unacknowledged) = self.delivery.last_of(key)?;
+        let (progress, unacknowledged) = self.delivery.checkpoint_data(key)?;
         if unacknowledged.iter().map(|stanza| stanza.weight()).sum::<usize>() > BYTES_MAX {
             return None;
         }
@@ -74,7 +74,7 @@ impl Failover {
     pub(super) fn checkpoint_frames(
         &self,
         record: &Record,
-        progress: Progress,
+        progress: SessionProgress,
         stanzas: Vec<Arc<Envelope>>,
     ) -> Vec<Bytes> {
         let key = record.session.key;
@@ -87,11 +87,11 @@ impl Failover {
         frames
     }
 
-    fn announcement(&self, record: &Record, progress: Progress) -> Bytes {
+    fn announcement(&self, record: &Record, progress: SessionProgress) -> Bytes {
         let SessionKey { number, epoch } = record.session.key;
         let (session, epoch) = (SessionId { shard: self.state.shard, number }, Epoch(epoch));
         let (term, jid, stream) = (self.state.term(), record.session.jid.clone(), record.stream);
-        let Progress { received, delivered, accepted, sent, entries: received_messages, heard } = progress;
+        let SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks } = progress;
         ToRouter::Announce { term, session, epoch, jid, stream, received, delivered, accepted, sent, received_messages, high_water_marks }
             .to_bytes()
     }
@@ -99,18 +99,18 @@ impl Failover {
     /// The checkpoint that is replicated with a resumption.
     pub fn resumption_checkpoint(&self, record: &Record, accepted: Sequence, delivered: Sequence) -> Bytes {
         let key = record.session.key;
-        let (entries, heard) = (self.delivery.got(key, delivered), self.delivery.heard(key, delivered));
-        self.announcement(record, Progress { received: delivered, delivered, accepted, sent: accepted, entries, heard })
+        let (entries, high_water_marks) = (self.delivery.delivered_entries(key, delivered), self.delivery.high_water_marks(key, delivered));
+        self.announcement(record, SessionProgress { received: delivered, delivered, accepted, sent: accepted, entries, high_water_marks })
     }
 
     /// Restores the resumption checkpoint if the same stream asks again because it got no answer. Returns `false` for another stream, or if
     /// this leader has newer state.
     pub fn restore_resumption_checkpoint(&self, key: SessionKey, manager: &ManagerName, stream: StreamId) -> bool {
-        let from = self.state.read(|state| {
+        let checkpoint = self.state.read(|state| {
             let record = state.record(key).filter(|it| it.manager == *manager && it.stream == stream)?;
-            Some(record.resumption.as_ref()?.resumed_from.clone()).filter(|from| !from.is_empty())
+            Some(record.resumption.as_ref()?.resumed_from.clone()).filter(|checkpoint| !checkpoint.is_empty())
         });
-        self.replay(key, from)
+        self.replay_checkpoint(key, checkpoint)
     }
 
     /// Restores the checkpoint of a session without a manager. `false`: there is none, or it was restored already.
@@ -122,18 +122,18 @@ impl Failover {
         };
         // A manager that is linked has dropped its hibernating sessions.
         let is_dropped = self.delivery.is_hibernating(key) || self.router.managers.link(&manager).is_none();
-        is_dropped && self.replay(key, resumption.checkpoint)
+        is_dropped && self.replay_checkpoint(key, resumption.checkpoint)
     }
 
-    fn replay(&self, key: SessionKey, frames: impl IntoIterator<Item = Bytes>) -> bool {
-        let mut is_news = false;
+    fn replay_checkpoint(&self, key: SessionKey, frames: impl IntoIterator<Item = Bytes>) -> bool {
+        let mut is_restored = false;
         for frame in frames {
             match ToRouter::from_bytes(frame) {
                 Some(ToRouter::Announce { received, delivered, accepted, sent, received_messages, high_water_marks, .. }) => {
-                    let progress = Progress { received, delivered, accepted, sent, entries: received_messages, heard };
-                    is_news = self.delivery.restore_checkpoint(key, progress);
+                    let progress = SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks };
+                    is_restored = self.delivery.restore_checkpoint(key, progress);
                 }
-                Some(ToRouter::Restore { epoch, last, stanzas, .. }) if is_news => {
+                Some(ToRouter::Restore { epoch, last, stanzas, .. }) if is_restored => {
                     self.delivery.restore(key.number, epoch, last, stanzas);
                 }
                 Some(_) => {}
@@ -142,6 +142,6 @@ impl Failover {
                 }
             }
         }
-        is_news
+        is_restored
     }
 }

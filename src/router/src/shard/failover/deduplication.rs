@@ -22,26 +22,26 @@ pub struct Window {
     /// The deduplication keys of recent stanzas.
     pub recent: Arc<DedupTable>,
     /// When the window last advanced.
-    turned: Mutex<Instant>,
+    last_advanced: Mutex<Instant>,
     /// The lower bound for new ids.
-    no_earlier: AtomicU64,
+    min_timestamp: AtomicU64,
 }
 
 impl Window {
     pub fn new(window_start: WindowStart, recent: Arc<DedupTable>) -> Self {
-        Self { recent, turned: Mutex::new(clock::instant()), no_earlier: AtomicU64::new(window_start.newest.0) }
+        Self { recent, last_advanced: Mutex::new(clock::instant()), min_timestamp: AtomicU64::new(window_start.newest.0) }
     }
 
     /// The timestamp for new ids: the current time, but never before `min_timestamp`.
     pub fn now(&self) -> Timestamp {
-        Timestamp(clock::now().0.max(self.no_earlier.load(Ordering::Relaxed)))
+        Timestamp(clock::now().0.max(self.min_timestamp.load(Ordering::Relaxed)))
     }
 
     fn is_due(&self, now: Instant) -> bool {
-        let mut turned = self.turned.lock();
-        let is_due = now.saturating_duration_since(*turned) >= ROTATION_INTERVAL;
+        let mut last_advanced = self.last_advanced.lock();
+        let is_due = now.saturating_duration_since(*last_advanced) >= ROTATION_INTERVAL;
         if is_due {
-            *turned = now;
+            *last_advanced = now;
         }
         is_due
     }
@@ -61,13 +61,13 @@ impl Failover {
             _ => return,
         };
         if at >= newest {
-            self.window.no_earlier.store(at.0, Ordering::Relaxed);
+            self.window.min_timestamp.store(at.0, Ordering::Relaxed);
         }
         let this = self.clone();
         self.spawn(async move {
             // If this fails, the window only starts earlier.
-            if this.state.propose(Command::Turn { at }).await.is_ok() {
-                this.window.no_earlier.store(at.0, Ordering::Relaxed);
+            if this.state.propose(Command::AdvanceWindow { at }).await.is_ok() {
+                this.window.min_timestamp.store(at.0, Ordering::Relaxed);
             }
         });
     }

@@ -16,18 +16,18 @@ use crate::clock;
 use crate::shard::state::{Command, Outcome, Record, Resumption};
 
 /// Sessions ended per sweep, so that their proposals do not delay everything else.
-const AT_ONCE: usize = 2_000;
+const SESSIONS_PER_SWEEP: usize = 2_000;
 
 /// How long a manager whose link is up has to announce a session to a new leader.
-const ANNOUNCE_WITHIN: Duration = Duration::from_secs(30);
+const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The action to take on an abandoned or expired session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
-    Ends,
-    Detaches,
+pub enum ExpiryAction {
+    End,
+    Detach,
     /// The session hibernates, or ends if it cannot.
-    Hibernates,
+    Hibernate,
 }
 
 /// This leader's view of the detached sessions. All sets are bounded by the replicated state.
@@ -38,67 +38,67 @@ pub(super) struct Detached {
     /// The detached sessions that no manager holds.
     abandoned: Mutex<BTreeSet<SessionKey>>,
     /// The lost managers that have only hibernating sessions left. Only full-scan sweeps check their sessions.
-    dormant: Mutex<Vec<ManagerName>>,
+    dormant_managers: Mutex<Vec<ManagerName>>,
 }
 
 impl Failover {
     /// When a detached session expires. Each new leader restarts the timer.
-    pub(super) fn waits_until(&self, key: SessionKey, resumption: &Resumption, now: Instant) -> Instant {
+    pub(super) fn expiry_deadline(&self, key: SessionKey, resumption: &Resumption, now: Instant) -> Instant {
         let deadline = now + Duration::from_secs(resumption.seconds.into());
         *self.detached.deadlines.lock().entry(key.number).or_insert(deadline)
     }
 
-    fn overdue(&self, now: Instant) -> Vec<u64> {
+    fn overdue_sessions(&self, now: Instant) -> Vec<u64> {
         self.detached.deadlines.lock().iter().filter(|(_, until)| **until <= now).map(|(number, _)| *number).collect()
     }
 
     /// A session is no longer detached, because it was resumed or has ended.
-    pub(super) fn attached_again(&self, account: &BareJid, key: SessionKey) {
+    pub(super) fn clear_detached(&self, account: &BareJid, key: SessionKey) {
         self.detached.deadlines.lock().remove(&key.number);
-        self.with_leader(|leader| leader.session_returned(account));
+        self.with_leader(|leader| leader.on_session_reattached(account));
     }
 
-    pub(super) fn expired(&self, now: Instant, is_thorough: bool) -> Vec<SessionKey> {
+    pub(super) fn expired_sessions(&self, now: Instant, is_full_scan: bool) -> Vec<SessionKey> {
         self.state.read(|state| {
             let lost = state.managers().filter(|(name, _)| self.is_lost(name, now));
             let lost: Vec<_> = lost.map(|(name, _)| name.clone()).collect();
-            let has_fate = |record: &&Record| self.fate_of(record, lost.contains(&record.manager), now).is_some();
+            let needs_action = |record: &&Record| self.expiry_action_of(record, lost.contains(&record.manager), now).is_some();
             let keys = |records: &mut dyn Iterator<Item = &Record>| {
-                records.filter(has_fate).map(|record| record.session.key).take(AT_ONCE).collect()
+                records.filter(needs_action).map(|record| record.session.key).take(SESSIONS_PER_SWEEP).collect()
             };
-            match self.are_dormant(&lost) && !is_thorough {
-                true => keys(&mut self.overdue(now).into_iter().filter_map(|number| state.of_number(number))),
+            match self.are_managers_dormant(&lost) && !is_full_scan {
+                true => keys(&mut self.overdue_sessions(now).into_iter().filter_map(|number| state.by_number(number))),
                 false => keys(&mut state.all()),
             }
         })
     }
 
-    fn are_dormant(&self, lost: &[ManagerName]) -> bool {
-        let dormant = self.detached.dormant.lock();
+    fn are_managers_dormant(&self, lost: &[ManagerName]) -> bool {
+        let dormant = self.detached.dormant_managers.lock();
         lost.iter().all(|name| dormant.contains(name))
     }
 
     /// Replicates the stanzas of detached sessions without a manager, so that their senders can be released.
-    pub(super) fn secure_abandoned(self: &Arc<Self>, now: Instant, is_thorough: bool) {
+    pub(super) fn replicate_abandoned(self: &Arc<Self>, now: Instant, is_full_scan: bool) {
         let known = std::mem::take(&mut *self.detached.abandoned.lock());
         let abandoned: Vec<SessionKey> = self.state.read(|state| {
             let lost = state.managers().map(|(name, _)| name).filter(|it| self.is_lost(it, now));
             let lost: Vec<_> = lost.cloned().collect();
             let is_awake = |record: &Record| !self.delivery.is_hibernating(record.session.key);
-            if is_thorough {
+            if is_full_scan {
                 let mut dormant = lost.clone();
                 state.all().for_each(|record| dormant.retain(|name| *name != record.manager || !is_awake(record)));
-                *self.detached.dormant.lock() = dormant;
+                *self.detached.dormant_managers.lock() = dormant;
             }
-            let is_here_alone = |record: &&Record| {
+            let is_only_on_leader = |record: &&Record| {
                 record.detached().is_some()
                     && self.is_abandoned(record, lost.contains(&record.manager), now)
                     && is_awake(record)
             };
             let keys = |records: &mut dyn Iterator<Item = &Record>| {
-                records.filter(is_here_alone).map(|record| record.session.key).collect()
+                records.filter(is_only_on_leader).map(|record| record.session.key).collect()
             };
-            match self.are_dormant(&lost) && !is_thorough {
+            match self.are_managers_dormant(&lost) && !is_full_scan {
                 true => keys(&mut known.iter().filter_map(|key| state.record(*key))),
                 false => keys(&mut state.all()),
             }
@@ -106,10 +106,10 @@ impl Failover {
         if !abandoned.is_empty() {
             self.detached.abandoned.lock().extend(&abandoned);
             // An earlier leader may have detached them.
-            abandoned.iter().for_each(|key| self.delivery.detached(*key));
+            abandoned.iter().for_each(|key| self.delivery.on_detached(*key));
             let this = self.clone();
             self.spawn(async move {
-                this.secure_unacked(&abandoned).await;
+                this.replicate_and_release(&abandoned).await;
                 this.save_checkpoints(&abandoned).await;
             });
         }
@@ -117,37 +117,37 @@ impl Failover {
 
     /// The action for an abandoned or expired session, or else `None`. Call this from an event in the account's queue, because elsewhere a
     /// session that is being bound looks abandoned.
-    pub fn fate(&self, key: SessionKey) -> Option<Fate> {
+    pub fn expiry_action(&self, key: SessionKey) -> Option<ExpiryAction> {
         let now = clock::instant();
         self.state.read(|state| {
             let record = state.record(key)?;
-            self.fate_of(record, self.is_lost(&record.manager, now), now)
+            self.expiry_action_of(record, self.is_lost(&record.manager, now), now)
         })
     }
 
-    fn fate_of(&self, record: &Record, is_lost: bool, now: Instant) -> Option<Fate> {
+    fn expiry_action_of(&self, record: &Record, is_lost: bool, now: Instant) -> Option<ExpiryAction> {
         let key = record.session.key;
         if let Some(resumption) = record.detached() {
             if self.delivery.is_hibernating(key) {
                 self.detached.deadlines.lock().remove(&key.number);
-                return (!self.may_hibernate(record)).then_some(Fate::Ends);
+                return (!self.may_hibernate(record)).then_some(ExpiryAction::End);
             }
-            let fate = if self.may_hibernate(record) { Fate::Hibernates } else { Fate::Ends };
-            return (self.waits_until(key, resumption, now) <= now).then_some(fate);
+            let action = if self.may_hibernate(record) { ExpiryAction::Hibernate } else { ExpiryAction::End };
+            return (self.expiry_deadline(key, resumption, now) <= now).then_some(action);
         }
-        let fate = if record.resumption.is_some() { Fate::Detaches } else { Fate::Ends };
-        self.is_abandoned(record, is_lost, now).then_some(fate)
+        let action = if record.resumption.is_some() { ExpiryAction::Detach } else { ExpiryAction::End };
+        self.is_abandoned(record, is_lost, now).then_some(action)
     }
 
     fn is_abandoned(&self, record: &Record, is_lost: bool, now: Instant) -> bool {
-        is_lost || self.is_silent(record.session.key, &record.manager, now)
+        is_lost || self.is_announcement_overdue(record.session.key, &record.manager, now)
     }
 
     /// Whether the session's manager is lost or does not know it.
     pub fn is_without_manager(&self, key: SessionKey) -> bool {
         let manager = self.state.read(|state| state.record(key).map(|record| record.manager.clone()));
         let now = clock::instant();
-        manager.is_some_and(|manager| self.is_lost(&manager, now) || self.is_silent(key, &manager, now))
+        manager.is_some_and(|manager| self.is_lost(&manager, now) || self.is_announcement_overdue(key, &manager, now))
     }
 
     fn is_lost(&self, manager: &ManagerName, now: Instant) -> bool {
@@ -156,14 +156,14 @@ impl Failover {
     }
 
     /// Whether the session's manager has failed to announce it in time.
-    fn is_silent(&self, key: SessionKey, manager: &ManagerName, now: Instant) -> bool {
-        self.has_waited_for_announcements(now)
-            && self.router.managers.attached_for(manager, now) > Some(ANNOUNCE_WITHIN)
-            && !self.delivery.knows(key)
+    fn is_announcement_overdue(&self, key: SessionKey, manager: &ManagerName, now: Instant) -> bool {
+        self.has_announce_timeout_elapsed(now)
+            && self.router.managers.attached_for(manager, now) > Some(ANNOUNCE_TIMEOUT)
+            && !self.delivery.is_linked(key)
     }
 
-    fn has_waited_for_announcements(&self, now: Instant) -> bool {
-        now.saturating_duration_since(self.active_since()) > ANNOUNCE_WITHIN
+    fn has_announce_timeout_elapsed(&self, now: Instant) -> bool {
+        now.saturating_duration_since(self.active_since()) > ANNOUNCE_TIMEOUT
     }
 
     pub async fn detach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
@@ -178,13 +178,13 @@ impl Failover {
             // The session has ended or was resumed.
             Ok(Outcome::Unknown) => {}
             Ok(_) => {
-                self.delivery.detached(key);
-                if !self.delivery.knows(key) {
+                self.delivery.on_detached(key);
+                if !self.delivery.is_linked(key) {
                     self.detached.abandoned.lock().insert(key);
                 }
                 self.state.read(|state| {
                     if let Some(resumption) = state.record(key).and_then(Record::detached) {
-                        self.waits_until(key, resumption, clock::instant());
+                        self.expiry_deadline(key, resumption, clock::instant());
                     }
                 });
                 self.report_activity(key, Activity::Detached);
@@ -198,13 +198,13 @@ impl Failover {
     /// A manager that was presumed lost has announced a session again. If the client has gone, the manager reports that
     /// next.
     pub async fn attach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
-        let lost = self.state.read(|state| state.record(key).and_then(Record::lost).cloned());
+        let lost = self.state.read(|state| state.record(key).and_then(Record::detached_or_lost).cloned());
         // The session may have begun to hibernate since.
         let Some(lost) = lost.filter(|_| !self.delivery.is_hibernating(key)) else { return };
         let resumption = Resumption { detached_at: None, checkpoint: Vec::new(), ..lost };
         match self.state.propose(Command::MakeResumable { key, resumption }).await {
             Ok(_) => {
-                self.attached_again(account, key);
+                self.clear_detached(account, key);
                 self.report_activity(key, Activity::Resumed);
             }
             Err(_) => self.enqueue_later(account, Event::Attach(key)),

@@ -16,16 +16,16 @@ use vesta_wire::cluster::{HandedOverSession, SessionHandOver};
 use vesta_wire::{Epoch, Sequence, SessionId};
 
 use super::Failover;
-use crate::shard::delivery::{Progress, Snapshot};
+use crate::shard::delivery::{SessionProgress, MailboxSnapshot};
 
 /// How long the old leader keeps trying to send the sessions. A stopping router waits this long at most.
 const SEND_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The pause before the old leader asks again whether the next leader is ready.
 const RETRY_AFTER: Duration = Duration::from_millis(10);
 /// How long a new leader expects sessions to be handed over or announced.
-const EXPECT_FOR: Duration = Duration::from_secs(2);
+const HAND_OVER_WINDOW: Duration = Duration::from_secs(2);
 /// Roughly how many bytes of sessions one call carries.
-const CALL_BYTES: usize = 1024 * 1024;
+const BYTES_PER_CALL: usize = 1024 * 1024;
 
 /// The sessions from the previous leader that are not restored yet, by number. Bounded by that leader's mailboxes.
 #[derive(Debug, Default)]
@@ -34,16 +34,16 @@ pub(super) struct HandedOver(Mutex<BTreeMap<u64, HandedOverSession>>);
 /// The old leader's side.
 impl Failover {
     /// Sends the mailboxes of the ended leadership to the next one.
-    pub async fn hand_over(&self, snapshots: Vec<Snapshot>) {
+    pub async fn hand_over(&self, snapshots: Vec<MailboxSnapshot>) {
         let mut sessions = snapshots.into_iter().filter_map(|snapshot| self.encode(snapshot)).peekable();
         let send_all = async {
             while sessions.peek().is_some() {
-                let (mut some, mut bytes) = (Vec::new(), 0);
-                while let Some(session) = sessions.next_if(|it| some.is_empty() || bytes + size(it) <= CALL_BYTES) {
-                    bytes += size(&session);
-                    some.push(session);
+                let (mut batch, mut bytes) = (Vec::new(), 0);
+                while let Some(session) = sessions.next_if(|it| batch.is_empty() || bytes + encoded_size(it) <= BYTES_PER_CALL) {
+                    bytes += encoded_size(&session);
+                    batch.push(session);
                 }
-                self.send(SessionHandOver { shard: self.state.shard, term: self.state.term(), sessions: some }).await?;
+                self.send(SessionHandOver { shard: self.state.shard, term: self.state.term(), sessions: batch }).await?;
             }
             Ok(())
         };
@@ -75,7 +75,7 @@ impl Failover {
         }
     }
 
-    fn encode(&self, Snapshot { key, progress, stanzas, unsent, frames }: Snapshot) -> Option<HandedOverSession> {
+    fn encode(&self, MailboxSnapshot { key, progress, stanzas, unsent, frames }: MailboxSnapshot) -> Option<HandedOverSession> {
         let record = self.state.read(|state| state.record(key).cloned())?;
         let (session, epoch) = (SessionId { shard: self.state.shard, number: key.number }, Epoch(key.epoch));
         let sequences = (progress.accepted.0 + 1..).map(Sequence);
@@ -87,18 +87,18 @@ impl Failover {
     }
 }
 
-fn size(session: &HandedOverSession) -> usize {
+fn encoded_size(session: &HandedOverSession) -> usize {
     session.frames.iter().map(Bytes::len).sum()
 }
 
-fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Option<Snapshot> {
+fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Option<MailboxSnapshot> {
     let mut frames = frames.into_iter().map(ToRouter::from_bytes);
     let ToRouter::Announce { epoch, received, delivered, accepted, sent, received_messages, high_water_marks, .. } = frames.next()?? else {
         return None;
     };
     let (key, progress) =
-        (SessionKey { number, epoch: epoch.0 }, Progress { received, delivered, accepted, sent, entries: received_messages, heard });
-    let mut snapshot = Snapshot { key, progress, stanzas: Vec::new(), unsent, frames: Vec::new() };
+        (SessionKey { number, epoch: epoch.0 }, SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks });
+    let mut snapshot = MailboxSnapshot { key, progress, stanzas: Vec::new(), unsent, frames: Vec::new() };
     for frame in frames {
         match frame? {
             ToRouter::Restore { stanzas, .. } => snapshot.stanzas = stanzas,
@@ -113,7 +113,7 @@ fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Op
 impl Failover {
     /// Accepts sessions from the previous leader. Returns `false` if an intermediate leader has made their counts obsolete.
     pub fn accept_hand_over(&self, hand_over: SessionHandOver) -> bool {
-        let follows = self.state.follows(hand_over.term);
+        let follows = self.state.directly_follows(hand_over.term);
         if follows {
             self.handed_over.0.lock().extend(hand_over.sessions.into_iter().map(|it| (it.number, it)));
         }
@@ -122,7 +122,7 @@ impl Failover {
 
     /// Whether the previous leader may still hand sessions over.
     pub(super) fn expects_hand_over(&self, now: Instant) -> bool {
-        now.saturating_duration_since(self.active_since()) < EXPECT_FOR
+        now.saturating_duration_since(self.active_since()) < HAND_OVER_WINDOW
     }
 
     /// Restores a session from the previous leader's copy, unless its manager has already supplied the state.
@@ -150,7 +150,7 @@ impl Failover {
     pub fn restore_inherited(&self) {
         let numbers: Vec<_> = self.handed_over.0.lock().keys().copied().collect();
         for number in numbers {
-            match self.state.read(|state| state.of_number(number).map(|record| record.session.key)) {
+            match self.state.read(|state| state.by_number(number).map(|record| record.session.key)) {
                 Some(key) => self.restore_handed_over(key),
                 None => drop(self.handed_over.0.lock().remove(&number)),
             }

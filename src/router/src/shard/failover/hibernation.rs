@@ -28,7 +28,7 @@ pub(super) struct Hibernating {
     /// The sessions from earlier leaders whose checkpoints are not restored yet.
     inherited: Mutex<Vec<SessionKey>>,
     /// The sessions with messages to replicate. `Some` while the replication task runs.
-    unsecured: Mutex<Option<BTreeSet<SessionKey>>>,
+    unreplicated: Mutex<Option<BTreeSet<SessionKey>>>,
 }
 
 /// How long a session has been detached by the wall clock, which is the only one that all leaders share.
@@ -51,7 +51,7 @@ impl Failover {
             state.record(key).filter(|record| self.may_hibernate(record)).map(|record| record.session.jid.to_bare())
         });
         let Some(account) = account else { return false };
-        if !self.delivery.is_whole(key) {
+        if !self.delivery.has_complete_state(key) {
             self.restore_checkpoint(key);
         }
         let has_begun = self.delivery.hibernate(key);
@@ -72,7 +72,7 @@ impl Failover {
         }
         tracing::debug!(%account, session = key.number, "session hibernates");
         if let Some(link) = self.router.managers.link(&record.manager) {
-            self.release_manager(key, &link);
+            self.drop_from_manager(key, &link);
         }
     }
 
@@ -83,10 +83,10 @@ impl Failover {
         if record.detached().is_none() && !self.try_detach(account, key).await {
             return false;
         }
-        self.secure_unacked(&[key]).await;
+        self.replicate_and_release(&[key]).await;
         // No sender waits on the message that made the outbox overflow, so its id is replicated separately.
-        let more = self.delivery.unsent_entries(key);
-        let redeliveries = (!more.is_empty()).then(|| vec![Redelivery { key, more, got: Vec::new() }]);
+        let to_add = self.delivery.unsent_entries(key);
+        let redeliveries = (!to_add.is_empty()).then(|| vec![Redelivery { key, to_add, to_remove: Vec::new() }]);
         if let Some(redeliveries) = redeliveries
             && self.state.propose(Command::TrackRedeliveries { redeliveries }).await.is_err()
         {
@@ -97,11 +97,11 @@ impl Failover {
         }
         let Some((progress, stanzas)) = self.delivery.hibernation_checkpoint(key) else { return false };
         let checkpoints = vec![Checkpoint { key, frames: self.checkpoint_frames(record, progress, stanzas) }];
-        self.state.propose(Command::Checkpoints { checkpoints }).await.is_ok() && self.delivery.note_checkpoint(key)
+        self.state.propose(Command::SaveCheckpoints { checkpoints }).await.is_ok() && self.delivery.mark_checkpoint_saved(key)
     }
 
     /// Tells a manager to drop a hibernating session whose checkpoint has replaced it. Returns whether the manager was told.
-    pub fn release_manager(&self, key: SessionKey, link: &ManagerHandle) -> bool {
+    pub fn drop_from_manager(&self, key: SessionKey, link: &ManagerHandle) -> bool {
         let is_replaced = self.delivery.has_replaced_manager(key);
         if is_replaced {
             let error = StreamError::new(StreamCondition::ConnectionTimeout)
@@ -124,28 +124,28 @@ impl Failover {
 
     pub(super) fn restore_hibernating(&self) {
         for key in std::mem::take(&mut *self.hibernating.inherited.lock()) {
-            if !self.delivery.is_whole(key) {
+            if !self.delivery.has_complete_state(key) {
                 self.restore_checkpoint(key);
             }
         }
     }
 
     /// Replicates these hibernating sessions' new messages, so that their senders are released.
-    pub fn secure_hibernating(self: &Arc<Self>, keys: &[SessionKey]) {
-        let mut unsecured = self.hibernating.unsecured.lock();
-        let is_running = unsecured.is_some();
-        unsecured.get_or_insert_default().extend(keys);
-        drop(unsecured);
+    pub fn replicate_hibernating_messages(self: &Arc<Self>, keys: &[SessionKey]) {
+        let mut unreplicated = self.hibernating.unreplicated.lock();
+        let is_running = unreplicated.is_some();
+        unreplicated.get_or_insert_default().extend(keys);
+        drop(unreplicated);
         if is_running {
             return;
         }
         let this = self.clone();
         self.spawn(async move {
-            while let Some(mut keys) = this.take_unsecured().filter(|_| !this.state.over.is_cancelled()) {
-                this.secure_unacked(&keys).await;
+            while let Some(mut keys) = this.take_unreplicated().filter(|_| !this.state.ended.is_cancelled()) {
+                this.replicate_and_release(&keys).await;
                 keys.retain(|key| this.delivery.is_hibernating(*key) && this.delivery.is_awaited(*key));
                 // A session that is already in the set has a newer message. For the others the proposal failed, so pause before the retry.
-                keys.retain(|key| this.hibernating.unsecured.lock().get_or_insert_default().insert(*key));
+                keys.retain(|key| this.hibernating.unreplicated.lock().get_or_insert_default().insert(*key));
                 if !keys.is_empty() {
                     tokio::time::sleep(RETRY_AFTER).await;
                 }
@@ -154,10 +154,10 @@ impl Failover {
     }
 
     /// Takes the sessions that await replication. `None` ends the replication task.
-    fn take_unsecured(&self) -> Option<Vec<SessionKey>> {
-        let mut unsecured = self.hibernating.unsecured.lock();
-        let keys = unsecured.take().filter(|keys| !keys.is_empty())?;
-        *unsecured = Some(BTreeSet::new());
+    fn take_unreplicated(&self) -> Option<Vec<SessionKey>> {
+        let mut unreplicated = self.hibernating.unreplicated.lock();
+        let keys = unreplicated.take().filter(|keys| !keys.is_empty())?;
+        *unreplicated = Some(BTreeSet::new());
         Some(keys.into_iter().collect())
     }
 }

@@ -40,14 +40,14 @@ use crate::routing::RouterCore;
 use crate::shard::delivery::Delivery;
 use crate::shard::state::{Replicated, ShardState};
 
-pub use detached::Fate;
-pub use resumption::{Resume, made_resumable};
+pub use detached::ExpiryAction;
+pub use resumption::{ResumeRequest, make_resumable_command};
 
 /// Failover work that has to be ordered with the other events of an account.
 #[derive(Debug)]
 pub enum Event {
     /// A new stream takes over a settled session.
-    Resume { key: SessionKey, resume: Resume },
+    Resume { key: SessionKey, resume: ResumeRequest },
     /// A resumable session has lost its connection.
     Detach(SessionKey),
     /// A session's manager, presumed lost, has announced it again.
@@ -57,7 +57,7 @@ pub enum Event {
     /// The session with this number needs the stored messages that an earlier leader held for it.
     Redeliver(u64),
     /// A session's client has missed presence.
-    Refresh(SessionKey),
+    RefreshPresence(SessionKey),
     /// A session's activity has changed, and modules must be notified.
     Activity(SessionKey, Activity),
 }
@@ -77,7 +77,7 @@ pub trait Leader: Send + Sync {
     /// Processes a client's frame that an earlier leader did not finish.
     fn replay(self: Arc<Self>, key: SessionKey, sequence: Sequence, frame: Inbound);
     /// One of the account's sessions is no longer detached.
-    fn session_returned(self: Arc<Self>, account: &BareJid);
+    fn on_session_reattached(self: Arc<Self>, account: &BareJid);
     /// Whether a stream that has authenticated in this credential generation may resume a session.
     fn check_access(
         self: Arc<Self>,
@@ -116,13 +116,13 @@ impl Failover {
     }
 
     /// Runs the periodic work. A full scan checks every session, not only those known to need it.
-    pub fn sweep(self: &Arc<Self>, now: Instant, is_thorough: bool) {
+    pub fn sweep(self: &Arc<Self>, now: Instant, is_full_scan: bool) {
         self.sweep_handed_over(now);
-        for key in self.expired(now, is_thorough) {
+        for key in self.expired_sessions(now, is_full_scan) {
             self.state.account_of(key).inspect(|account| self.end_session(account, key, None));
         }
-        self.secure_abandoned(now, is_thorough);
-        if is_thorough {
+        self.replicate_abandoned(now, is_full_scan);
+        if is_full_scan {
             self.forget_delivered();
         }
         self.drop_confirmed();
@@ -131,7 +131,7 @@ impl Failover {
 
     /// Whether a session is detached, inactive or active.
     pub fn activity(&self, key: SessionKey) -> Activity {
-        match self.state.is_taken_for_lost(key) {
+        match self.state.is_presumed_lost(key) {
             true => Activity::Detached,
             false if self.delivery.is_inactive(key) => Activity::Inactive,
             false => Activity::Active,
@@ -146,9 +146,9 @@ impl Failover {
     }
 
     /// Calls `action` with the leader, if it still exists. The leader is dropped only after its last task ends, so skipping is safe.
-    fn with_leader(&self, act: impl FnOnce(Arc<dyn Leader>)) {
+    fn with_leader(&self, action: impl FnOnce(Arc<dyn Leader>)) {
         if let Some(leader) = self.leader.upgrade() {
-            act(leader);
+            action(leader);
         }
     }
 

@@ -19,32 +19,32 @@ use vesta_xmpp::{Envelope, FullJid, PresenceType, StanzaType};
 use super::Failover;
 use crate::clock;
 use crate::raft::{Group, RaftHost};
-use crate::shard::state::{Command, Record, ShardMachine, ShardState, WindowStart, in_pieces};
+use crate::shard::state::{Command, Record, ShardMachine, ShardState, WindowStart, split_into_chunks};
 
 /// Sessions per proposal, which must fit into one message between nodes.
-const AT_ONCE: usize = 64;
+const SESSIONS_PER_PROPOSAL: usize = 64;
 
 /// A stopped replica's state, including entries not known to be committed: their proposers may have been answered.
 /// `None`: its group had not started.
-pub fn left_in(replica: &Group<ShardMachine>) -> Option<ShardState> {
+pub fn state_from_replica(replica: &Group<ShardMachine>) -> Option<ShardState> {
     let state = replica.read(|machine| machine.0.clone());
-    Some(with(state, replica.undecided(), replica.id())).filter(has_begun)
+    Some(apply_commands(state, replica.uncommitted_commands(), replica.id())).filter(is_initialised)
 }
 
 /// Reads a stopped replica's state from disk. `None` if its group had not started or the state cannot be read.
-pub fn left_on_disk(host: &RaftHost, group: GroupId) -> Option<ShardState> {
-    let unreadable = |error: &dyn std::fmt::Display| {
+pub fn state_from_disk(host: &RaftHost, group: GroupId) -> Option<ShardState> {
+    let log_unreadable = |error: &dyn std::fmt::Display| {
         tracing::error!(group = group.0, %error, "cannot read the surviving replica of a lost shard; recovering it without sessions");
     };
-    let remains = host.remains(group).inspect_err(|error| unreadable(error)).ok()??;
+    let remains = host.read_surviving_state(group).inspect_err(|error| log_unreadable(error)).ok()??;
     let state = match remains.snapshot {
-        Some(snapshot) => ShardState::decode(&snapshot).inspect_err(|error| unreadable(error)).ok()?,
+        Some(snapshot) => ShardState::decode(&snapshot).inspect_err(|error| log_unreadable(error)).ok()?,
         None => ShardState::default(),
     };
-    Some(with(state, remains.commands, group)).filter(has_begun)
+    Some(apply_commands(state, remains.commands, group)).filter(is_initialised)
 }
 
-fn with(mut state: ShardState, commands: Vec<Bytes>, group: GroupId) -> ShardState {
+fn apply_commands(mut state: ShardState, commands: Vec<Bytes>, group: GroupId) -> ShardState {
     for command in commands {
         match Command::decode(&command) {
             Ok(command) => drop(state.apply(command)),
@@ -59,17 +59,17 @@ fn with(mut state: ShardState, commands: Vec<Bytes>, group: GroupId) -> ShardSta
 
 /// Whether a group has its initial state. Recovery sets the session counter last, and every leader soon sets the
 /// window.
-fn has_begun(state: &ShardState) -> bool {
+fn is_initialised(state: &ShardState) -> bool {
     state.last_session() > 0 || state.window_start() != WindowStart::default()
 }
 
 /// Gives a new group the recovered state, before anyone leads the shard. `false`: a proposal failed, so call it again.
-pub async fn inherit(shard: ShardId, group: &Group<ShardMachine>, left: &ShardState) -> bool {
-    if group.read(|machine| has_begun(&machine.0)) {
+pub async fn restore_state(shard: ShardId, group: &Group<ShardMachine>, surviving: &ShardState) -> bool {
+    if group.read(|machine| is_initialised(&machine.0)) {
         return true;
     }
-    let (sessions, entities) = (left.len(), left.entities().all().count());
-    for command in recovery_commands(left) {
+    let (sessions, entities) = (surviving.len(), surviving.entities().all().count());
+    for command in recovery_commands(surviving) {
         if let Err(error) = group.propose(command.encode()).await {
             tracing::warn!(%shard, %error, "cannot commit a recovered shard's state; retrying");
             return false;
@@ -80,22 +80,22 @@ pub async fn inherit(shard: ShardId, group: &Group<ShardMachine>, left: &ShardSt
 }
 
 /// The commands that turn an empty state into this one. The last one marks completion.
-fn recovery_commands(left: &ShardState) -> Vec<Command> {
+fn recovery_commands(surviving: &ShardState) -> Vec<Command> {
     let inherit = |records, departed| Command::Inherit {
         last_session: 0,
         window_start: WindowStart::default(),
         records,
         departed,
     };
-    let records: Vec<Record> = left.all().cloned().collect();
-    let departed: Vec<_> = left.all_departed().cloned().collect();
-    let mut commands: Vec<_> = records.chunks(AT_ONCE).map(|records| inherit(records.to_vec(), Vec::new())).collect();
-    commands.extend(departed.chunks(AT_ONCE).map(|departed| inherit(Vec::new(), departed.to_vec())));
-    for (entity, changes) in left.entities().all() {
+    let records: Vec<Record> = surviving.all().cloned().collect();
+    let departed: Vec<_> = surviving.all_departed().cloned().collect();
+    let mut commands: Vec<_> = records.chunks(SESSIONS_PER_PROPOSAL).map(|records| inherit(records.to_vec(), Vec::new())).collect();
+    commands.extend(departed.chunks(SESSIONS_PER_PROPOSAL).map(|departed| inherit(Vec::new(), departed.to_vec())));
+    for (entity, changes) in surviving.entities().all() {
         let change = |changes| Command::ChangeRecords { entity: entity.clone(), changes };
-        commands.extend(in_pieces(changes).into_iter().map(change));
+        commands.extend(split_into_chunks(changes).into_iter().map(change));
     }
-    let (last_session, window_start) = (left.last_session(), left.window_start());
+    let (last_session, window_start) = (surviving.last_session(), surviving.window_start());
     commands.push(Command::Inherit { last_session, window_start, records: Vec::new(), departed: Vec::new() });
     commands
 }
@@ -104,9 +104,9 @@ impl Failover {
     /// A stand-in for an announced session that was lost with an earlier generation, so that its contacts can be told.
     /// `None` after a new bootstrap, when the contacts log in again too.
     pub fn lost_session(&self, key: SessionKey, jid: &FullJid) -> Option<Arc<Session>> {
-        let is_left = |state: &ShardState| state.of_number(key.number).is_some() || state.departed(key).is_some();
-        let is_opened_anew = self.state.fence.generation > self.state.life;
-        if !is_opened_anew || key.number > self.state.sessions_before() || self.state.read(|state| is_left(state)) {
+        let has_survived = |state: &ShardState| state.by_number(key.number).is_some() || state.departed(key).is_some();
+        let is_recovered = self.state.fence.generation > self.state.bootstrap_generation;
+        if !is_recovered || key.number > self.state.max_earlier_session() || self.state.read(|state| has_survived(state)) {
             return None;
         }
         let (now, stanza) = (clock::now(), Envelope::new(StanzaType::Presence(PresenceType::Available)));
@@ -127,34 +127,34 @@ mod tests {
 
     #[test]
     fn recovered_raft_group_starts_with_all_surviving_state() {
-        let mut left = ShardState::default();
+        let mut surviving = ShardState::default();
         let mut last = None;
-        for stream in 0..2 * AT_ONCE as u64 + 1 {
-            let bound = left.apply(Command::Bind {
+        for stream in 0..2 * SESSIONS_PER_PROPOSAL as u64 + 1 {
+            let bound = surviving.apply(Command::Bind {
                 login: Default::default(),
                 jid: FullJid::parse(&format!("user{stream}@example.com/phone")).expect("a full JID"),
                 manager: ManagerName { name: "cm-1".into(), incarnation: 7 },
                 stream: StreamId(stream),
                 at: Timestamp(1),
-                after: 0,
+                min_session: 0,
             });
             let Outcome::Bound { session, .. } = bound else { panic!("not bound: {bound:?}") };
             last = Some(session);
         }
-        left.apply(Command::End { key: last.expect("one was bound") });
-        left.apply(Command::Turn { at: Timestamp(7) });
+        surviving.apply(Command::End { key: last.expect("one was bound") });
+        surviving.apply(Command::AdvanceWindow { at: Timestamp(7) });
         let record = |name: usize| RecordChange { name: name.to_string(), value: Some(vec![b'x'; 16 * 1024].into()) };
         let source = BareJid::parse("coven@rooms.example.com").expect("a JID");
-        left.apply(Command::ChangeRecords { entity: source, changes: (0..=AT_ONCE).map(record).collect() });
+        surviving.apply(Command::ChangeRecords { entity: source, changes: (0..=SESSIONS_PER_PROPOSAL).map(record).collect() });
 
-        let mut begun = ShardState::default();
-        for command in recovery_commands(&left) {
-            assert!(!has_begun(&begun), "an interrupted recovery must restart");
+        let mut recovered = ShardState::default();
+        for command in recovery_commands(&surviving) {
+            assert!(!is_initialised(&recovered), "an interrupted recovery must restart");
             assert!(command.encode().len() < 1024 * 1024, "each command must fit into one Raft message");
-            assert_eq!(begun.apply(command.clone()), begun.apply(command), "recovery commands are idempotent");
+            assert_eq!(recovered.apply(command.clone()), recovered.apply(command), "recovery commands are idempotent");
         }
-        assert!(has_begun(&begun));
-        assert_eq!(begun.encode(), left.encode());
-        assert_eq!(begun.managers().collect::<Vec<_>>(), left.managers().collect::<Vec<_>>());
+        assert!(is_initialised(&recovered));
+        assert_eq!(recovered.encode(), surviving.encode());
+        assert_eq!(recovered.managers().collect::<Vec<_>>(), surviving.managers().collect::<Vec<_>>());
     }
 }

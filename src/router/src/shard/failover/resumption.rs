@@ -30,19 +30,19 @@ use vesta_xmpp::{BareJid, FullJid, StreamError};
 use super::{Event, Failover};
 use crate::clock;
 use crate::routing::managers::ManagerHandle;
-use crate::shard::delivery::Settled;
+use crate::shard::delivery::SettledCounts;
 use crate::shard::state::{Command, Outcome, Record, Resumption};
 
 /// How long the old stream's frames may take, which covers a short database outage. The client may then retry.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often to check whether the old manager is lost, while waiting for the old stream's frames.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How many ended sessions' counts each shard keeps (P7).
-const COUNTS_MAX: usize = 1_024;
+const ENDED_COUNTS_MAX: usize = 1_024;
 
 /// A client's request to resume.
 #[derive(Clone, Debug)]
-pub struct Resume {
+pub struct ResumeRequest {
     /// The request's number on this leader. A higher number supersedes a lower one.
     pub attempt: u64,
     pub manager: Arc<ManagerHandle>,
@@ -63,7 +63,7 @@ pub struct Resume {
 
 /// Why a resumption is refused.
 #[derive(Clone, Copy, Debug)]
-enum Reason {
+enum RefusalReason {
     /// The session has ended; its client learns how many of its stanzas were handled.
     Ended(u32),
     /// No session has this id, secret and account. It may have ended under an earlier leader.
@@ -75,38 +75,38 @@ enum Reason {
     /// The new stream's access has ended since it authenticated.
     Revoked,
     /// The database is unavailable for the access check. The client may try again.
-    Unchecked,
+    AccessCheckFailed,
     /// A later request has resumed the session.
     Superseded,
     /// The client acknowledged more than was sent.
     TooMany(HandledCountTooHigh),
 }
 
-impl Reason {
+impl RefusalReason {
     /// The reason's label in metrics and logs, and the refusal to send to the client.
     fn describe(self) -> (&'static str, Refusal) {
         let failed = |condition| Refusal::Failed { condition, handled: None };
         match self {
-            Reason::Ended(handled) => {
+            RefusalReason::Ended(handled) => {
                 ("ended", Refusal::Failed { condition: Condition::ItemNotFound, handled: Some(handled) })
             }
-            Reason::Unknown => ("unknown", failed(Condition::ItemNotFound)),
-            Reason::StateLost => ("state_lost", failed(Condition::ItemNotFound)),
-            Reason::Unsettled => ("unsettled", failed(Condition::ResourceConstraint)),
-            Reason::Revoked => ("revoked", failed(Condition::NotAuthorized)),
-            Reason::Unchecked => ("unchecked", failed(Condition::ResourceConstraint)),
-            Reason::Superseded => ("superseded", failed(Condition::Conflict)),
-            Reason::TooMany(too_many) => ("handled_count_too_high", Refusal::TooMany(too_many)),
+            RefusalReason::Unknown => ("unknown", failed(Condition::ItemNotFound)),
+            RefusalReason::StateLost => ("state_lost", failed(Condition::ItemNotFound)),
+            RefusalReason::Unsettled => ("unsettled", failed(Condition::ResourceConstraint)),
+            RefusalReason::Revoked => ("revoked", failed(Condition::NotAuthorized)),
+            RefusalReason::AccessCheckFailed => ("unchecked", failed(Condition::ResourceConstraint)),
+            RefusalReason::Superseded => ("superseded", failed(Condition::Conflict)),
+            RefusalReason::TooMany(too_many) => ("handled_count_too_high", Refusal::TooMany(too_many)),
         }
     }
 }
 
-impl Resume {
+impl ResumeRequest {
     fn answer(&self, result: Result<ResumedSession, Refusal>) {
         self.manager.send(ToManager::Resumed { request: self.request, result });
     }
 
-    fn refuse(&self, failover: &Failover, account: &BareJid, reason: Reason) {
+    fn refuse(&self, failover: &Failover, account: &BareJid, reason: RefusalReason) {
         let (reason, refusal) = reason.describe();
         tracing::info!(%account, shard = %failover.state.shard, session = self.number, reason, "resumption refused");
         failover.router.metrics.resumption_refused(reason);
@@ -114,34 +114,34 @@ impl Resume {
     }
 
     fn refuse_missing(&self, failover: &Failover, account: &BareJid) {
-        let handled = failover.resumptions.last_counts.lock().of(self.digest);
-        self.refuse(failover, account, handled.map_or(Reason::Unknown, Reason::Ended));
+        let handled = failover.resumptions.ended_counts.lock().get(self.digest);
+        self.refuse(failover, account, handled.map_or(RefusalReason::Unknown, RefusalReason::Ended));
     }
 }
 
 /// The counts of ended resumable sessions, for clients that come too late (§5).
 #[derive(Debug, Default)]
-struct LastCounts(VecDeque<(Digest, u32)>);
+struct EndedSessionCounts(VecDeque<(Digest, u32)>);
 
-impl LastCounts {
+impl EndedSessionCounts {
     fn insert(&mut self, digest: Digest, handled: u32) {
-        if self.0.len() >= COUNTS_MAX {
+        if self.0.len() >= ENDED_COUNTS_MAX {
             self.0.pop_front();
         }
         self.0.push_back((digest, handled));
     }
 
-    fn of(&self, digest: Digest) -> Option<u32> {
+    fn get(&self, digest: Digest) -> Option<u32> {
         self.0.iter().find(|(known, _)| *known == digest).map(|(_, handled)| *handled)
     }
 }
 
 /// The command that makes a session resumable. Its client's frames are counted from `sequence`.
-pub fn made_resumable(key: SessionKey, place: Sequence, resumable: &vesta_wire::attach::Resumable) -> Command {
+pub fn make_resumable_command(key: SessionKey, sequence: Sequence, resumable: &vesta_wire::attach::Resumable) -> Command {
     let resumption = Resumption {
         digest: resumable.digest,
         seconds: resumable.seconds,
-        received_before: place.0,
+        received_before: sequence.0,
         sent_before: resumable.sent_before.0,
         detached_at: None,
         pending_entries: Vec::new(),
@@ -156,7 +156,7 @@ pub fn made_resumable(key: SessionKey, place: Sequence, resumable: &vesta_wire::
 #[derive(Debug, Default)]
 pub(super) struct Resumptions {
     attempts: AtomicU64,
-    last_counts: Mutex<LastCounts>,
+    ended_counts: Mutex<EndedSessionCounts>,
 }
 
 impl Failover {
@@ -174,22 +174,22 @@ impl Failover {
     pub fn session_ended(&self, record: &Record, accepted: Option<Sequence>) {
         if let (Some(resumption), Some(accepted)) = (&record.resumption, accepted) {
             let counters = Counters::new(resumption.received_before, resumption.sent_before);
-            self.resumptions.last_counts.lock().insert(resumption.digest, counters.handled(accepted.0));
+            self.resumptions.ended_counts.lock().insert(resumption.digest, counters.handled(accepted.0));
         }
-        self.attached_again(&record.session.jid.to_bare(), record.session.key);
+        self.clear_detached(&record.session.jid.to_bare(), record.session.key);
     }
 
     /// Starts a resumption. The answer goes to the manager.
-    pub fn resume_when_settled(self: &Arc<Self>, account: BareJid, resume: Resume) {
+    pub fn resume_when_settled(self: &Arc<Self>, account: BareJid, resume: ResumeRequest) {
         let this = self.clone();
         self.spawn(async move { this.prepare_resumption(account, resume).await });
     }
 
     /// Waits until the session is settled, then queues the takeover.
-    async fn prepare_resumption(self: &Arc<Self>, account: BareJid, resume: Resume) {
+    async fn prepare_resumption(self: &Arc<Self>, account: BareJid, resume: ResumeRequest) {
         let Some(leader) = self.leader.upgrade() else { return };
         if let Err(error) = leader.check_access(account.clone(), resume.generation).await {
-            let reason = if error.condition == Condition::NotAuthorized { Reason::Revoked } else { Reason::Unchecked };
+            let reason = if error.condition == Condition::NotAuthorized { RefusalReason::Revoked } else { RefusalReason::AccessCheckFailed };
             return resume.refuse(self, &account, reason);
         }
         let Some((key, _)) = self.find_resumable(&account, &resume) else {
@@ -197,7 +197,7 @@ impl Failover {
         };
         if self.restore_resumption_checkpoint(key, &resume.manager.name, resume.stream) {
             // Only messages were replicated, so presence must be refreshed.
-            self.refresh(key);
+            self.refresh_presence(key);
         }
         let settled = timeout(SETTLE_TIMEOUT, self.settle(key)).await;
         match settled {
@@ -205,16 +205,16 @@ impl Failover {
             Ok(false) => {
                 let error = StreamError::new(StreamCondition::Reset).with_text("The session was lost.");
                 self.end_session(&account, key, Some(error));
-                resume.refuse(self, &account, Reason::StateLost);
+                resume.refuse(self, &account, RefusalReason::StateLost);
             }
-            Err(_) => resume.refuse(self, &account, Reason::Unsettled),
+            Err(_) => resume.refuse(self, &account, RefusalReason::Unsettled),
         }
     }
 
     /// The requested session, if the account and the secret match.
-    fn find_resumable(&self, account: &BareJid, resume: &Resume) -> Option<(SessionKey, Resumption)> {
+    fn find_resumable(&self, account: &BareJid, resume: &ResumeRequest) -> Option<(SessionKey, Resumption)> {
         self.state.read(|state| {
-            let record = state.of_number(resume.number)?;
+            let record = state.by_number(resume.number)?;
             let resumption = record.resumption.as_deref()?;
             // The comparison's timing reveals nothing useful about a 256-bit digest (T15).
             let is_own = record.session.jid.bare_str() == account.as_str() && resumption.digest == resume.digest;
@@ -226,16 +226,16 @@ impl Failover {
     async fn settle(self: &Arc<Self>, key: SessionKey) -> bool {
         loop {
             // Stop if the leadership or the session has ended, or if the session was resumed. The `Resume` event handles each case.
-            let Some(step) = self.state.session(key).and_then(|_| self.delivery.fence(key)) else { return true };
-            let mut next = std::pin::pin!(step.notified());
+            let Some(notifier) = self.state.session(key).and_then(|_| self.delivery.fence(key)) else { return true };
+            let mut next = std::pin::pin!(notifier.notified());
             next.as_mut().enable();
             self.restore_handed_over(key);
-            if self.delivery.settled(key).is_some() {
+            if self.delivery.settled_counts(key).is_some() {
                 return true;
             }
             // Releases senders now, or two sessions that are being resumed could wait for each other.
-            self.secure_unacked(&[key]).await;
-            if !self.delivery.is_whole(key) {
+            self.replicate_and_release(&[key]).await;
+            if !self.delivery.has_complete_state(key) {
                 // The previous leader has the stanzas that came after a hibernating session's checkpoint.
                 let is_early = self.expects_hand_over(clock::instant());
                 if !(is_early && self.delivery.is_hibernating(key)) && self.restore_checkpoint(key) {
@@ -246,36 +246,36 @@ impl Failover {
                 }
             }
             // With a timeout, because a lost manager sends no notification.
-            let _ = timeout(LOOK_EVERY, next).await;
+            let _ = timeout(POLL_INTERVAL, next).await;
         }
     }
 
     /// Moves a settled session to the new stream, and answers the resumption request.
-    pub async fn resume(self: &Arc<Self>, account: &BareJid, key: SessionKey, resume: Resume) {
+    pub async fn resume(self: &Arc<Self>, account: &BareJid, key: SessionKey, resume: ResumeRequest) {
         if !self.router.managers.is_newest(&resume.manager) {
             return; // The manager has repeated the request over a newer link, and may already be using that one.
         }
         let Some((newest, resumption)) = self.find_resumable(account, &resume) else {
             return resume.refuse_missing(self, account);
         };
-        if self.delivery.is_granted_after(key, resume.attempt) {
-            return resume.refuse(self, account, Reason::Superseded);
+        if self.delivery.is_attempt_superseded(key, resume.attempt) {
+            return resume.refuse(self, account, RefusalReason::Superseded);
         }
         // Another stream has resumed it meanwhile, or a frame was still in progress.
-        let Some(settled) = self.delivery.settled(key).filter(|_| newest == key) else {
+        let Some(settled) = self.delivery.settled_counts(key).filter(|_| newest == key) else {
             return self.resume_when_settled(account.clone(), resume);
         };
         let counters = Counters::new(resumption.received_before, resumption.sent_before);
         let mut counters = counters.with_acknowledged(settled.confirmed.0.max(resumption.sent_before));
-        let Some(before) = self.state.read(|state| state.record(key).cloned()) else {
+        let Some(old_record) = self.state.read(|state| state.record(key).cloned()) else {
             return resume.refuse_missing(self, account);
         };
         if let Err(too_many) = counters.acknowledge(resume.handled, settled.sent.0) {
             // The client has left the old stream in any case.
             self.detach(account, key).await;
-            self.delivery.left(key);
-            self.close_old_stream(before);
-            return resume.refuse(self, account, Reason::TooMany(too_many));
+            self.delivery.on_stream_ended(key);
+            self.close_old_stream(old_record);
+            return resume.refuse(self, account, RefusalReason::TooMany(too_many));
         }
         let delivered = Sequence(counters.acknowledged());
         // Replicate first: until the new manager has the retransmitted stanzas, only this leader holds them.
@@ -283,20 +283,20 @@ impl Failover {
             return self.router.redirect(self.state.shard, &resume.manager, resume.request);
         }
         let pending_entries = self.entries_to_redeliver(key, delivered);
-        let from = self.resumption_checkpoint(&before, settled.accepted, delivered);
+        let checkpoint = self.resumption_checkpoint(&old_record, settled.accepted, delivered);
         let command = Command::Resume {
             key,
             manager: resume.manager.name.clone(),
             stream: resume.stream,
             pending_entries,
-            from,
-            login: self.router.replicable(resume.login.clone()),
+            checkpoint,
+            login: self.router.replicable_login(resume.login.clone()),
         };
         match self.state.propose(command).await {
             Ok(Outcome::Resumed { session }) => {
                 self.take_over(session, &resumption, &resume, (settled, delivered));
-                if before.session.key != session {
-                    self.close_old_stream(before);
+                if old_record.session.key != session {
+                    self.close_old_stream(old_record);
                 }
             }
             Ok(_) => resume.refuse_missing(self, account),
@@ -309,20 +309,20 @@ impl Failover {
         self: &Arc<Self>,
         key: SessionKey,
         resumption: &Resumption,
-        resume: &Resume,
-        (settled, delivered): (Settled, Sequence),
+        resume: &ResumeRequest,
+        (settled, delivered): (SettledCounts, Sequence),
     ) {
         let Some(jid) = self.state.session(key).map(|session| session.jid.clone()) else { return };
         let now = clock::instant();
-        let left = self.waits_until(key, resumption, now).saturating_duration_since(now);
+        let remaining = self.expiry_deadline(key, resumption, now).saturating_duration_since(now);
         let age = match resumption.detached_at.filter(|_| self.delivery.is_hibernating(key)) {
             Some(since) => Duration::from_millis(clock::now().0.saturating_sub(since.0)),
-            None => Duration::from_secs(resumption.seconds.into()).saturating_sub(left),
+            None => Duration::from_secs(resumption.seconds.into()).saturating_sub(remaining),
         };
-        self.router.metrics.detached_for.observe(age);
-        self.attached_again(&jid.to_bare(), key);
-        self.unacked.note(key);
-        self.router.metrics.resumed();
+        self.router.metrics.detached_duration.observe(age);
+        self.clear_detached(&jid.to_bare(), key);
+        self.unacked.insert(key);
+        self.router.metrics.count_resumed();
         self.report_activity(key, Activity::Resumed);
         // The answer must precede the retransmitted stanzas.
         resume.answer(Ok(ResumedSession {
@@ -332,11 +332,11 @@ impl Failover {
             received_before: Sequence(resumption.received_before),
             delivered,
             sent_before: Sequence(resumption.sent_before),
-            received_messages: self.delivery.got(key, delivered),
-            high_water_marks: self.delivery.heard(key, delivered),
+            received_messages: self.delivery.delivered_entries(key, delivered),
+            high_water_marks: self.delivery.high_water_marks(key, delivered),
         }));
-        if self.delivery.resumed(key, resume.manager.clone(), resume.attempt, delivered) {
-            self.refresh(key);
+        if self.delivery.attach_resumed(key, resume.manager.clone(), resume.attempt, delivered) {
+            self.refresh_presence(key);
         }
     }
 
@@ -345,18 +345,18 @@ impl Failover {
         BoundSession { session, epoch: Epoch(key.epoch), jid, term: self.state.term() }
     }
 
-    fn close_old_stream(&self, before: Record) {
-        if let Some(link) = self.router.managers.link(&before.manager) {
+    fn close_old_stream(&self, old_record: Record) {
+        if let Some(link) = self.router.managers.link(&old_record.manager) {
             let conflict =
                 StreamError::new(StreamCondition::Conflict).with_text("Another stream has resumed this session.");
-            link.close(self.state.shard, before.session.key, conflict);
+            link.close(self.state.shard, old_record.session.key, conflict);
         }
     }
 
     /// Sends a session its contacts' presence again.
-    pub fn refresh(self: &Arc<Self>, key: SessionKey) {
+    pub fn refresh_presence(self: &Arc<Self>, key: SessionKey) {
         if let Some(account) = self.state.account_of(key) {
-            self.enqueue(&account, Event::Refresh(key));
+            self.enqueue(&account, Event::RefreshPresence(key));
         }
     }
 }
@@ -372,12 +372,12 @@ mod tests {
             bytes[..8].copy_from_slice(&number.to_be_bytes());
             Digest(bytes)
         };
-        let mut counts = LastCounts::default();
-        for number in 0..=COUNTS_MAX {
+        let mut counts = EndedSessionCounts::default();
+        for number in 0..=ENDED_COUNTS_MAX {
             counts.insert(digest(number), number as u32);
         }
-        assert_eq!(counts.of(digest(0)), None, "the oldest is forgotten");
-        assert_eq!(counts.of(digest(COUNTS_MAX)), Some(COUNTS_MAX as u32));
-        assert_eq!(counts.0.len(), COUNTS_MAX);
+        assert_eq!(counts.get(digest(0)), None, "the oldest is forgotten");
+        assert_eq!(counts.get(digest(ENDED_COUNTS_MAX)), Some(ENDED_COUNTS_MAX as u32));
+        assert_eq!(counts.0.len(), ENDED_COUNTS_MAX);
     }
 }

@@ -17,24 +17,24 @@ use vesta_xmpp::hash::HashSet;
 use vesta_xmpp::{Envelope, Flags};
 
 use super::Failover;
-use crate::routing::again;
+use crate::routing::with_duplicate_flag;
 use crate::shard::state::{Command, Record, Unacked};
 
 /// The most bytes of replicated messages per session (P7). Messages beyond that stay only on the leader.
 const BYTES_MAX: usize = 128 * 1024;
 /// Sessions per proposal, which must fit into one message between nodes.
-const AT_ONCE: usize = 32;
+const SESSIONS_PER_PROPOSAL: usize = 32;
 /// How long one sweep waits for a manager's receipt.
-const TAKEN_WITHIN: Duration = Duration::from_millis(500);
+const RECEIPT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Whether a message may be missing from the store: it was never stored, or it is an offline message, which is deleted on delivery unless
 /// it is archived.
-fn may_be_nowhere_else(message: &Envelope) -> bool {
+fn may_be_only_copy(message: &Envelope) -> bool {
     message.logged == 0 || message.flags.has(Flags::DELAY)
 }
 
 /// Encodes the leading messages that fit into `BYTES_MAX`.
-fn first_of(messages: &[Arc<Envelope>]) -> Vec<Bytes> {
+fn encode_up_to_limit(messages: &[Arc<Envelope>]) -> Vec<Bytes> {
     let mut bytes = 0;
     let has_capacity = |message: &&Arc<Envelope>| {
         bytes += message.weight();
@@ -43,7 +43,7 @@ fn first_of(messages: &[Arc<Envelope>]) -> Vec<Bytes> {
     messages.iter().take_while(has_capacity).cloned().map(stanza_to_bytes).collect()
 }
 
-fn replicated(record: &Record) -> &[Bytes] {
+fn replicated_messages(record: &Record) -> &[Bytes] {
     record.resumption.as_ref().map_or(&[], |resumption| &resumption.unacked)
 }
 
@@ -57,7 +57,7 @@ fn has_replicated_data(record: &Record) -> bool {
 pub struct UnackedSessions(Mutex<BTreeSet<u64>>);
 
 impl UnackedSessions {
-    pub fn note(&self, key: SessionKey) {
+    pub fn insert(&self, key: SessionKey) {
         self.0.lock().insert(key.number);
     }
 }
@@ -65,19 +65,19 @@ impl UnackedSessions {
 impl Failover {
     /// Replicates these sessions' messages after `delivered`, then releases their senders. `false`: a proposal failed.
     pub async fn replicate_unacked(&self, sessions: &[SessionKey], delivered: Sequence) -> bool {
-        let open = |key: &SessionKey| (*key, self.delivery.open_messages(*key, delivered));
-        let mut needy = sessions.iter().map(open).filter(|(_, open)| open.iter().any(|it| may_be_nowhere_else(it)));
+        let undelivered = |key: &SessionKey| (*key, self.delivery.undelivered_messages(*key, delivered));
+        let mut to_replicate = sessions.iter().map(undelivered).filter(|(_, undelivered)| undelivered.iter().any(|it| may_be_only_copy(it)));
         loop {
-            let some: Vec<_> = needy.by_ref().take(AT_ONCE).collect();
-            if some.is_empty() {
+            let batch: Vec<_> = to_replicate.by_ref().take(SESSIONS_PER_PROPOSAL).collect();
+            if batch.is_empty() {
                 return true;
             }
-            let sessions = some.iter().map(|(key, open)| Unacked { key: *key, messages: first_of(open) });
+            let sessions = batch.iter().map(|(key, undelivered)| Unacked { key: *key, messages: encode_up_to_limit(undelivered) });
             if !self.propose_unacked(sessions.collect()).await {
                 return false;
             }
-            for (key, open) in some {
-                let safe: HashSet<_> = open.iter().filter_map(|stanza| stanza.unstored_dedup_key()).collect();
+            for (key, undelivered) in batch {
+                let safe: HashSet<_> = undelivered.iter().filter_map(|stanza| stanza.unstored_dedup_key()).collect();
                 self.delivery.release(key, |stanza| stanza.unstored_dedup_key().is_some_and(|it| safe.contains(&it)));
             }
         }
@@ -87,13 +87,13 @@ impl Failover {
     pub fn redeliver_replicated(self: &Arc<Self>) {
         let sessions: Vec<_> = self.state.read(|state| {
             let records = state.all().filter(|record| has_replicated_data(record));
-            records.map(|record| (record.session.key, replicated(record).to_vec())).collect()
+            records.map(|record| (record.session.key, replicated_messages(record).to_vec())).collect()
         });
         for (key, messages) in sessions {
             self.unacked.0.lock().insert(key.number);
             for message in messages {
                 match stanza_from_bytes(message) {
-                    Some(stanza) => self.with_leader(|leader| leader.redeliver(key, &again(stanza))),
+                    Some(stanza) => self.with_leader(|leader| leader.redeliver(key, &with_duplicate_flag(stanza))),
                     None => {
                         tracing::error!(shard = %self.state.shard, session = key.number, "cannot decode a session's replicated unacked stanzas; they are lost. Report this bug")
                     }
@@ -107,22 +107,22 @@ impl Failover {
         let mut sessions = Vec::new();
         self.unacked.0.lock().retain(|number| {
             let key_of = |record: &Record| has_replicated_data(record).then_some(record.session.key);
-            let key = self.state.read(|state| state.of_number(*number).and_then(key_of));
+            let key = self.state.read(|state| state.by_number(*number).and_then(key_of));
             sessions.extend(key);
             key.is_some()
         });
-        sessions.retain(|key| self.delivery.knows(*key));
+        sessions.retain(|key| self.delivery.is_linked(*key));
         if sessions.is_empty() {
             return;
         }
         let this = self.clone();
         self.spawn(async move {
             let delivery = &this.delivery;
-            let answers = join_all(sessions.iter().map(|key| timeout(TAKEN_WITHIN, delivery.has_taken(*key)))).await;
+            let answers = join_all(sessions.iter().map(|key| timeout(RECEIPT_TIMEOUT, delivery.confirm_received(*key)))).await;
             // A session that is being resumed is about to leave its manager.
-            let stays = |key| delivery.knows(key) && !delivery.is_fenced(key);
-            let taken = answers.into_iter().flatten().filter(|(key, has_taken)| *has_taken && stays(*key));
-            let keys: Vec<_> = taken.map(|(key, _)| key).collect();
+            let stays_attached = |key| delivery.is_linked(key) && !delivery.is_fenced(key);
+            let received = answers.into_iter().flatten().filter(|(key, is_received)| *is_received && stays_attached(*key));
+            let keys: Vec<_> = received.map(|(key, _)| key).collect();
             if !keys.is_empty() {
                 // The next sweep retries a failure.
                 drop(this.state.propose(Command::DropUnacked { keys }).await);
@@ -134,10 +134,10 @@ impl Failover {
     async fn propose_unacked(&self, mut sessions: Vec<Unacked>) -> bool {
         let numbers: Vec<_> = sessions.iter().map(|it| it.key.number).collect();
         self.state.read(|state| {
-            sessions.retain(|it| state.record(it.key).is_some_and(|record| replicated(record) != it.messages));
+            sessions.retain(|it| state.record(it.key).is_some_and(|record| replicated_messages(record) != it.messages));
         });
-        let is_agreed = sessions.is_empty() || self.state.propose(Command::Unacked { sessions }).await.is_ok();
+        let is_committed = sessions.is_empty() || self.state.propose(Command::SetUnacked { sessions }).await.is_ok();
         self.unacked.0.lock().extend(numbers);
-        is_agreed
+        is_committed
     }
 }

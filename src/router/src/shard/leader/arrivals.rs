@@ -9,17 +9,17 @@ use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::{NotNow, Refused, ShardLeader, Work};
+use super::{NotLeading, SubmitError, ShardLeader, Work};
 use crate::routing::commands::unavailable;
-use crate::routing::{AdminReply, Arrived, Forward, LocalLeader};
+use crate::routing::{AdminReply, RoutedStanza, Forward, LocalLeader};
 
 impl LocalLeader for ShardLeader {
-    fn place(&self) -> (ShardId, Term) {
+    fn shard_and_term(&self) -> (ShardId, Term) {
         (self.shard, self.state.term())
     }
 
-    fn take(self: Arc<Self>, forward: Forward) -> bool {
-        self.take_forward(forward)
+    fn submit_forward(self: Arc<Self>, forward: Forward) -> bool {
+        self.accept_forward(forward)
     }
 
     fn administer(
@@ -29,8 +29,8 @@ impl LocalLeader for ShardLeader {
         reply: AdminReply,
     ) -> Result<(), AdministrationError> {
         self.submit(account, Work::Administer { command, reply }).map_err(|refused| match refused {
-            Refused::Over(_) => AdministrationError::NoLeader,
-            Refused::Full(_) => unavailable("the account is overloaded; try again later"),
+            SubmitError::LeadershipEnded(_) => AdministrationError::NoLeader,
+            SubmitError::QueueFull(_) => unavailable("the account is overloaded; try again later"),
         })
     }
 
@@ -41,16 +41,16 @@ impl LocalLeader for ShardLeader {
 
 impl ShardLeader {
     /// Accepts a routed stanza or broadcast. Returns `false` if it must go to the next leader instead.
-    pub fn take_forward(self: &Arc<Self>, forward: Forward) -> bool {
+    pub fn accept_forward(self: &Arc<Self>, forward: Forward) -> bool {
         match forward {
-            Forward::One(arrived) => self.take_stanza(arrived),
+            Forward::Single(arrived) => self.accept_stanza(arrived),
             Forward::Broadcast(broadcast) => match self.broadcast(&broadcast) {
                 Ok(()) => {
                     broadcast.guard.done();
                     true
                 }
-                Err(NotNow) => {
-                    if !broadcast.guard.comes_again() {
+                Err(NotLeading) => {
+                    if !broadcast.guard.will_be_retransmitted() {
                         self.router.forward(self.shard, Forward::Broadcast(broadcast));
                     }
                     false
@@ -59,7 +59,7 @@ impl ShardLeader {
         }
     }
 
-    fn take_stanza(self: &Arc<Self>, arrived: Arrived) -> bool {
+    fn accept_stanza(self: &Arc<Self>, arrived: RoutedStanza) -> bool {
         let Some(to) = self.router.engine().recipient(&arrived.stanza) else {
             // The route was removed while the stanza was on its way.
             self.router.fail(arrived, &Condition::RemoteServerNotFound.into());
@@ -67,13 +67,13 @@ impl ShardLeader {
         };
         match self.submit(&to, Work::Inbound(arrived)) {
             Ok(()) => {}
-            Err(Refused::Over(work)) => {
+            Err(SubmitError::LeadershipEnded(work)) => {
                 self.forward_to_next_leader(*work);
                 return false;
             }
-            Err(Refused::Full(work)) => self.refuse(match *work {
+            Err(SubmitError::QueueFull(work)) => self.refuse(match *work {
                 // The error is tied to the client's frame, so that neither or both survive this router's loss.
-                Work::Inbound(arrived) => Work::Inbound(Arrived { guard: arrived.guard.out_of_lane(), ..arrived }),
+                Work::Inbound(arrived) => Work::Inbound(RoutedStanza { guard: arrived.guard.remove_from_lane(), ..arrived }),
                 work => work,
             }),
         }

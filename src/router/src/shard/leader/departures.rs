@@ -11,7 +11,7 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, StreamError};
 
 use super::{ShardLeader, Work};
-use crate::shard::delivery::{Remains, outlives_session};
+use crate::shard::delivery::{EndedSession, outlives_session};
 use crate::shard::state::{Command, Departed};
 
 /// The departed sessions being processed, and whether their contacts have been notified. Bounded by the replicated state.
@@ -21,23 +21,23 @@ pub(super) struct Departures(Mutex<HashMap<SessionKey, bool>>);
 impl ShardLeader {
     /// Closes a departed session's stream with `error`, or with `conflict` if it was replaced, and queues the notification of its contacts.
     /// Idempotent.
-    pub fn depart(self: &Arc<Self>, key: SessionKey, error: Option<StreamError>) {
+    pub fn handle_departure(self: &Arc<Self>, key: SessionKey, error: Option<StreamError>) {
         let departed = self.state.read(|state| state.departed(key).cloned());
         let Some(Departed { record, replaced }) = departed else { return };
         if self.departures.0.lock().insert(key, false).is_some() {
             return;
         }
         let account = record.session.jid.to_bare();
-        let Remains { link, undelivered, accepted } = self.remains(&account, key);
+        let EndedSession { link, undelivered, accepted } = self.take_mailbox_contents(&account, key);
         self.failover.session_ended(&record, accepted);
-        let link = link.filter(|link| !link.is_gone()).or_else(|| self.router.managers.link(&record.manager));
+        let link = link.filter(|link| !link.is_closed()).or_else(|| self.router.managers.link(&record.manager));
         let conflict =
             || StreamError::new(StreamCondition::Conflict).with_text("Another stream has bound this resource.");
         let error = if replaced { Some(conflict()) } else { error };
         if let (Some(link), Some(error)) = (link, error) {
             link.close(self.shard, key, error);
         }
-        self.submit_or_refuse(&account, Work::Ended { session: record.session, undelivered });
+        self.submit_or_refuse(&account, Work::SessionDeparted { session: record.session, undelivered });
     }
 
     /// Ends the detached sessions that have queued messages, and waits until those are stored as offline messages.
@@ -59,40 +59,40 @@ impl ShardLeader {
     }
 
     /// Takes the link, the undelivered stanzas and the accepted count out of a departed session's mailbox.
-    pub fn remains(&self, account: &BareJid, key: SessionKey) -> Remains {
+    pub fn take_mailbox_contents(&self, account: &BareJid, key: SessionKey) -> EndedSession {
         let others: Vec<_> = self.state.read(|state| {
             // Other departed sessions are still responsible for their messages.
-            let departed = state.departed_from(account).map(|departed| &departed.record);
+            let departed = state.departed_by_account(account).map(|departed| &departed.record);
             state.records(account).chain(departed).map(|other| other.session.key).collect()
         });
-        self.delivery.ended(key, &others)
+        self.delivery.remove_session(key, &others)
     }
 
     /// Records that a departed session's contacts have been notified.
-    pub fn told(&self, key: SessionKey) {
+    pub fn mark_contacts_notified(&self, key: SessionKey) {
         self.departures.0.lock().insert(key, true);
     }
 
     /// Handles departures left by an earlier leader or applied late, and removes the finished ones from the state.
-    pub fn settle_departed(self: &Arc<Self>) {
+    pub fn sweep_departed(self: &Arc<Self>) {
         let departed: Vec<_> =
             self.state.read(|state| state.all_departed().map(|departed| departed.record.session.key).collect());
-        let mut told = Vec::new();
+        let mut notified = Vec::new();
         for key in departed {
-            let is_told = self.departures.0.lock().get(&key).copied();
-            match is_told {
-                Some(true) => told.push(key),
+            let is_notified = self.departures.0.lock().get(&key).copied();
+            match is_notified {
+                Some(true) => notified.push(key),
                 Some(false) => {}
-                None => self.depart(key, None),
+                None => self.handle_departure(key, None),
             }
         }
-        if told.is_empty() {
+        if notified.is_empty() {
             return;
         }
         let leader = self.clone();
         self.spawn(async move {
-            if leader.state.propose(Command::Forget { keys: told.clone() }).await.is_ok() {
-                for key in told {
+            if leader.state.propose(Command::ForgetDeparted { keys: notified.clone() }).await.is_ok() {
+                for key in notified {
                     leader.delivery.forget(key);
                     leader.departures.0.lock().remove(&key);
                 }

@@ -15,16 +15,16 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, Jid, StanzaType, StreamError};
 
 use super::process::process;
-use super::queues::{Phase, Pushed, Turn};
-use super::{ShardLeader, Work, contain, run_inline};
+use super::queues::{Phase, PushOutcome, NextStep};
+use super::{ShardLeader, Work, catch_panic, run_inline};
 use crate::routing::{AckGuard, FrameOwner};
 use crate::shard::failover;
 use crate::shard::failover::Event;
 
 /// Why an event was not queued. Each variant returns the event to the caller.
-pub enum Refused {
-    Over(Box<Work>),
-    Full(Box<Work>),
+pub enum SubmitError {
+    LeadershipEnded(Box<Work>),
+    QueueFull(Box<Work>),
 }
 
 /// The pause before a failed proposal is retried.
@@ -32,12 +32,12 @@ pub(super) const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 impl ShardLeader {
     /// Adds an event to an account's queue, and runs it inline if the account is idle. `account` may be a full JID.
-    pub fn submit(self: &Arc<Self>, account: &Jid, work: Work) -> Result<(), Refused> {
+    pub fn submit(self: &Arc<Self>, account: &Jid, work: Work) -> Result<(), SubmitError> {
         match self.queues.push_from(account, work, |sender| self.router.engine().routes().party(sender).to_owned()) {
-            Pushed::Waits => {}
-            Pushed::Full(work) => return Err(Refused::Full(work)),
-            Pushed::Over(work) => return Err(Refused::Over(work)),
-            Pushed::Run(caches, work) => self.start(caches, Some(Turn::Process(work))),
+            PushOutcome::Queued => {}
+            PushOutcome::Full(work) => return Err(SubmitError::QueueFull(work)),
+            PushOutcome::Forward(work) => return Err(SubmitError::LeadershipEnded(work)),
+            PushOutcome::Run(caches, work) => self.start_runner(caches, Some(NextStep::Process(work))),
         }
         Ok(())
     }
@@ -46,8 +46,8 @@ impl ShardLeader {
     pub fn submit_or_refuse(self: &Arc<Self>, account: &Jid, work: Work) {
         match self.submit(account, work) {
             Ok(()) => {}
-            Err(Refused::Over(work)) => self.forward_to_next_leader(*work),
-            Err(Refused::Full(work)) => self.refuse(*work),
+            Err(SubmitError::LeadershipEnded(work)) => self.forward_to_next_leader(*work),
+            Err(SubmitError::QueueFull(work)) => self.refuse(*work),
         }
     }
 
@@ -55,8 +55,8 @@ impl ShardLeader {
         self.queues.level()
     }
 
-    pub(super) fn start(self: &Arc<Self>, caches: Box<Account>, first: Option<Turn>) {
-        if let Some(rest) = run_inline(Box::pin(run(self.clone(), caches, first))) {
+    pub(super) fn start_runner(self: &Arc<Self>, caches: Box<Account>, first: Option<NextStep>) {
+        if let Some(rest) = run_inline(Box::pin(run_account_events(self.clone(), caches, first))) {
             self.spawn(rest);
         }
     }
@@ -71,27 +71,27 @@ impl ShardLeader {
         let (leader, account) = (self.clone(), account.clone());
         self.spawn(async move {
             // If the leadership has ended, the event is forwarded.
-            let _ = leader.state.over.run_until_cancelled(tokio::time::sleep(delay)).await;
+            let _ = leader.state.ended.run_until_cancelled(tokio::time::sleep(delay)).await;
             leader.submit_or_refuse(&account, work);
         });
     }
 
     /// Delivers a stanza, and closes the sessions that overflow and cannot hibernate. `false`: the leadership has ended.
     pub fn deliver(self: &Arc<Self>, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> bool {
-        let Some(behind) = self.delivery.deliver(targets, stanza, guard) else { return false };
+        let Some(backlogged) = self.delivery.deliver(targets, stanza, guard) else { return false };
         if self.router.inspection.tap.is_active() {
             for session in targets.iter().filter_map(|key| self.state.session(*key)) {
                 self.router.inspection.tap.record(&session.jid, false, stanza);
             }
         }
-        if !behind.hibernating.is_empty() {
-            self.failover.secure_hibernating(&behind.hibernating);
+        if !backlogged.hibernating.is_empty() {
+            self.failover.replicate_hibernating_messages(&backlogged.hibernating);
         }
-        let over_share = behind.with_backlog.into_iter().filter(|key| self.overflows_account(*key));
-        for key in behind.overflowing.into_iter().chain(over_share).filter(|key| !self.failover.begin_hibernation(*key))
+        let over_share = backlogged.with_backlog.into_iter().filter(|key| self.overflows_account(*key));
+        for key in backlogged.overflowing.into_iter().chain(over_share).filter(|key| !self.failover.begin_hibernation(*key))
         {
             let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
-            self.router.metrics.overflowed();
+            self.router.metrics.count_outbox_overflow();
             // The session may have ended meanwhile.
             if let Some(account) = self.state.account_of(key) {
                 self.submit_or_refuse(&account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
@@ -102,17 +102,17 @@ impl ShardLeader {
 }
 
 /// Runs an account's events until its queue is empty.
-async fn run(leader: Arc<ShardLeader>, account: Box<Account>, mut first: Option<Turn>) {
+async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut first: Option<NextStep>) {
     let jid = account.jid.clone();
     let mut account = Some(account);
     let keeps_caches = || leader.state.read(|state| state.is_connected(&jid) || state.entities().contains(&jid));
-    while let Some(turn) = first.take().or_else(|| leader.queues.next(&jid, &mut account, keeps_caches)) {
-        match turn {
-            Turn::Forward(work) => leader.forward_to_next_leader(work),
-            Turn::Process(work) => {
+    while let Some(step) = first.take().or_else(|| leader.queues.next(&jid, &mut account, keeps_caches)) {
+        match step {
+            NextStep::Forward(work) => leader.forward_to_next_leader(work),
+            NextStep::Process(work) => {
                 let caches = account.get_or_insert_with(|| Box::new(Account::new(jid.clone())));
-                let stanza = work.stanza();
-                match contain("an account's event", process(&leader, caches, work)).await {
+                let stanza = work.stanza_and_guard();
+                match catch_panic("an account's event", process(&leader, caches, work)).await {
                     Some(()) => {
                         if let Some((_, guard)) = stanza {
                             guard.done();
@@ -123,7 +123,7 @@ async fn run(leader: Arc<ShardLeader>, account: Box<Account>, mut first: Option<
                         account = account.take().map(|caches| Box::new(caches.after_panic()));
                         if let Some((stanza, guard)) = stanza {
                             leader.router.bounce(&stanza, &Condition::InternalServerError.into());
-                            guard.give_up();
+                            guard.abandon();
                         }
                     }
                 }
@@ -133,15 +133,15 @@ async fn run(leader: Arc<ShardLeader>, account: Box<Account>, mut first: Option<
 }
 
 impl FrameOwner for ShardLeader {
-    fn is_over(&self) -> bool {
-        self.state.over.is_cancelled()
+    fn has_ended(&self) -> bool {
+        self.state.ended.is_cancelled()
     }
 
     fn has_been_active_for(&self, time: Duration, now: Instant) -> bool {
         match self.queues.phase() {
-            Phase::Open => now.saturating_duration_since(*self.lifecycle.since.lock()) >= time,
-            Phase::Suspended | Phase::Stranded => false,
-            Phase::Over => true,
+            Phase::Active => now.saturating_duration_since(*self.lifecycle.quorum_since.lock()) >= time,
+            Phase::Suspended | Phase::SuspendedTooLong => false,
+            Phase::Ended => true,
         }
     }
 
@@ -149,11 +149,11 @@ impl FrameOwner for ShardLeader {
     fn frame_done(self: Arc<Self>, ingress: IngressId, answer: Option<Arc<Envelope>>) {
         let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
         if let Some(mut answer) = answer {
-            let must_wait = !self.delivery.is_prompt(key) && self.state.session(key).is_some();
+            let must_wait = !self.delivery.can_deliver_now(key) && self.state.session(key).is_some();
             // A deduplication key lets the shard replicate the answer. Losing an acknowledged message's error would lose the message (P1).
             let is_kept = must_wait || matches!(answer.kind, StanzaType::Message(_));
-            if let Some(postmark) = self.router.postmark(ingress).filter(|_| is_kept) {
-                Arc::make_mut(&mut answer).postmark = postmark;
+            if let Some(dedup_key) = self.router.dedup_key(ingress).filter(|_| is_kept) {
+                Arc::make_mut(&mut answer).postmark = dedup_key;
             }
             if must_wait {
                 let guard = AckGuard::of_session(&self, ingress, Trace::NONE);
@@ -162,7 +162,7 @@ impl FrameOwner for ShardLeader {
             }
             self.deliver(&[key], &answer, &AckGuard::none());
         }
-        self.delivery.finish(key.number, ingress.epoch, ingress.sequence);
+        self.delivery.finish_frame(key.number, ingress.epoch, ingress.sequence);
     }
 }
 
@@ -181,7 +181,7 @@ impl failover::Leader for ShardLeader {
 
     fn end_session(self: Arc<Self>, account: &BareJid, key: SessionKey, error: Option<StreamError>) {
         let (session, epoch) = (key.number, Epoch(key.epoch));
-        let lost = Work::StreamEnded { session, epoch, reason: EndReason::Lost, said_by: None };
+        let lost = Work::StreamEnded { session, epoch, reason: EndReason::Lost, reported_by: None };
         self.submit_or_refuse(account, error.map_or(lost, |error| Work::Close { session, epoch, error }));
     }
 
@@ -191,11 +191,11 @@ impl failover::Leader for ShardLeader {
 
     fn replay(self: Arc<Self>, key: SessionKey, sequence: Sequence, frame: Inbound) {
         if let Some(sender) = self.state.session(key) {
-            self.take_frame(&sender, sequence, frame, true, None);
+            self.process_frame(&sender, sequence, frame, true, None);
         }
     }
 
-    fn session_returned(self: Arc<Self>, account: &BareJid) {
+    fn on_session_reattached(self: Arc<Self>, account: &BareJid) {
         self.resume_offline_flush(account);
     }
 
@@ -211,6 +211,6 @@ impl failover::Leader for ShardLeader {
     }
 
     fn active_since(&self) -> Instant {
-        *self.lifecycle.since.lock()
+        *self.lifecycle.quorum_since.lock()
     }
 }

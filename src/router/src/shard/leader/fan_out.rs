@@ -18,12 +18,12 @@ use vesta_xmpp::{Envelope, Flags, Jid, MessageType, PresenceType, StanzaType};
 
 use super::queues::Phase;
 use super::{ShardLeader, Work};
-use crate::routing::{AckGuard, Arrived, Broadcast, again};
+use crate::routing::{AckGuard, RoutedStanza, Broadcast, with_duplicate_flag};
 use crate::shard::state::ShardState;
 
 /// The leadership has ended or is suspended. The next leader gets the broadcast, which some sessions may have already.
 #[derive(Debug)]
-pub struct NotNow;
+pub struct NotLeading;
 
 /// Where a broadcast goes for one recipient.
 enum Targets {
@@ -35,64 +35,64 @@ enum Targets {
 }
 
 impl ShardLeader {
-    pub fn broadcast(self: &Arc<Self>, broadcast: &Broadcast) -> Result<(), NotNow> {
-        if self.queues.phase() != Phase::Open {
-            return Err(NotNow);
+    pub fn broadcast(self: &Arc<Self>, broadcast: &Broadcast) -> Result<(), NotLeading> {
+        if self.queues.phase() != Phase::Active {
+            return Err(NotLeading);
         }
         let Broadcast { stanza, recipients, guard, term } = broadcast;
-        let Some(sender) = self.out_of_date(stanza, *term) else { return self.show(stanza, recipients, guard) };
+        let Some(sender) = self.stale_sender(stanza, *term) else { return self.deliver_broadcast(stanza, recipients, guard) };
         // Without capacity for probes the presence is delivered, because it is usually still true.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
-        let asks = is_presence && self.router.lanes.takes_questions(recipients.len());
+        let should_probe = is_presence && self.router.lanes.has_room_for_probes(recipients.len());
         if stanza.flags.has(Flags::JOIN_RESPONSE) {
-            self.show(&again(stanza.clone()), recipients, guard)?;
-        } else if asks {
+            self.deliver_broadcast(&with_duplicate_flag(stanza.clone()), recipients, guard)?;
+        } else if should_probe {
             // Waits for earlier stanzas, or a join could be retransmitted without the leave that followed it.
             let sessions = self.sessions_of(recipients).into_iter().flatten();
             sessions.for_each(|key| self.delivery.await_last(key.number, guard));
         } else {
-            self.show(stanza, recipients, guard)?;
+            self.deliver_broadcast(stanza, recipients, guard)?;
         }
-        if asks {
+        if should_probe {
             recipients.iter().for_each(|recipient| self.router.probe(recipient.clone(), sender.clone()));
         }
         Ok(())
     }
 
-    fn show(self: &Arc<Self>, stanza: &Arc<Envelope>, recipients: &[Jid], guard: &AckGuard) -> Result<(), NotNow> {
-        let mut straight: SmallVec<[SessionKey; 16]> = SmallVec::new();
-        let mut behind: SmallVec<[&Jid; 4]> = SmallVec::new();
+    fn deliver_broadcast(self: &Arc<Self>, stanza: &Arc<Envelope>, recipients: &[Jid], guard: &AckGuard) -> Result<(), NotLeading> {
+        let mut direct: SmallVec<[SessionKey; 16]> = SmallVec::new();
+        let mut queued: SmallVec<[&Jid; 4]> = SmallVec::new();
         for (recipient, targets) in recipients.iter().zip(self.targets(stanza, recipients)) {
             match targets {
                 Targets::None => {}
-                Targets::Sessions(keys) if self.may_bypass(recipient, &keys, stanza) => straight.extend(keys),
-                Targets::Sessions(_) | Targets::Account => behind.push(recipient),
+                Targets::Sessions(keys) if self.may_bypass(recipient, &keys, stanza) => direct.extend(keys),
+                Targets::Sessions(_) | Targets::Account => queued.push(recipient),
             }
         }
-        if !self.deliver(&straight, stanza, guard) {
-            return Err(NotNow);
+        if !self.deliver(&direct, stanza, guard) {
+            return Err(NotLeading);
         }
-        for recipient in behind {
+        for recipient in queued {
             let stanza = Arc::new(Envelope::clone(stanza).with_to(recipient.clone()));
-            let arrived = Arrived { stanza, ingress: None, guard: guard.clone() };
+            let arrived = RoutedStanza { stanza, ingress: None, guard: guard.clone() };
             self.submit_or_refuse(recipient, Work::Inbound(arrived));
         }
         Ok(())
     }
 
     fn targets(&self, stanza: &Envelope, recipients: &[Jid]) -> Vec<Targets> {
-        let takes: Option<fn(&Session) -> bool> = match stanza.kind {
+        let accepts: Option<fn(&Session) -> bool> = match stanza.kind {
             StanzaType::Message(MessageType::Headline) => Some(Session::accepts_messages),
             StanzaType::Presence(_) if stanza.is_ephemeral() => Some(|session| session.available.is_some()),
             _ => None,
         };
-        let targets = |state: &ShardState, recipient: &Jid| match (recipient.as_bare(), takes) {
+        let targets = |state: &ShardState, recipient: &Jid| match (recipient.as_bare(), accepts) {
             (None, _) => {
-                state.with_jid(recipient).map_or(Targets::Account, |it| Targets::Sessions(smallvec![it.session.key]))
+                state.by_jid(recipient).map_or(Targets::Account, |it| Targets::Sessions(smallvec![it.session.key]))
             }
             (Some(account), _) if !state.is_connected(&account) => Targets::None,
-            (Some(account), Some(takes)) => Targets::Sessions(
-                state.records(&account).filter(|it| takes(&it.session)).map(|it| it.session.key).collect(),
+            (Some(account), Some(accepts)) => Targets::Sessions(
+                state.records(&account).filter(|it| accepts(&it.session)).map(|it| it.session.key).collect(),
             ),
             (Some(_), None) => Targets::Account,
         };
@@ -115,16 +115,16 @@ impl ShardLeader {
     }
 
     fn sessions_of(&self, recipients: &[Jid]) -> Vec<Option<SessionKey>> {
-        let key = |state: &ShardState, jid| state.with_jid(jid).map(|record| record.session.key);
+        let key = |state: &ShardState, jid| state.by_jid(jid).map(|record| record.session.key);
         self.state.read(|state| recipients.iter().map(|jid| key(state, jid)).collect())
     }
 
     /// The sender of a presence or join sequence that comes from an earlier leader of its source, and may be out of
     /// date (P3).
-    fn out_of_date<'a>(&self, stanza: &'a Envelope, term: Term) -> Option<&'a Jid> {
+    fn stale_sender<'a>(&self, stanza: &'a Envelope, term: Term) -> Option<&'a Jid> {
         let is_presence = matches!(stanza.kind, StanzaType::Presence(kind) if kind != PresenceType::Probe);
-        let may_be = is_presence || stanza.flags.has(Flags::JOIN_RESPONSE);
-        let sender = stanza.from.as_ref().filter(|_| may_be)?;
+        let may_be_stale = is_presence || stanza.flags.has(Flags::JOIN_RESPONSE);
+        let sender = stanza.from.as_ref().filter(|_| may_be_stale)?;
         let source = || shard_of(sender.bare_str(), self.router.shards());
         (term < self.router.leader(source()).term).then_some(sender)
     }

@@ -11,7 +11,7 @@ use vesta_xmpp::{Flags, Jid, PresenceType, StanzaType};
 use super::{ShardLeader, Work};
 use crate::routing::overloaded;
 use crate::routing::queued::Forward;
-use crate::routing::{AckGuard, Arrived, again};
+use crate::routing::{AckGuard, RoutedStanza, with_duplicate_flag};
 use crate::shard::delivery::Unconfirmed;
 use crate::shard::failover::Event;
 
@@ -19,9 +19,9 @@ impl ShardLeader {
     pub fn forward_to_next_leader(&self, work: Work) {
         match work {
             // Dropping the guard makes the lane retransmit it, in order.
-            Work::Inbound(arrived) if arrived.guard.comes_again() => {}
-            Work::Inbound(arrived) => self.pass(arrived),
-            Work::Logged(durable) => {
+            Work::Inbound(arrived) if arrived.guard.will_be_retransmitted() => {}
+            Work::Inbound(arrived) => self.forward_stanza(arrived),
+            Work::Stored(durable) => {
                 if let Some(arrived) = durable.into_arrived() {
                     self.forward_to_next_leader(Work::Inbound(arrived));
                 }
@@ -32,7 +32,7 @@ impl ShardLeader {
                 self.router.redirect(self.shard, &resume.manager, resume.request)
             }
             // The next leader learns of these from the managers and from the replicated state.
-            Work::Failover(_) | Work::Unknown { .. } => {}
+            Work::Failover(_) | Work::LostSessionAnnounced { .. } => {}
             // The next leader looks for offline messages itself. Timers end with the leadership.
             Work::FlushOffline | Work::Timer(_) => {}
             Work::Admit { manager, request, .. }
@@ -42,13 +42,13 @@ impl ShardLeader {
             }
             // The next leader finds the session departed and tells its contacts. Shared messages stay with the other
             // sessions.
-            Work::Ended { undelivered, .. } => {
+            Work::SessionDeparted { undelivered, .. } => {
                 let is_message = |it: &Unconfirmed| matches!(it.stanza.kind, StanzaType::Message(_));
-                for Unconfirmed { stanza, guard, others } in undelivered.into_iter().filter(is_message) {
+                for Unconfirmed { stanza, guard, other_holders } in undelivered.into_iter().filter(is_message) {
                     if guard.is_awaited() {
-                        self.router.return_undone(self.shard, stanza, guard);
-                    } else if others == 0 && stanza.to.is_some() {
-                        self.pass(Arrived { stanza: again(stanza), ingress: None, guard });
+                        self.router.requeue_unconfirmed(self.shard, stanza, guard);
+                    } else if other_holders == 0 && stanza.to.is_some() {
+                        self.forward_stanza(RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: None, guard });
                     }
                 }
             }
@@ -67,7 +67,7 @@ impl ShardLeader {
 
     /// Rejects an event because its account's queue is full.
     pub fn refuse(&self, work: Work) {
-        self.router.metrics.refused(match work {
+        self.router.metrics.count_refused_event(match work {
             Work::Inbound(arrived) => {
                 self.router.fail(arrived, &overloaded());
                 "stanza"
@@ -77,7 +77,7 @@ impl ShardLeader {
                 "bind"
             }
             Work::Admit { manager, request, .. } => {
-                self.router.send_verdict(&manager, request, crate::routing::UNAVAILABLE, None);
+                self.router.send_verdict(&manager, request, crate::routing::TEMPORARY_AUTH_FAILURE, None);
                 "login"
             }
             Work::Register { manager, request, stanza } => {
@@ -99,20 +99,20 @@ impl ShardLeader {
     }
 
     /// Sends a session's unsent stanzas to the next leader, addressed to its full JID because other sessions have them.
-    pub(super) fn send_after(&self, key: SessionKey, stanzas: Vec<Unconfirmed>) {
+    pub(super) fn forward_unsent(&self, key: SessionKey, stanzas: Vec<Unconfirmed>) {
         let Some(session) = self.state.session(key) else { return };
-        let mut asked = BTreeSet::new();
+        let mut to_probe = BTreeSet::new();
         // A push without `from` is dropped. The client gets the change when it next reads the roster.
         for Unconfirmed { stanza, guard, .. } in stanzas.into_iter().filter(|it| it.stanza.from.is_some()) {
             // A copy is made again when its message is retransmitted.
             let is_welcome = stanza.flags.has(Flags::JOIN_RESPONSE);
             if guard.is_awaited() && (is_welcome || !stanza.flags.has(Flags::COPY)) {
-                self.router.return_undone(self.shard, stanza, guard);
+                self.router.requeue_unconfirmed(self.shard, stanza, guard);
                 continue;
             }
             match stanza.kind {
                 StanzaType::Presence(PresenceType::Available | PresenceType::Unavailable) => {
-                    asked.extend(stanza.from.as_ref().map(|from| self.who_tells(from)));
+                    to_probe.extend(stanza.from.as_ref().map(|from| self.probe_target(from)));
                     if !is_welcome {
                         continue;
                     }
@@ -125,33 +125,33 @@ impl ShardLeader {
             // Otherwise the guard is dropped, so that the other router retransmits.
             let guard = if guard.session_frame().is_some() { guard } else { AckGuard::none() };
             // The manager may have it already, if its link was lost.
-            self.router.lanes.push_left(self.shard, Arrived { stanza: again(stanza), ingress: None, guard });
+            self.router.lanes.push_returned(self.shard, RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: None, guard });
         }
         // Presence may be out of date, so its senders are probed (RFC 6121 §4.3).
-        asked.into_iter().for_each(|sender| self.router.probe(session.jid.clone(), sender));
+        to_probe.into_iter().for_each(|sender| self.router.probe(session.jid.clone(), sender));
     }
 
     /// Discards a partitioned leader's unsent presence, which the next leader may have superseded. Dropping the guards makes senders
     /// retransmit the presence that is still needed.
-    pub(super) fn take_back_presence(&self) {
+    pub(super) fn discard_stale_presence(&self) {
         let shards = self.router.shards();
-        self.router.lanes.discard(|Arrived { stanza, guard, .. }| {
+        self.router.lanes.discard(|RoutedStanza { stanza, guard, .. }| {
             let StanzaType::Presence(kind) = stanza.kind else { return false };
             let is_own = stanza.from.as_ref().is_some_and(|from| shard_of(from.bare_str(), shards) == self.shard);
             // The next leader reports ended sessions itself.
-            guard.is_left_to_others() || (is_own && (guard.is_awaited() || kind == PresenceType::Unavailable))
+            guard.has_origin_leader_ended() || (is_own && (guard.is_awaited() || kind == PresenceType::Unavailable))
         });
     }
 
     /// The JID to probe for a sender's presence: the bare JID of an account, or the full JID within a service.
-    fn who_tells(&self, sender: &Jid) -> Jid {
+    fn probe_target(&self, sender: &Jid) -> Jid {
         match self.router.engine().routes().kind(sender.domain()) {
             Some(DomainKind::Service) => sender.clone(),
             _ => sender.to_bare().into(),
         }
     }
 
-    fn pass(&self, arrived: Arrived) {
-        self.router.forward(self.shard, Forward::One(arrived));
+    fn forward_stanza(&self, arrived: RoutedStanza) {
+        self.router.forward(self.shard, Forward::Single(arrived));
     }
 }

@@ -18,7 +18,7 @@ use crate::routing::managers::ManagerHandle;
 impl ShardLeader {
     /// Processes a frame that the session's inbox has registered. `is_repeated` means that an earlier leader may have processed part of it.
     /// `manager` is `None` if that leader handed the frame over.
-    pub fn take_frame(
+    pub fn process_frame(
         self: &Arc<Self>,
         sender: &Session,
         sequence: Sequence,
@@ -36,24 +36,24 @@ impl ShardLeader {
                     Arc::make_mut(&mut stanza).flags.set(Flags::MAYBE_APPLIED);
                 }
                 let guard = AckGuard::of_session(self, ingress, trace);
-                return self.inspect(&sender.jid, stanza, move |leading, sender, decision| {
+                return self.inspect(&sender.jid, stanza, move |leader, sender, decision| {
                     let work = match decision {
                         Decision::Pass(stanza) => {
-                            Work::Outbound { ingress, stanza: postmarked(&leading.router, stanza, ingress), guard }
+                            Work::Outbound { ingress, stanza: with_dedup_key(&leader.router, stanza, ingress), guard }
                         }
                         Decision::Stop(answer) => Work::Rejected { session: key, answer, guard },
                     };
-                    leading.submit_or_refuse(sender, work);
+                    leader.submit_or_refuse(sender, work);
                 });
             }
             Inbound::Rejected(answer) => Work::Rejected { session: key, answer, guard: guard() },
             Inbound::Resumable(resumable) => {
-                Work::MakeResumable { session: key, place: sequence, resumable, guard: guard() }
+                Work::MakeResumable { session: key, sequence: sequence, resumable, guard: guard() }
             }
             Inbound::Ended(reason) => {
-                let said_by = manager.map(|manager| (manager.clone(), sequence));
+                let reported_by = manager.map(|manager| (manager.clone(), sequence));
                 return self
-                    .submit_last(&sender.jid, Work::StreamEnded { session: session.number, epoch, reason, said_by });
+                    .submit_after_held(&sender.jid, Work::StreamEnded { session: session.number, epoch, reason, reported_by });
             }
         };
         self.submit_or_refuse(&sender.jid, work);
@@ -61,14 +61,14 @@ impl ShardLeader {
 }
 
 /// Adds a deduplication key to a stanza whose duplicate a client would act on again (P2).
-pub(super) fn postmarked(router: &RouterCore, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
-    let comes_once = match stanza.kind {
+pub(super) fn with_dedup_key(router: &RouterCore, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
+    let needs_dedup = match stanza.kind {
         StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Headline) => !stanza.is_ephemeral(),
         StanzaType::Iq(IqType::Get | IqType::Set) => stanza.to.as_ref().is_some_and(Jid::is_full),
         _ => false,
     };
-    if comes_once && let Some(postmark) = router.postmark(ingress) {
-        Arc::make_mut(&mut stanza).postmark = postmark;
+    if needs_dedup && let Some(dedup_key) = router.dedup_key(ingress) {
+        Arc::make_mut(&mut stanza).postmark = dedup_key;
     }
     stanza
 }

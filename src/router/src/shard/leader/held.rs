@@ -15,48 +15,48 @@ use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaType};
 use super::{ShardLeader, Work, run_inline};
 
 /// By sender and recipient, the token that is cancelled when their newest held stanza is released.
-type Tails = HashMap<Jid, HashMap<Option<BareJid>, Arc<CancellationToken>>>;
+type LastHeld = HashMap<Jid, HashMap<Option<BareJid>, Arc<CancellationToken>>>;
 
 #[derive(Default)]
-pub(super) struct Held {
+pub(super) struct HeldStanzas {
     /// The number of senders in `last_held`, so that other traffic takes no lock.
     senders: AtomicUsize,
-    tails: Mutex<Tails>,
+    last_held: Mutex<LastHeld>,
 }
 
-impl Held {
+impl HeldStanzas {
     /// The tokens of the held stanzas that `stanza` must wait for. With `None`, those of all the sender's held stanzas.
-    fn ahead(&self, sender: &Jid, stanza: Option<&Envelope>) -> Vec<Arc<CancellationToken>> {
+    fn predecessors(&self, sender: &Jid, stanza: Option<&Envelope>) -> Vec<Arc<CancellationToken>> {
         if self.senders.load(Ordering::Acquire) == 0 {
             return Vec::new();
         }
-        let tails = self.tails.lock();
-        let Some(tails) = tails.get(sender) else { return Vec::new() };
+        let last_held = self.last_held.lock();
+        let Some(last_held) = last_held.get(sender) else { return Vec::new() };
         // Going offline leaves all rooms.
         let is_leaving = |it: &&Envelope| it.to.is_none() && it.kind == StanzaType::Presence(PresenceType::Unavailable);
         match stanza.filter(|it| !is_leaving(it)) {
-            Some(stanza) => tails.get(&stanza.to.as_ref().map(Jid::to_bare)).into_iter().cloned().collect(),
-            None => tails.values().cloned().collect(),
+            Some(stanza) => last_held.get(&stanza.to.as_ref().map(Jid::to_bare)).into_iter().cloned().collect(),
+            None => last_held.values().cloned().collect(),
         }
     }
 
     fn add(&self, sender: &Jid, to: &Option<BareJid>) -> Arc<CancellationToken> {
-        let (mut tails, token) = (self.tails.lock(), Arc::<CancellationToken>::default());
-        tails.entry(sender.clone()).or_default().insert(to.clone(), token.clone());
-        self.senders.store(tails.len(), Ordering::Release);
+        let (mut last_held, token) = (self.last_held.lock(), Arc::<CancellationToken>::default());
+        last_held.entry(sender.clone()).or_default().insert(to.clone(), token.clone());
+        self.senders.store(last_held.len(), Ordering::Release);
         token
     }
 
     fn release(&self, sender: &Jid, to: &Option<BareJid>, token: &Arc<CancellationToken>) {
-        let mut tails = self.tails.lock();
-        if let Some(own) = tails.get_mut(sender).filter(|own| own.get(to).is_some_and(|it| Arc::ptr_eq(it, token))) {
+        let mut last_held = self.last_held.lock();
+        if let Some(own) = last_held.get_mut(sender).filter(|own| own.get(to).is_some_and(|it| Arc::ptr_eq(it, token))) {
             own.remove(to);
             if own.is_empty() {
-                tails.remove(sender);
+                last_held.remove(sender);
             }
         }
-        self.senders.store(tails.len(), Ordering::Release);
-        drop(tails);
+        self.senders.store(last_held.len(), Ordering::Release);
+        drop(last_held);
         token.cancel();
     }
 }
@@ -71,18 +71,18 @@ impl ShardLeader {
         proceed: impl FnOnce(&Arc<Self>, &Jid, Decision) + Send + 'static,
     ) {
         let pending = self.router.engine().settings().inspector.clone().and_then(|it| it.inspect(&stanza));
-        let ahead = self.held.ahead(sender, Some(&stanza));
-        if pending.is_none() && ahead.is_empty() {
+        let predecessors = self.held.predecessors(sender, Some(&stanza));
+        if pending.is_none() && predecessors.is_empty() {
             return proceed(self, sender, Decision::Pass(stanza));
         }
         let to = stanza.to.as_ref().map(Jid::to_bare);
         let pending: PendingDecision = pending.unwrap_or_else(|| Box::pin(std::future::ready(Decision::Pass(stanza))));
-        self.hold(sender.clone(), to, ahead, pending, proceed);
+        self.hold(sender.clone(), to, predecessors, pending, proceed);
     }
 
     /// Submits a session's end behind its held stanzas.
-    pub fn submit_last(self: &Arc<Self>, sender: &Jid, work: Work) {
-        match self.held.ahead(sender, None) {
+    pub fn submit_after_held(self: &Arc<Self>, sender: &Jid, work: Work) {
+        match self.held.predecessors(sender, None) {
             ahead if ahead.is_empty() => self.submit_or_refuse(sender, work),
             ahead => self.hold(sender.clone(), None, ahead, std::future::ready(work), Self::submit_or_refuse),
         }
@@ -98,14 +98,14 @@ impl ShardLeader {
     ) {
         let (leader, token) = (self.clone(), self.held.add(&sender, &to));
         let task = async move {
-            let waited = leader.state.over.run_until_cancelled(async {
+            let waited = leader.state.ended.run_until_cancelled(async {
                 let outcome = pending.await;
                 for earlier in ahead {
                     earlier.cancelled().await;
                 }
                 outcome
             });
-            if let Some(outcome) = waited.await.filter(|_| !leader.state.over.is_cancelled()) {
+            if let Some(outcome) = waited.await.filter(|_| !leader.state.ended.is_cancelled()) {
                 proceed(&leader, &sender, outcome);
             }
             leader.held.release(&sender, &to, &token);

@@ -53,16 +53,16 @@ use crate::shard::delivery::Delivery;
 use crate::shard::failover::Failover;
 use crate::shard::state::{Replicated, ShardMachine};
 
-pub use events::Refused;
-pub use fan_out::NotNow;
+pub use events::SubmitError;
+pub use fan_out::NotLeading;
 pub use ports::ShardPorts;
 #[cfg(test)]
-pub use queues::WAITING_MAX;
-pub use queues::{contain, run_inline};
+pub use queues::QUEUED_MAX;
+pub use queues::{catch_panic, run_inline};
 pub use work::Work;
 
 /// How long a suspended leadership keeps stanzas that another router may be able to take.
-const STRANDED_AFTER: Duration = Duration::from_secs(2);
+const SUSPENSION_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an ending leadership waits for its tasks.
 const END_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -75,39 +75,39 @@ pub struct ShardLeader {
     lifecycle: Lifecycle,
     queues: Queues,
     departures: departures::Departures,
-    held: held::Held,
-    offline: offline::Deferred,
+    held: held::HeldStanzas,
+    offline: offline::DeferredFlushes,
     writes: writes::Writes,
     pub peers: Peers,
 }
 
 struct Lifecycle {
     /// The time since which a quorum has responded without interruption.
-    since: Mutex<Instant>,
+    quorum_since: Mutex<Instant>,
     /// Whether the leadership is suspended because it is being transferred.
-    hands_over: AtomicBool,
+    is_transferring: AtomicBool,
     tasks: TaskTracker,
     /// Ends the tasks when the router stops.
     cancel: CancellationToken,
     /// Cancelled when the leadership has ended and its events have been forwarded.
-    handed_on: CancellationToken,
+    events_forwarded: CancellationToken,
     /// Cancelled when the next leader has the sessions.
-    handed_over: CancellationToken,
+    sessions_handed_over: CancellationToken,
 }
 
 impl ShardLeader {
     /// Begins to lead. Redeliveries are queued first, so that no new stanza overtakes them (P3).
     pub fn begin(router: Arc<RouterCore>, fence: Fence, group: Group<ShardMachine>) -> Arc<Self> {
         let (shard, recent) = (ShardId(fence.shard), Arc::<DedupTable>::default());
-        let life = router.meta().map_or(fence.generation, |meta| meta.read(|meta| meta.0.founded_in()));
-        let state = Arc::new(Replicated { shard, fence, life, group, over: CancellationToken::new() });
+        let bootstrap_generation = router.meta().map_or(fence.generation, |meta| meta.read(|meta| meta.0.bootstrap_generation()));
+        let state = Arc::new(Replicated { shard, fence, bootstrap_generation, group, ended: CancellationToken::new() });
         let delivery = Arc::new(Delivery::new(shard, state.term(), recent.clone()));
-        let (hands_over, tasks, handed_on, handed_over) = Default::default();
-        let (since, cancel) = (Mutex::new(clock::instant()), router.cancel.child_token());
+        let (is_transferring, tasks, events_forwarded, sessions_handed_over) = Default::default();
+        let (quorum_since, cancel) = (Mutex::new(clock::instant()), router.cancel.child_token());
         let leader = Arc::new_cyclic(|leader: &std::sync::Weak<Self>| Self {
-            peers: Peers::new(router.clone(), fence, state.over.clone(), recent.clone()),
+            peers: Peers::new(router.clone(), fence, state.ended.clone(), recent.clone()),
             failover: Arc::new(Failover::new(router.clone(), state.clone(), delivery.clone(), recent, leader.clone())),
-            lifecycle: Lifecycle { since, hands_over, tasks, cancel, handed_on, handed_over },
+            lifecycle: Lifecycle { quorum_since, is_transferring, tasks, cancel, events_forwarded, sessions_handed_over },
             queues: Queues::default(),
             departures: Default::default(),
             held: Default::default(),
@@ -135,72 +135,72 @@ impl ShardLeader {
 
     /// The quorum is lost, so events wait. If that lasts, inbound stanzas go back to their lanes.
     pub fn suspend(self: &Arc<Self>) {
-        self.queues.enter(Phase::Suspended);
+        self.queues.set_phase(Phase::Suspended);
         let leader = self.clone();
         self.spawn(async move {
-            if leader.state.over.run_until_cancelled(tokio::time::sleep(STRANDED_AFTER)).await.is_some() {
-                leader.enter(Phase::Stranded);
+            if leader.state.ended.run_until_cancelled(tokio::time::sleep(SUSPENSION_TIMEOUT)).await.is_some() {
+                leader.set_phase(Phase::SuspendedTooLong);
             }
         });
     }
 
     /// Notes that the leadership is being transferred.
-    pub fn set_hands_over(&self) {
-        self.lifecycle.hands_over.store(true, Ordering::Relaxed);
+    pub fn set_transferring(&self) {
+        self.lifecycle.is_transferring.store(true, Ordering::Relaxed);
     }
 
     /// Whether another router may have taken over without this one knowing.
-    pub fn is_in_doubt(&self) -> bool {
-        self.queues.phase().is_in_doubt() && !self.lifecycle.hands_over.load(Ordering::Relaxed)
+    pub fn may_be_deposed(&self) -> bool {
+        self.queues.phase().is_suspended() && !self.lifecycle.is_transferring.load(Ordering::Relaxed)
     }
 
     /// The quorum is back, so events run again. Managers get a new grace period.
     pub fn resume(self: &Arc<Self>) {
-        *self.lifecycle.since.lock() = clock::instant();
-        self.enter(Phase::Open);
+        *self.lifecycle.quorum_since.lock() = clock::instant();
+        self.set_phase(Phase::Active);
     }
 
     /// Ends the leadership and forwards the queued events. Tasks that outlast the timeout are harmless: they cannot propose, and their
     /// writes are fenced.
     pub async fn end(self: &Arc<Self>) {
-        let was_in_doubt = self.is_in_doubt();
-        let is_transfer = self.lifecycle.hands_over.load(Ordering::Relaxed);
+        let may_be_deposed = self.may_be_deposed();
+        let is_transfer = self.lifecycle.is_transferring.load(Ordering::Relaxed);
         if is_transfer {
             self.failover.restore_inherited();
         }
-        self.state.over.cancel();
+        self.state.ended.cancel();
         let is_resumable = |key| self.state.read(|state| state.record(key).is_some_and(|it| it.resumption.is_some()));
-        let (all_left, snapshots) = self.delivery.close(|key| is_transfer && is_resumable(key));
+        let (leftovers, snapshots) = self.delivery.close(|key| is_transfer && is_resumable(key));
         // Runs in a separate router task, so that the router can meanwhile learn who leads next.
-        let (failover, handed_over) = (self.failover.clone(), self.lifecycle.handed_over.clone());
+        let (failover, handed_over) = (self.failover.clone(), self.lifecycle.sessions_handed_over.clone());
         self.router.spawn(async move {
             failover.hand_over(snapshots).await;
             handed_over.cancel();
         });
-        for mut left in all_left {
-            if was_in_doubt {
-                self.failover.set_aside_reordered(&mut left);
+        for mut leftover in leftovers {
+            if may_be_deposed {
+                self.failover.extract_reordered(&mut leftover);
             }
-            self.send_after(left.key, left.stanzas);
+            self.forward_unsent(leftover.key, leftover.stanzas);
         }
-        self.enter(Phase::Over);
-        if was_in_doubt {
-            self.take_back_presence();
+        self.set_phase(Phase::Ended);
+        if may_be_deposed {
+            self.discard_stale_presence();
         }
         self.lifecycle.tasks.close();
         let _ = tokio::time::timeout(END_TIMEOUT, self.lifecycle.tasks.wait()).await;
-        self.lifecycle.handed_on.cancel();
+        self.lifecycle.events_forwarded.cancel();
     }
 
     /// Waits until the leadership has ended, and its events and sessions have been forwarded.
-    pub async fn handed_on(&self) {
-        let Lifecycle { handed_on, handed_over, .. } = &self.lifecycle;
-        let _ = tokio::time::timeout(END_TIMEOUT, join(handed_on.cancelled(), handed_over.cancelled())).await;
+    pub async fn wait_until_forwarded(&self) {
+        let Lifecycle { events_forwarded, sessions_handed_over, .. } = &self.lifecycle;
+        let _ = tokio::time::timeout(END_TIMEOUT, join(events_forwarded.cancelled(), sessions_handed_over.cancelled())).await;
     }
 
-    fn enter(self: &Arc<Self>, phase: Phase) {
-        for caches in self.queues.enter(phase) {
-            self.start(caches, None);
+    fn set_phase(self: &Arc<Self>, phase: Phase) {
+        for caches in self.queues.set_phase(phase) {
+            self.start_runner(caches, None);
         }
     }
 }

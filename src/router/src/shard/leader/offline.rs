@@ -18,11 +18,11 @@ use super::{ShardLeader, Work};
 const _: () = assert!(FLUSH_PAGE_MAX as usize <= OFFLINE_IDS_MAX);
 
 /// Accounts per query.
-const AT_ONCE: usize = 1_024;
+const ACCOUNTS_PER_QUERY: usize = 1_024;
 
 /// The accounts whose flush has to wait. Both sets are bounded by the replicated state.
 #[derive(Debug, Default)]
-pub(super) struct Deferred {
+pub(super) struct DeferredFlushes {
     until_store_is_back: Mutex<BTreeSet<BareJid>>,
     until_client_is_back: Mutex<BTreeSet<BareJid>>,
 }
@@ -35,44 +35,44 @@ impl ShardLeader {
 
     /// Looks for unfinished flushes when a leadership begins.
     pub fn flush_all_offline(self: &Arc<Self>) {
-        let mut takers: Vec<BareJid> = self.state.read(|state| {
-            let takers = state.all().filter(|record| record.session.accepts_messages());
-            takers.map(|record| record.session.jid.to_bare()).collect()
+        let mut recipients: Vec<BareJid> = self.state.read(|state| {
+            let recipients = state.all().filter(|record| record.session.accepts_messages());
+            recipients.map(|record| record.session.jid.to_bare()).collect()
         });
-        if takers.is_empty() {
+        if recipients.is_empty() {
             return;
         }
         let leader = self.clone();
         self.spawn(async move {
             // Sorted inside the task, because there may be very many accounts.
-            takers.sort_unstable();
-            takers.dedup();
-            let _ = leader.state.over.run_until_cancelled(leader.find_offline_messages(&takers)).await;
+            recipients.sort_unstable();
+            recipients.dedup();
+            let _ = leader.state.ended.run_until_cancelled(leader.find_offline_messages(&recipients)).await;
         });
     }
 
     /// Handles a failed flush. If the database is unavailable, the flush continues when it recovers.
     pub fn offline_flush_failed(self: &Arc<Self>, account: &BareJid, error: &StoreError) {
-        let (is_first, is_news) = match error {
+        let (is_first, is_new) = match error {
             StoreError::Unavailable(_) => {
-                let mut put_off = self.offline.until_store_is_back.lock();
-                (put_off.is_empty(), put_off.insert(account.clone()))
+                let mut deferred = self.offline.until_store_is_back.lock();
+                (deferred.is_empty(), deferred.insert(account.clone()))
             }
             _ => (false, true),
         };
         // Each new message to the account retries the flush.
-        if is_news {
+        if is_new {
             tracing::warn!(%account, %error, "offline message delivery failed; will retry");
         }
         // One task serves all accounts.
         if is_first {
             let leader = self.clone();
             self.spawn(async move {
-                while leader.state.over.run_until_cancelled(tokio::time::sleep(RETRY_AFTER)).await.is_some() {
-                    let answer = leader.state.over.run_until_cancelled(leader.router.store.ping()).await;
+                while leader.state.ended.run_until_cancelled(tokio::time::sleep(RETRY_AFTER)).await.is_some() {
+                    let answer = leader.state.ended.run_until_cancelled(leader.router.store.ping()).await;
                     if matches!(answer, Some(Ok(()))) {
-                        let put_off = std::mem::take(&mut *leader.offline.until_store_is_back.lock());
-                        return put_off.iter().for_each(|account| leader.submit_or_refuse(account, Work::FlushOffline));
+                        let deferred = std::mem::take(&mut *leader.offline.until_store_is_back.lock());
+                        return deferred.iter().for_each(|account| leader.submit_or_refuse(account, Work::FlushOffline));
                     }
                 }
             });
@@ -82,18 +82,18 @@ impl ShardLeader {
     /// Defers the flush until [`ShardLeader::resume_offline_flush`] if all sessions that accept messages are detached. Returns whether it
     /// was deferred.
     pub fn defer_flush_while_detached(&self, account: &BareJid) -> bool {
-        let are_away = || {
+        let are_detached = || {
             self.state.read(|state| {
-                let mut takers = state.records(account).filter(|record| record.session.accepts_messages()).peekable();
-                takers.peek().is_some() && takers.all(|record| record.detached().is_some())
+                let mut recipients = state.records(account).filter(|record| record.session.accepts_messages()).peekable();
+                recipients.peek().is_some() && recipients.all(|record| record.detached().is_some())
             })
         };
-        if !are_away() {
+        if !are_detached() {
             return false;
         }
         self.offline.until_client_is_back.lock().insert(account.clone());
         // A session may have been resumed just before the insert.
-        are_away() || !self.offline.until_client_is_back.lock().remove(account)
+        are_detached() || !self.offline.until_client_is_back.lock().remove(account)
     }
 
     /// Continues a deferred flush, because a session was resumed, has ended or has changed its presence.
@@ -104,24 +104,24 @@ impl ShardLeader {
     }
 
     /// Queues a flush for each of these accounts that has offline messages. Retries until the store answers.
-    async fn find_offline_messages(self: &Arc<Self>, takers: &[BareJid]) {
-        let (shard, mut is_away) = (self.shard, false);
-        for takers in takers.chunks(AT_ONCE) {
-            let waited_for = loop {
-                match self.router.store.log_waits(takers).await {
-                    Ok(waited_for) => break waited_for,
+    async fn find_offline_messages(self: &Arc<Self>, recipients: &[BareJid]) {
+        let (shard, mut is_store_unavailable) = (self.shard, false);
+        for recipients in recipients.chunks(ACCOUNTS_PER_QUERY) {
+            let with_offline_messages = loop {
+                match self.router.store.log_waits(recipients).await {
+                    Ok(with_offline_messages) => break with_offline_messages,
                     Err(error) => {
-                        if !std::mem::replace(&mut is_away, true) {
+                        if !std::mem::replace(&mut is_store_unavailable, true) {
                             tracing::warn!(%shard, %error, "offline message lookup failed; retrying");
                         }
                         tokio::time::sleep(RETRY_AFTER).await;
                     }
                 }
             };
-            if std::mem::take(&mut is_away) {
+            if std::mem::take(&mut is_store_unavailable) {
                 tracing::info!(%shard, "offline message lookup recovered");
             }
-            for account in waited_for {
+            for account in with_offline_messages {
                 self.submit_or_refuse(&account, Work::FlushOffline);
             }
         }

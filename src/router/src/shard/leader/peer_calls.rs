@@ -12,10 +12,10 @@ use vesta_wire::forward::IngressId;
 use vesta_wire::peers::{PeerCall, PeerReply};
 use vesta_xmpp::{BareJid, Jid};
 
-use super::frames::postmarked;
+use super::frames::with_dedup_key;
 use super::{ShardLeader, Work};
 use crate::federation::{Batch, Caller, Leadership, Peers};
-use crate::routing::{AckGuard, Arrived};
+use crate::routing::{AckGuard, RoutedStanza};
 
 impl Leadership for ShardLeader {
     fn peers(&self) -> &Peers {
@@ -27,22 +27,22 @@ impl Leadership for ShardLeader {
     }
 
     fn has_quorum_since(&self) -> Instant {
-        *self.lifecycle.since.lock()
+        *self.lifecycle.quorum_since.lock()
     }
 
-    fn mark_of(&self, ingress: IngressId) -> DedupHash {
-        self.mark(ingress)
+    fn dedup_key_of(&self, ingress: IngressId) -> DedupHash {
+        self.ingress_dedup_key(ingress)
     }
 
     fn await_earlier_writes<'a>(&'a self, owner: &'a BareJid) -> BoxFuture<'a, Result<(), StoreError>> {
-        Box::pin(self.fence_off(owner))
+        Box::pin(self.fence_earlier_leaders(owner))
     }
 
-    fn take_later(self: Arc<Self>, queue: &BareJid, arrived: Arrived) {
+    fn retry_later(self: Arc<Self>, queue: &BareJid, arrived: RoutedStanza) {
         self.retry(queue, Work::Inbound(arrived));
     }
 
-    fn pass_on(&self, arrived: Arrived) {
+    fn forward_to_next_leader(&self, arrived: RoutedStanza) {
         self.forward_to_next_leader(Work::Inbound(arrived));
     }
 }
@@ -72,8 +72,8 @@ impl ShardLeader {
             let guard = guard.clone();
             self.inspect(&sender, stanza, move |leader, _, decision| match decision {
                 Decision::Pass(stanza) => {
-                    let stanza = postmarked(&leader.router, stanza, ingress);
-                    leader.router.route(Arrived { stanza, ingress: Some(ingress), guard });
+                    let stanza = with_dedup_key(&leader.router, stanza, ingress);
+                    leader.router.route(RoutedStanza { stanza, ingress: Some(ingress), guard });
                 }
                 Decision::Stop(answer) => {
                     answer.into_iter().for_each(|answer| leader.router.send_generated(answer));
@@ -84,7 +84,7 @@ impl ShardLeader {
         guard.done();
         let leader = self.clone();
         self.spawn(async move {
-            match leader.state.over.run_until_cancelled(completion).await {
+            match leader.state.ended.run_until_cancelled(completion).await {
                 Some(Ok(())) => caller.reply(PeerReply::default()),
                 _ => caller.redirect(&leader.peers),
             }

@@ -22,22 +22,22 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, DedupKey, StreamError};
 use super::events::RETRY_AFTER;
 use super::{ShardLeader, Work};
 use crate::clock;
-use crate::routing::{AckGuard, Arrived, MessageId};
-use crate::shard::state::{Command, FLAG_SLOT, Outcome, Record, in_pieces};
+use crate::routing::{AckGuard, RoutedStanza, MessageId};
+use crate::shard::state::{Command, FLAG_SLOT, Outcome, Record, split_into_chunks};
 
 impl ShardLeader {
     /// The deduplication key of an ingress id. It omits the epoch, because a resumed session continues its numbers.
-    pub(super) fn mark(&self, IngressId { session, sequence, part, .. }: IngressId) -> DedupHash {
+    pub(super) fn ingress_dedup_key(&self, IngressId { session, sequence, part, .. }: IngressId) -> DedupHash {
         // Session numbers restart with each cluster bootstrap. A peer's ids do not.
-        let life = if session.shard == vesta_wire::peers::PEER_SHARD { 0 } else { self.state.life };
-        DedupHash::ingress(life, session.shard.0, session.number, sequence.0, part)
+        let bootstrap_generation = if session.shard == vesta_wire::peers::PEER_SHARD { 0 } else { self.state.bootstrap_generation };
+        DedupHash::ingress(bootstrap_generation, session.shard.0, session.number, sequence.0, part)
     }
 }
 
 /// How often a deferred flush checks for capacity.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a flush waits for a manager's receipt before the account's other events continue.
-const TAKEN_WITHIN: Duration = Duration::from_millis(250);
+const RECEIPT_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The feature level at which every router can read opaque archive ids (`vesta_wire::attach::VERSION`).
 const OPAQUE_IDS_LEVEL: u32 = 6;
@@ -53,9 +53,9 @@ pub struct ShardPorts<'a> {
     /// Where the event's stanza entered the cluster.
     ingress: Option<IngressId>,
     /// Whether the stanza was submitted to the message store, so that the engine deduplicates it.
-    is_in_log: AtomicBool,
+    is_stored: AtomicBool,
     /// Whether the leadership ended during the event. The next leader must then process the event.
-    is_futile: AtomicBool,
+    has_lost_leadership: AtomicBool,
     /// Whether the store has seen a newer leader. The event then sends nothing more.
     has_successor: AtomicBool,
 }
@@ -63,31 +63,31 @@ pub struct ShardPorts<'a> {
 impl<'a> ShardPorts<'a> {
     /// Creates the ports for an event that has no ack guard.
     pub fn new(leader: &'a Arc<ShardLeader>) -> Self {
-        Self::with(leader, AckGuard::none(), None, None)
+        Self::from_parts(leader, AckGuard::none(), None, None)
     }
 
     /// Creates the ports for processing a stanza from a client.
-    pub fn of_frame(leader: &'a Arc<ShardLeader>, guard: &AckGuard, ingress: IngressId) -> Self {
-        Self::with(leader, guard.clone(), Some(ingress), Some(ingress))
+    pub fn for_frame(leader: &'a Arc<ShardLeader>, guard: &AckGuard, ingress: IngressId) -> Self {
+        Self::from_parts(leader, guard.clone(), Some(ingress), Some(ingress))
     }
 
     /// Creates the ports for processing a stanza addressed to the account.
-    pub fn of_stanza(leader: &'a Arc<ShardLeader>, guard: &AckGuard, ingress: Option<IngressId>) -> Self {
-        Self::with(leader, guard.clone(), None, ingress)
+    pub fn for_stanza(leader: &'a Arc<ShardLeader>, guard: &AckGuard, ingress: Option<IngressId>) -> Self {
+        Self::from_parts(leader, guard.clone(), None, ingress)
     }
 
-    fn with(
+    fn from_parts(
         leader: &'a Arc<ShardLeader>,
         guard: AckGuard,
         frame: Option<IngressId>,
         ingress: Option<IngressId>,
     ) -> Self {
-        let (parts, is_in_log, is_futile, has_successor) = Default::default();
-        Self { leader, guard, frame, ingress, parts, is_in_log, is_futile, has_successor }
+        let (parts, is_stored, has_lost_leadership, has_successor) = Default::default();
+        Self { leader, guard, frame, ingress, parts, is_stored, has_lost_leadership, has_successor }
     }
 
-    pub fn is_in_log(&self) -> bool {
-        self.is_in_log.load(Ordering::Relaxed)
+    pub fn is_stored(&self) -> bool {
+        self.is_stored.load(Ordering::Relaxed)
     }
 
     /// Makes a duplicate's guard wait until the managers have the first copy.
@@ -98,31 +98,31 @@ impl<'a> ShardPorts<'a> {
     }
 
     /// How many stanzas the event has routed.
-    pub fn routed(&self) -> usize {
+    pub fn routed_count(&self) -> usize {
         self.parts.load(Ordering::Relaxed) as usize
     }
 
     /// Ends the event. Returns `false` if the leadership had ended, so that the next leader must process the event.
     pub fn finish(self) -> bool {
         self.guard.done();
-        !self.is_futile.into_inner()
+        !self.has_lost_leadership.into_inner()
     }
 
     /// Proposes an idempotent command until it commits or the leadership ends.
-    async fn insist(&self, command: Command) -> Result<Outcome, OutcomeUnknown> {
+    async fn propose_with_retry(&self, command: Command) -> Result<Outcome, OutcomeUnknown> {
         loop {
             if let Ok(outcome) = self.leader.state.propose(command.clone()).await {
                 return Ok(outcome);
             }
             let pause = tokio::time::sleep(RETRY_AFTER);
-            if self.leader.state.over.run_until_cancelled(pause).await.is_none() {
-                self.is_futile.store(true, Ordering::Relaxed);
+            if self.leader.state.ended.run_until_cancelled(pause).await.is_none() {
+                self.has_lost_leadership.store(true, Ordering::Relaxed);
                 return Err(OutcomeUnknown);
             }
         }
     }
 
-    fn takers(&self, account: &BareJid) -> Vec<SessionKey> {
+    fn receiving_sessions(&self, account: &BareJid) -> Vec<SessionKey> {
         let sessions = self.sessions(account);
         sessions.iter().filter(|session| session.accepts_messages()).map(|session| session.key).collect()
     }
@@ -182,7 +182,7 @@ impl SessionPorts for ShardPorts<'_> {
             return Ok(self.leader.state.session(key));
         }
         let is_presence = matches!(change, SessionChange::Presence(_));
-        match self.insist(Command::Change { key, change }).await? {
+        match self.propose_with_retry(Command::Change { key, change }).await? {
             Outcome::Changed => {
                 if is_presence {
                     self.leader.resume_offline_flush(account);
@@ -195,13 +195,13 @@ impl SessionPorts for ShardPorts<'_> {
 
     fn deliver(&self, _account: &BareJid, targets: &[SessionKey], stanza: Arc<Envelope>) {
         if self.has_successor.load(Ordering::Relaxed) || !self.leader.deliver(targets, &stanza, &self.guard) {
-            self.is_futile.store(true, Ordering::Relaxed);
+            self.has_lost_leadership.store(true, Ordering::Relaxed);
         }
     }
 
     fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>) {
-        self.guard.note_answer(&answer);
-        if !self.guard.answer(session, &answer) {
+        self.guard.record_if_error(&answer);
+        if !self.guard.defer_response(session, &answer) {
             self.deliver(account, &[session], answer);
         }
     }
@@ -223,9 +223,9 @@ impl SessionPorts for ShardPorts<'_> {
     }
 
     async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), OutcomeUnknown> {
-        for changes in in_pieces(changes) {
+        for changes in split_into_chunks(changes) {
             // Retried, because the leader's cache must match the replicas.
-            self.insist(Command::ChangeRecords { entity: entity.clone(), changes }).await?;
+            self.propose_with_retry(Command::ChangeRecords { entity: entity.clone(), changes }).await?;
         }
         Ok(())
     }
@@ -244,28 +244,28 @@ impl RoutingPorts for ShardPorts<'_> {
             DeliveryClass::BestEffort => router.route_best_effort(stanza),
             // The sender retransmits until the guard is done. The recipient's shard tells the classes apart by the stanza.
             DeliveryClass::Durable | DeliveryClass::StateUpdate | DeliveryClass::OrderedBroadcast => {
-                self.guard.note_answer(&stanza);
-                router.route(Arrived { stanza, ingress: self.next_part(), guard: self.guard.for_another() });
+                self.guard.record_if_error(&stanza);
+                router.route(RoutedStanza { stanza, ingress: self.next_part(), guard: self.guard.clone_for_routing() });
             }
         }
     }
 
     fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]) {
         if class == DeliveryClass::OrderedBroadcast && !self.has_successor.load(Ordering::Relaxed) {
-            return self.leader.router.broadcast(stanza, to, self.leader.state.term(), self.guard.for_another());
+            return self.leader.router.broadcast(stanza, to, self.leader.state.term(), self.guard.clone_for_routing());
         }
         to.iter().for_each(|to| self.route(class, Arc::new(Envelope::clone(stanza).with_to(to.clone()))));
     }
 
     fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]) {
         if !self.has_successor.load(Ordering::Relaxed) {
-            self.leader.router.broadcast(&stanza, to, self.leader.state.term(), self.guard.for_another());
+            self.leader.router.broadcast(&stanza, to, self.leader.state.term(), self.guard.clone_for_routing());
         }
     }
 
     async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
         let command = AccountCommand { account: entity.clone(), action: AccountAction::Ask { is_set: true, payload } };
-        match self.leader.state.over.run_until_cancelled(self.leader.router.administer(command)).await {
+        match self.leader.state.ended.run_until_cancelled(self.leader.router.administer(command)).await {
             Some(Ok(AdminOutcome::Answered(answer))) => Ok(Some(answer)),
             Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(None),
             Some(Err(error)) => {
@@ -277,19 +277,19 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     fn ingress(&self) -> Option<DedupHash> {
-        self.ingress.map(|ingress| self.leader.mark(ingress))
+        self.ingress.map(|ingress| self.leader.ingress_dedup_key(ingress))
     }
 
     fn await_entry(&self, account: &BareJid, entry: StoredId) {
         if entry != StoredId(0) && self.guard.is_awaited() {
             // Counts as stored, so that a further duplicate waits too.
-            self.is_in_log.store(true, Ordering::Relaxed);
-            self.await_message(account, MessageId::Logged(entry.0));
+            self.is_stored.store(true, Ordering::Relaxed);
+            self.await_message(account, MessageId::Stored(entry.0));
         }
     }
 
-    fn await_unlogged(&self, account: &BareJid, postmark: DedupKey) {
-        self.await_message(account, MessageId::Unlogged(postmark));
+    fn await_unlogged(&self, account: &BareJid, dedup_key: DedupKey) {
+        self.await_message(account, MessageId::Unstored(dedup_key));
     }
 
     fn remembers_since(&self) -> Timestamp {
@@ -305,41 +305,41 @@ impl RoutingPorts for ShardPorts<'_> {
 #[async_trait]
 impl OfflinePorts for ShardPorts<'_> {
     fn share(&self, account: &BareJid) -> Vec<Arc<Envelope>> {
-        let is_away = |record: &&Record| record.detached().is_some();
-        let away: Vec<_> = self
+        let is_detached = |record: &&Record| record.detached().is_some();
+        let detached: Vec<_> = self
             .leader
             .state
-            .read(|state| state.records(account).filter(is_away).map(|record| record.session.key).collect());
-        self.leader.delivery.share(&away)
+            .read(|state| state.records(account).filter(is_detached).map(|record| record.session.key).collect());
+        self.leader.delivery.share(&detached)
     }
 
-    fn has_capacity(&self, takers: &[SessionKey]) -> bool {
-        let mut present = takers.iter().filter(|taker| !self.leader.state.is_detached(**taker));
-        present.any(|taker| self.leader.delivery.has_capacity(*taker))
+    fn has_capacity(&self, sessions: &[SessionKey]) -> bool {
+        let mut attached = sessions.iter().filter(|session| !self.leader.state.is_detached(**session));
+        attached.any(|session| self.leader.delivery.has_capacity(*session))
     }
 
-    async fn have_taken(&self, takers: &[SessionKey], handed: &[Vec<SessionKey>]) -> bool {
-        let taken = tokio::time::timeout(TAKEN_WITHIN, self.leader.delivery.have_taken(takers, handed));
-        let taken = self.leader.state.over.run_until_cancelled(taken).await;
+    async fn have_taken(&self, sessions: &[SessionKey], recipients: &[Vec<SessionKey>]) -> bool {
+        let received = tokio::time::timeout(RECEIPT_TIMEOUT, self.leader.delivery.confirm_all_received(sessions, recipients));
+        let received = self.leader.state.ended.run_until_cancelled(received).await;
         // Managers that know a newer leader have refused the stanzas.
-        matches!(taken, Some(Ok(true))) && self.leader.state.group.leads_now()
+        matches!(received, Some(Ok(true))) && self.leader.state.group.is_leader_now()
     }
 
-    fn flush_offline_later(&self, account: &BareJid, handed: Vec<Vec<SessionKey>>) {
-        let (leader, account, takers_before) = (self.leader.clone(), account.clone(), self.takers(account));
+    fn flush_offline_later(&self, account: &BareJid, recipients: Vec<Vec<SessionKey>>) {
+        let (leader, account, sessions_before) = (self.leader.clone(), account.clone(), self.receiving_sessions(account));
         self.leader.spawn(async move {
-            while leader.state.over.run_until_cancelled(tokio::time::sleep(LOOK_EVERY)).await.is_some() {
+            while leader.state.ended.run_until_cancelled(tokio::time::sleep(POLL_INTERVAL)).await.is_some() {
                 if leader.defer_flush_while_detached(&account) {
                     return;
                 }
                 let ports = ShardPorts::new(&leader);
-                let takers = ports.takers(&account);
+                let sessions = ports.receiving_sessions(&account);
                 // A new session may be faster.
-                if takers.is_empty() || takers != takers_before {
+                if sessions.is_empty() || sessions != sessions_before {
                     break;
                 }
                 // Wait for the receipts, or the flush would read the same page again.
-                if ports.has_capacity(&takers) && ports.have_taken(&takers, &handed).await {
+                if ports.has_capacity(&sessions) && ports.have_taken(&sessions, &recipients).await {
                     break;
                 }
             }
@@ -355,10 +355,10 @@ impl StorePorts for ShardPorts<'_> {
     }
 
     fn log(&self, account: &BareJid, changes: Vec<Change>, logged: WriteContinuation) {
-        self.is_in_log.store(true, Ordering::Relaxed);
+        self.is_stored.store(true, Ordering::Relaxed);
         // After the leadership has ended, the changes must not mark an undelivered offline message as delivered.
-        let changes = if self.is_futile.load(Ordering::Relaxed) { Vec::new() } else { changes };
-        self.leader.log(account, changes, logged, self.ingress, &self.guard);
+        let changes = if self.has_lost_leadership.load(Ordering::Relaxed) { Vec::new() } else { changes };
+        self.leader.store_messages(account, changes, logged, self.ingress, &self.guard);
     }
 
     fn fence(&self) -> Fence {
@@ -366,12 +366,12 @@ impl StorePorts for ShardPorts<'_> {
     }
 
     async fn fence_off(&self, account: &BareJid) -> Result<(), StoreError> {
-        self.leader.fence_off(account).await
+        self.leader.fence_earlier_leaders(account).await
     }
 
     fn yield_to_next(&self) {
         self.has_successor.store(true, Ordering::Relaxed);
-        self.is_futile.store(true, Ordering::Relaxed);
+        self.has_lost_leadership.store(true, Ordering::Relaxed);
     }
 
     fn archive_ids_cache(&self) -> &OnceLock<ArchiveIds> {

@@ -20,16 +20,16 @@ use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError, StanzaType, StreamError}
 use super::{ShardLeader, ShardPorts, Work, writes};
 use crate::clock;
 use crate::routing::managers::ManagerHandle;
-use crate::routing::{AckGuard, Arrived, again};
+use crate::routing::{AckGuard, RoutedStanza, with_duplicate_flag};
 use crate::shard::delivery::Unconfirmed;
-use crate::shard::failover::{Event, Fate, made_resumable};
+use crate::shard::failover::{Event, ExpiryAction, make_resumable_command};
 use crate::shard::state::{Command, Outcome};
 
 pub async fn process(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
     match work {
-        Work::Outbound { ingress, stanza, guard } => outbound(leader, account, ingress, stanza, guard).await,
-        Work::Inbound(arrived) => inbound(leader, account, arrived).await,
-        Work::Logged(durable) => writes::logged(leader, account, *durable).await,
+        Work::Outbound { ingress, stanza, guard } => process_outbound(leader, account, ingress, stanza, guard).await,
+        Work::Inbound(arrived) => process_inbound(leader, account, arrived).await,
+        Work::Stored(durable) => writes::process_completed_write(leader, account, *durable).await,
         // Boxed, because an event's future is as large as the largest, and is moved for every message.
         other => Box::pin(process_other(leader, account, other)).await,
     }
@@ -39,7 +39,7 @@ pub async fn process(leader: &Arc<ShardLeader>, account: &mut Account, work: Wor
 async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
     let engine = leader.router.engine();
     match work {
-        Work::Outbound { .. } | Work::Inbound(_) | Work::Logged(_) => {}
+        Work::Outbound { .. } | Work::Inbound(_) | Work::Stored(_) => {}
         Work::Rejected { session, answer, guard } => {
             let is_answered = |answer: &Arc<Envelope>| leader.deliver(&[session], answer, &guard);
             // Otherwise the leadership has ended, and the frame is retransmitted.
@@ -65,7 +65,7 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
                 engine.settings().emit(EventKind::Login, || {
                     vec![("account", account.jid.to_string()), ("session", session.jid.to_string())]
                 });
-                leader.router.inspection.usage.logged_in(leader.shard, &account.jid);
+                leader.router.inspection.usage.count_login(leader.shard, &account.jid);
             }
             let shard = ("vesta.shard", Value::Number(leader.shard.0.into()));
             span.end("bind", bound.as_ref().err().map(|error| error.condition.name()), &[shard]);
@@ -75,50 +75,50 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
                 None => ToManager::NotLeader { request, leader: leader.router.leader(leader.shard) },
             });
         }
-        Work::MakeResumable { session, place, resumable, guard } => {
-            match leader.state.propose(made_resumable(session, place, &resumable)).await {
+        Work::MakeResumable { session, sequence, resumable, guard } => {
+            match leader.state.propose(make_resumable_command(session, sequence, &resumable)).await {
                 Ok(_) => guard.done(),
                 Err(_) => {
-                    leader.retry(&account.jid, Work::MakeResumable { session, place, resumable, guard });
+                    leader.retry(&account.jid, Work::MakeResumable { session, sequence, resumable, guard });
                 }
             }
         }
         Work::Timer(id) => engine.timer(account, id, &ShardPorts::new(leader)).await,
-        Work::Failover(event) => failover(leader, account, event).await,
+        Work::Failover(event) => process_failover(leader, account, event).await,
         Work::FlushOffline => {
             if let Err(error) = engine.flush_offline(account, &ShardPorts::new(leader)).await {
                 leader.offline_flush_failed(&account.jid, &error);
             }
         }
-        Work::Unknown { session, manager } => {
+        Work::LostSessionAnnounced { session, manager } => {
             // Until it is answered, the manager announces the session to every new leader.
-            if tell_end(leader, account, &session).await {
+            if notify_contacts_of_end(leader, account, &session).await {
                 let SessionKey { number, epoch } = session.key;
                 let session = SessionId { shard: leader.shard, number };
                 manager.send(ToManager::Announced { session, epoch: Epoch(epoch), outcome: Announced::Unknown });
             }
         }
-        Work::StreamEnded { session, epoch, reason, said_by } => {
+        Work::StreamEnded { session, epoch, reason, reported_by } => {
             let key = SessionKey { number: session, epoch: epoch.0 };
             // The sweep may have checked the session while it was being bound or resumed.
-            match said_by.is_some().then_some(Fate::Ends).or_else(|| leader.failover.fate(key)) {
-                Some(Fate::Hibernates)
+            match reported_by.is_some().then_some(ExpiryAction::End).or_else(|| leader.failover.expiry_action(key)) {
+                Some(ExpiryAction::Hibernate)
                     if leader.failover.begin_hibernation(key) || leader.delivery.is_hibernating(key) => {}
-                Some(Fate::Ends | Fate::Hibernates) => stream_ended(leader, &account.jid, key, reason, said_by).await,
-                Some(Fate::Detaches) => leader.failover.detach(&account.jid, key).await,
+                Some(ExpiryAction::End | ExpiryAction::Hibernate) => stream_ended(leader, &account.jid, key, reason, reported_by).await,
+                Some(ExpiryAction::Detach) => leader.failover.detach(&account.jid, key).await,
                 None => {}
             }
         }
         Work::Close { session, epoch, error } => {
             close(leader, &account.jid, SessionKey { number: session, epoch: epoch.0 }, error).await;
         }
-        Work::Ended { session, mut undelivered } => {
-            let is_told = tell_end(leader, account, &session).await;
+        Work::SessionDeparted { session, mut undelivered } => {
+            let is_notified = notify_contacts_of_end(leader, account, &session).await;
             // Stanzas may have raced with the departure.
-            undelivered.extend(leader.remains(&account.jid, session.key).undelivered);
-            return_undelivered(leader, account, &session, undelivered).await;
-            if is_told {
-                leader.told(session.key);
+            undelivered.extend(leader.take_mailbox_contents(&account.jid, session.key).undelivered);
+            reroute_undelivered(leader, account, &session, undelivered).await;
+            if is_notified {
+                leader.mark_contacts_notified(session.key);
             }
         }
         Work::Administer { command, reply } => {
@@ -132,14 +132,14 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
     }
 }
 
-async fn failover(leader: &Arc<ShardLeader>, account: &mut Account, event: Event) {
+async fn process_failover(leader: &Arc<ShardLeader>, account: &mut Account, event: Event) {
     let (engine, failover) = (leader.router.engine(), &leader.failover);
     match event {
         Event::Resume { key, resume } => failover.resume(&account.jid, key, resume).await,
         Event::Detach(key) => failover.detach(&account.jid, key).await,
         Event::Attach(key) => failover.attach(&account.jid, key).await,
         Event::Hibernate(key) => failover.hibernate(&account.jid, key).await,
-        Event::Refresh(key) => {
+        Event::RefreshPresence(key) => {
             if let Some(session) = leader.state.session(key) {
                 engine.refresh(account, &session, &ShardPorts::new(leader)).await;
             }
@@ -150,7 +150,7 @@ async fn failover(leader: &Arc<ShardLeader>, account: &mut Account, event: Event
             }
         }
         Event::Redeliver(number) => {
-            let Some(key) = leader.state.read(|state| state.of_number(number).map(|it| it.session.key)) else { return };
+            let Some(key) = leader.state.read(|state| state.by_number(number).map(|it| it.session.key)) else { return };
             if let Err(error) =
                 engine.send_again(account, key, &failover.pending_entries(key), &ShardPorts::new(leader)).await
             {
@@ -161,7 +161,7 @@ async fn failover(leader: &Arc<ShardLeader>, account: &mut Account, event: Event
     }
 }
 
-async fn outbound(
+async fn process_outbound(
     leader: &Arc<ShardLeader>,
     account: &mut Account,
     ingress: IngressId,
@@ -171,31 +171,31 @@ async fn outbound(
     let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
     // The session has ended meanwhile.
     let Some(session) = leader.state.session(key) else { return guard.done() };
-    leader.router.inspection.client_sent(leader.shard, &session.jid, &stanza);
-    let ports = ShardPorts::of_frame(leader, &guard, ingress);
+    leader.router.inspection.record_client_stanza(leader.shard, &session.jid, &stanza);
+    let ports = ShardPorts::for_frame(leader, &guard, ingress);
     let (kind, is_broadcast) = (stanza.kind, stanza.to.is_none() && matches!(stanza.kind, StanzaType::Presence(_)));
     leader.router.engine().outbound(account, &session, stanza, &ports).await;
     if is_broadcast {
-        leader.router.metrics.fan_out(kind, ports.routed());
+        leader.router.metrics.observe_fan_out(kind, ports.routed_count());
     }
     if ports.finish() {
         guard.done();
     }
 }
 
-async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arrived) {
+async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: RoutedStanza) {
     if !leader.router.engine().routes().is_local(account.jid.domain()) {
         return leader.federation().send(&account.jid, arrived);
     }
-    let Arrived { stanza, ingress, guard } = arrived;
+    let RoutedStanza { stanza, ingress, guard } = arrived;
     if stanza.flags.has(Flags::REORDERED) {
         leader.failover.bounce_reordered(&account.jid, &stanza);
         return guard.done();
     }
-    let known_by = ingress.map(|ingress| (name(leader, &account.jid, &stanza, ingress), ingress.sequence.0));
-    let ports = ShardPorts::of_stanza(leader, &guard, ingress);
-    if known_by.is_some_and(|(name, sequence)| is_seen_to(leader, &account.jid, &stanza, name, sequence)) {
-        leader.router.metrics.recognised();
+    let dedup_id = ingress.map(|ingress| (dedup_key_of(leader, &account.jid, &stanza, ingress), ingress.sequence.0));
+    let ports = ShardPorts::for_stanza(leader, &guard, ingress);
+    if dedup_id.is_some_and(|(dedup_key, sequence)| is_handled(leader, &account.jid, &stanza, dedup_key, sequence)) {
+        leader.router.metrics.count_duplicate();
         // The first copy's guard may be lost by now.
         match stanza.unstored_dedup_key() {
             Some(postmark) => ports.await_unlogged(&account.jid, postmark),
@@ -208,23 +208,23 @@ async fn inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: Arri
     }
     if let Err(error) = leader.check_outbox_share(&account.jid, &stanza) {
         ports.finish();
-        return leader.router.fail(Arrived { stanza, ingress, guard }, &error);
+        return leader.router.fail(RoutedStanza { stanza, ingress, guard }, &error);
     }
     leader.router.engine().inbound(account, stanza.clone(), &ports).await;
-    let is_in_log = ports.is_in_log() && !is_presence_to_entity(leader, &account.jid, &stanza);
+    let is_stored = ports.is_stored() && !is_presence_to_entity(leader, &account.jid, &stanza);
     if !ports.finish() {
-        return leader.forward_to_next_leader(Work::Inbound(Arrived { stanza, ingress, guard }));
+        return leader.forward_to_next_leader(Work::Inbound(RoutedStanza { stanza, ingress, guard }));
     }
     // The engine deduplicates the stanzas that it has stored or queued.
-    if let Some((name, sequence)) = known_by.filter(|_| !is_in_log) {
-        leader.failover.window.recent.record_latest(name, sequence);
+    if let Some((dedup_key, sequence)) = dedup_id.filter(|_| !is_stored) {
+        leader.failover.window.recent.record_latest(dedup_key, sequence);
     }
     guard.done();
 }
 
 /// Whether a stanza is a duplicate, or has been superseded.
-fn is_seen_to(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, name: KeyHash, sequence: u64) -> bool {
-    let Some(newest) = leader.failover.window.recent.newest(name) else { return false };
+fn is_handled(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, dedup_key: KeyHash, sequence: u64) -> bool {
+    let Some(newest) = leader.failover.window.recent.newest(dedup_key) else { return false };
     // A room answers a retransmitted join again, because no ack guard protects its first answer any more.
     newest > sequence || (newest == sequence && !is_presence_to_entity(leader, account, stanza))
 }
@@ -236,7 +236,7 @@ fn is_presence_to_entity(leader: &ShardLeader, account: &BareJid, stanza: &Envel
 }
 
 /// A stanza's deduplication key. It omits the epoch, because a resumed session continues its numbers.
-fn name(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingress: IngressId) -> KeyHash {
+fn dedup_key_of(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingress: IngressId) -> KeyHash {
     let IngressId { session, sequence, part, .. } = ingress;
     match stanza.kind {
         // One key per sender, so that an older presence cannot replace a newer one.
@@ -264,22 +264,22 @@ async fn bind(
     let resource = resource.unwrap_or_else(clock::random_id);
     let jid = account.jid.with_resource(&resource);
     let jid = jid.map_err(|error| refused(Condition::BadRequest, &error.to_string()))?;
-    let (manager_name, at, after) = (manager.name.clone(), clock::now(), leader.state.sessions_before());
+    let (manager_name, at, min_session) = (manager.name.clone(), clock::now(), leader.state.max_earlier_session());
     let command = Command::Bind {
         jid: jid.clone(),
         manager: manager_name,
         stream,
         at,
-        after,
-        login: leader.router.replicable(details.login),
+        min_session,
+        login: leader.router.replicable_login(details.login),
     };
     match leader.state.propose(command).await {
         Ok(Outcome::Bound { session: key, replaced }) => {
-            leader.delivery.bound(key, manager.clone());
+            leader.delivery.on_bound(key, manager.clone());
             if let Some(replaced) = replaced {
-                leader.depart(replaced, None);
+                leader.handle_departure(replaced, None);
             }
-            leader.router.metrics.bound();
+            leader.router.metrics.count_bound();
             for flag in details.flags {
                 let change = SessionChange::Slot(Slot(flag), Some(Default::default()));
                 if ShardPorts::new(leader).change(&account.jid, key, change).await.is_err() {
@@ -302,23 +302,23 @@ async fn stream_ended(
     account: &BareJid,
     key: SessionKey,
     reason: EndReason,
-    said_by: Option<(Arc<ManagerHandle>, Sequence)>,
+    reported_by: Option<(Arc<ManagerHandle>, Sequence)>,
 ) {
     let command = Command::End { key };
     // The client is gone, so on a busy router its end can share the shard's next log entry. The account does not wait meanwhile.
-    if said_by.is_none() || !leader.state.group.is_busy() {
+    if reported_by.is_none() || !leader.state.group.is_busy() {
         let outcome = leader.state.propose(command).await;
-        return finish_stream(leader, account, key, reason, said_by, outcome);
+        return finish_stream(leader, account, key, reason, reported_by, outcome);
     }
     match leader.state.propose_deferred(command).await {
         Ok(reply) => {
             let (owner, account) = (leader.clone(), account.clone());
             leader.spawn(async move {
                 let outcome = owner.state.outcome(reply.await);
-                finish_stream(&owner, &account, key, reason, said_by, outcome);
+                finish_stream(&owner, &account, key, reason, reported_by, outcome);
             });
         }
-        Err(undecided) => finish_stream(leader, account, key, reason, said_by, Err(undecided)),
+        Err(undecided) => finish_stream(leader, account, key, reason, reported_by, Err(undecided)),
     }
 }
 
@@ -328,7 +328,7 @@ fn finish_stream(
     account: &BareJid,
     key: SessionKey,
     reason: EndReason,
-    said_by: Option<(Arc<ManagerHandle>, Sequence)>,
+    reported_by: Option<(Arc<ManagerHandle>, Sequence)>,
     outcome: Result<Outcome, OutcomeUnknown>,
 ) {
     match outcome {
@@ -336,15 +336,15 @@ fn finish_stream(
             tracing::debug!(%account, session = key.number, ?reason, "session ended");
             // If no manager reported the end, the stream may still exist.
             let lost = StreamError::new(StreamCondition::Reset).with_text("The session was lost.");
-            leader.depart(key, said_by.is_none().then_some(lost));
+            leader.handle_departure(key, reported_by.is_none().then_some(lost));
         }
         Ok(_) => {}
         Err(_) => {
-            let again = Work::StreamEnded { session: key.number, epoch: Epoch(key.epoch), reason, said_by };
-            return leader.retry(account, again);
+            let retry = Work::StreamEnded { session: key.number, epoch: Epoch(key.epoch), reason, reported_by };
+            return leader.retry(account, retry);
         }
     }
-    if let Some((manager, sequence)) = said_by {
+    if let Some((manager, sequence)) = reported_by {
         let session = SessionId { shard: leader.shard, number: key.number };
         manager.accept(session, Epoch(key.epoch), sequence);
     }
@@ -353,7 +353,7 @@ fn finish_stream(
 /// Ends a session and its stream with an error.
 async fn close(leader: &Arc<ShardLeader>, account: &BareJid, key: SessionKey, error: StreamError) {
     match leader.state.propose(Command::End { key }).await {
-        Ok(Outcome::Ended) => leader.depart(key, Some(error)),
+        Ok(Outcome::Ended) => leader.handle_departure(key, Some(error)),
         Ok(_) => {}
         Err(_) => {
             leader.retry(account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
@@ -363,7 +363,7 @@ async fn close(leader: &Arc<ShardLeader>, account: &BareJid, key: SessionKey, er
 
 /// Sends a departed session's unavailable presence to its contacts. Returns `false` if the leadership has ended; the next leader then sends
 /// it.
-async fn tell_end(leader: &Arc<ShardLeader>, account: &mut Account, session: &Arc<Session>) -> bool {
+async fn notify_contacts_of_end(leader: &Arc<ShardLeader>, account: &mut Account, session: &Arc<Session>) -> bool {
     let ports = ShardPorts::new(leader);
     // After a leader change, a newer session with the same JID may have sent its presence already.
     let is_superseded = leader.state.read(|state| {
@@ -376,22 +376,22 @@ async fn tell_end(leader: &Arc<ShardLeader>, account: &mut Account, session: &Ar
 }
 
 /// Reroutes the stanzas that a session did not receive.
-async fn return_undelivered(
+async fn reroute_undelivered(
     leader: &Arc<ShardLeader>,
     account: &mut Account,
     session: &Arc<Session>,
     undelivered: Vec<Unconfirmed>,
 ) {
-    for Unconfirmed { stanza, guard, others } in undelivered {
-        let ports = ShardPorts::of_stanza(leader, &guard, None);
+    for Unconfirmed { stanza, guard, other_holders } in undelivered {
+        let ports = ShardPorts::for_stanza(leader, &guard, None);
         // A cut-off leader may forward the same stanza.
-        let returned = Undelivered { stanza: again(stanza.clone()), is_only: others == 0 };
+        let returned = Undelivered { stanza: with_duplicate_flag(stanza.clone()), is_only: other_holders == 0 };
         leader.router.engine().undelivered(account, returned, &ports).await;
         match ports.finish() {
             true => guard.done(),
             false => {
-                let undelivered = vec![Unconfirmed { stanza, guard, others }];
-                leader.forward_to_next_leader(Work::Ended { session: session.clone(), undelivered });
+                let undelivered = vec![Unconfirmed { stanza, guard, other_holders }];
+                leader.forward_to_next_leader(Work::SessionDeparted { session: session.clone(), undelivered });
             }
         }
     }

@@ -18,8 +18,8 @@ impl ShardLeader {
         // Skips sessions that have joined the sending room, because the room would remove an occupant that returns an error.
         let sessions: Vec<_> = self.state.read(|state| {
             let sessions = state.records(account).map(|it| &it.session);
-            let strangers = sessions.filter(|it| !it.directed.iter().any(|to| to.bare_str() == sender.bare_str()));
-            strangers.map(|it| it.key).collect()
+            let not_joined = sessions.filter(|it| !it.directed.iter().any(|to| to.bare_str() == sender.bare_str()));
+            not_joined.map(|it| it.key).collect()
         });
         if !sessions.into_iter().any(|key| self.delivery.is_flooded_by(key, party)) {
             return Ok(());

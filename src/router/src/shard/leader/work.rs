@@ -11,9 +11,9 @@ use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, StreamId};
 use vesta_xmpp::{Element, Envelope, StreamError};
 
-use super::writes::Durable;
+use super::writes::CompletedWrite;
 use crate::routing::managers::ManagerHandle;
-use crate::routing::{AckGuard, Arrived};
+use crate::routing::{AckGuard, RoutedStanza};
 use crate::shard::delivery::Unconfirmed;
 use crate::shard::failover::Event;
 
@@ -36,9 +36,9 @@ pub enum Work {
     Timer(u64),
     Failover(Event),
     /// A stanza for the account.
-    Inbound(Arrived),
+    Inbound(RoutedStanza),
     /// A write to the message store has completed.
-    Logged(Box<Durable>),
+    Stored(Box<CompletedWrite>),
     /// An authenticated stream requests a resource.
     Bind {
         manager: Arc<ManagerHandle>,
@@ -59,12 +59,12 @@ pub enum Work {
     MakeResumable {
         session: SessionKey,
         /// The client's frames are counted from this sequence number.
-        place: Sequence,
+        sequence: Sequence,
         resumable: Resumable,
         guard: AckGuard,
     },
     /// A manager announces a session that quorum recovery has lost. Its contacts are told first, then the manager.
-    Unknown {
+    LostSessionAnnounced {
         session: Arc<Session>,
         manager: Arc<ManagerHandle>,
     },
@@ -76,7 +76,7 @@ pub enum Work {
         epoch: Epoch,
         reason: EndReason,
         /// The manager that reported the end, and the sequence number of the frame to accept. `None` if the manager is lost.
-        said_by: Option<(Arc<ManagerHandle>, Sequence)>,
+        reported_by: Option<(Arc<ManagerHandle>, Sequence)>,
     },
     /// A session must end with an error.
     Close {
@@ -85,7 +85,7 @@ pub enum Work {
         error: StreamError,
     },
     /// A session has departed. Its contacts are told, and its undelivered stanzas are rerouted.
-    Ended {
+    SessionDeparted {
         session: Arc<Session>,
         undelivered: Vec<Unconfirmed>,
     },
@@ -111,31 +111,31 @@ impl Work {
             | Work::Bind { .. }
             | Work::Administer { .. }
             | Work::Register { .. } => true,
-            Work::StreamEnded { said_by, .. } => said_by.is_none(),
+            Work::StreamEnded { reported_by, .. } => reported_by.is_none(),
             // The client can retry, and activity events are best effort.
             Work::Failover(Event::Resume { .. } | Event::Activity(..)) => true,
             Work::Outbound { .. }
             | Work::Rejected { .. }
             | Work::MakeResumable { .. }
             | Work::Failover(_)
-            | Work::Unknown { .. }
+            | Work::LostSessionAnnounced { .. }
             | Work::FlushOffline
             | Work::Timer(_)
             | Work::Close { .. }
-            | Work::Ended { .. } => false,
+            | Work::SessionDeparted { .. } => false,
             // The engine bounds the number of pending writes.
-            Work::Logged(_) => false,
+            Work::Stored(_) => false,
         }
     }
 
     /// Whether this event is queued ahead of ordinary events.
-    pub fn goes_next(&self) -> bool {
-        matches!(self, Work::Logged(_))
+    pub fn has_high_priority(&self) -> bool {
+        matches!(self, Work::Stored(_))
     }
 
     /// Whether this event is queued ahead of all others, because a session's undelivered stanzas are older than the queue (P3).
-    pub fn goes_first(&self) -> bool {
-        matches!(self, Work::Close { .. } | Work::Ended { .. })
+    pub fn has_top_priority(&self) -> bool {
+        matches!(self, Work::Close { .. } | Work::SessionDeparted { .. })
     }
 
     /// The sender of an inbound stanza.
@@ -143,12 +143,12 @@ impl Work {
         if let Work::Inbound(arrived) = self { arrived.stanza.from.as_ref() } else { None }
     }
 
-    pub fn stanza(&self) -> Option<(Arc<Envelope>, AckGuard)> {
+    pub fn stanza_and_guard(&self) -> Option<(Arc<Envelope>, AckGuard)> {
         match self {
-            Work::Outbound { stanza, guard, .. } | Work::Inbound(Arrived { stanza, guard, .. }) => {
+            Work::Outbound { stanza, guard, .. } | Work::Inbound(RoutedStanza { stanza, guard, .. }) => {
                 Some((stanza.clone(), guard.clone()))
             }
-            Work::Logged(durable) => Some((durable.logged.stanza()?.clone(), durable.guard.clone())),
+            Work::Stored(durable) => Some((durable.stored.stanza()?.clone(), durable.guard.clone())),
             _ => None,
         }
     }

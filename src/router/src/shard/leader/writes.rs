@@ -17,37 +17,37 @@ use vesta_wire::forward::IngressId;
 use vesta_xmpp::BareJid;
 
 use super::{ShardLeader, ShardPorts, Work};
-use crate::routing::{AckGuard, Arrived};
+use crate::routing::{AckGuard, RoutedStanza};
 
 /// A completed write.
 #[derive(Debug)]
-pub struct Durable {
-    pub logged: WriteContinuation,
+pub struct CompletedWrite {
+    pub stored: WriteContinuation,
     pub outcome: Result<(), StoreError>,
     pub ingress: Option<IngressId>,
     pub guard: AckGuard,
 }
 
-impl Durable {
+impl CompletedWrite {
     /// The inbound stanza that caused the write, if any.
-    pub fn into_arrived(self) -> Option<Arrived> {
-        let stanza = self.logged.inbound()?.clone();
-        Some(Arrived { stanza, ingress: self.ingress, guard: self.guard })
+    pub fn into_arrived(self) -> Option<RoutedStanza> {
+        let stanza = self.stored.inbound()?.clone();
+        Some(RoutedStanza { stanza, ingress: self.ingress, guard: self.guard })
     }
 }
 
 /// The channel for completed writes, whose task starts with the first write, and the state of fencing.
 #[derive(Debug, Default)]
 pub(super) struct Writes {
-    completions: OnceLock<mpsc::UnboundedSender<(BareJid, Box<Durable>)>>,
+    completions: OnceLock<mpsc::UnboundedSender<(BareJid, Box<CompletedWrite>)>>,
     /// Whether the store is known to reject the writes of earlier leaders.
     has_fenced: AtomicBool,
 }
 
 impl ShardLeader {
     /// Waits until no write of an earlier leader can still arrive.
-    pub async fn fence_off(&self, account: &BareJid) -> Result<(), StoreError> {
-        if !self.router.config.is_alone() && !self.writes.has_fenced.load(Ordering::Acquire) {
+    pub async fn fence_earlier_leaders(&self, account: &BareJid) -> Result<(), StoreError> {
+        if !self.router.config.is_single_node() && !self.writes.has_fenced.load(Ordering::Acquire) {
             self.router.store.log_state(self.state.fence, account, 0).await?;
             self.writes.has_fenced.store(true, Ordering::Release);
         }
@@ -55,17 +55,17 @@ impl ShardLeader {
     }
 
     /// Submits changes to the store.
-    pub fn log(
+    pub fn store_messages(
         self: &Arc<Self>,
         account: &BareJid,
         changes: Vec<Change>,
-        logged: WriteContinuation,
+        stored: WriteContinuation,
         ingress: Option<IngressId>,
         guard: &AckGuard,
     ) {
         let sender = self.writes.completions.get_or_init(|| {
             let (sender, receiver) = mpsc::unbounded_channel();
-            self.spawn(run(self.clone(), receiver));
+            self.spawn(queue_completed_writes(self.clone(), receiver));
             sender
         });
         // Weak, so that the store does not keep an ended leadership alive.
@@ -80,12 +80,12 @@ impl ShardLeader {
                 StoreError::Broken(_) => "refused",
             });
             span.end("database write", error, &[]);
-            let durable = Box::new(Durable { logged, outcome, ingress, guard });
-            if let Err(mpsc::error::SendError((_, durable))) = sender.send((owner, durable))
+            let write = Box::new(CompletedWrite { stored, outcome, ingress, guard });
+            if let Err(mpsc::error::SendError((_, write))) = sender.send((owner, write))
                 && let Some(leader) = leader.upgrade()
             {
                 let _entered = runtime.enter();
-                leader.forward_to_next_leader(Work::Logged(durable));
+                leader.forward_to_next_leader(Work::Stored(write));
             }
         };
         self.router.store.submit(self.state.fence, account, changes, Box::new(done));
@@ -93,27 +93,27 @@ impl ShardLeader {
 }
 
 /// Queues completed writes until the leadership ends.
-async fn run(leader: Arc<ShardLeader>, mut receiver: mpsc::UnboundedReceiver<(BareJid, Box<Durable>)>) {
-    while let Some(Some((account, durable))) = leader.state.over.run_until_cancelled(receiver.recv()).await {
-        leader.submit_or_refuse(&account, Work::Logged(durable));
+async fn queue_completed_writes(leader: Arc<ShardLeader>, mut receiver: mpsc::UnboundedReceiver<(BareJid, Box<CompletedWrite>)>) {
+    while let Some(Some((account, write))) = leader.state.ended.run_until_cancelled(receiver.recv()).await {
+        leader.submit_or_refuse(&account, Work::Stored(write));
     }
     receiver.close();
-    while let Some((account, durable)) = receiver.recv().await {
-        leader.submit_or_refuse(&account, Work::Logged(durable));
+    while let Some((account, write)) = receiver.recv().await {
+        leader.submit_or_refuse(&account, Work::Stored(write));
     }
 }
 
-pub async fn logged(leader: &Arc<ShardLeader>, account: &mut Account, durable: Durable) {
-    let Durable { logged, outcome, ingress, guard } = durable;
-    let stanza = logged.inbound().cloned();
+pub async fn process_completed_write(leader: &Arc<ShardLeader>, account: &mut Account, write: CompletedWrite) {
+    let CompletedWrite { stored, outcome, ingress, guard } = write;
+    let stanza = stored.inbound().cloned();
     let is_fenced = outcome == Err(StoreError::Fenced);
-    let ports = ShardPorts::of_stanza(leader, &guard, ingress);
-    leader.router.engine().write_completed(account, logged, outcome, &ports).await;
+    let ports = ShardPorts::for_stanza(leader, &guard, ingress);
+    leader.router.engine().write_completed(account, stored, outcome, &ports).await;
     if ports.finish() && !is_fenced {
         return guard.done();
     }
     // The stanza needs a newer leader. Retry it here if it was routed within this process, because no sender would retransmit it.
-    if let Some(stanza) = stanza.filter(|_| !guard.comes_again()) {
-        leader.retry(&account.jid, Work::Inbound(Arrived { stanza, ingress, guard }));
+    if let Some(stanza) = stanza.filter(|_| !guard.will_be_retransmitted()) {
+        leader.retry(&account.jid, Work::Inbound(RoutedStanza { stanza, ingress, guard }));
     }
 }

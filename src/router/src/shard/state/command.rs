@@ -19,7 +19,7 @@ pub enum Command {
         stream: StreamId,
         at: Timestamp,
         /// The new session's number is above this one, which earlier generations may have used.
-        after: u64,
+        min_session: u64,
         /// The session's login slot. Empty leaves it unset.
         login: Bytes,
     },
@@ -37,7 +37,7 @@ pub enum Command {
         redeliveries: Vec<Redelivery>,
     },
     /// Replaces sessions' replicated unacked messages.
-    Unacked {
+    SetUnacked {
         sessions: Vec<Unacked>,
     },
     /// These sessions' managers have received their replicated messages.
@@ -45,7 +45,7 @@ pub enum Command {
         keys: Vec<SessionKey>,
     },
     /// Saves stream management checkpoints.
-    Checkpoints {
+    SaveCheckpoints {
         checkpoints: Vec<Checkpoint>,
     },
     /// A new stream takes a session over, in its next epoch. The proposer has verified the secret.
@@ -56,7 +56,7 @@ pub enum Command {
         stream: StreamId,
         pending_entries: Vec<StoredId>,
         /// The resumption's checkpoint, saved as [`Resumption::resumed_from`].
-        from: Bytes,
+        checkpoint: Bytes,
         /// The session's login slot. Empty leaves it as it is.
         login: Bytes,
     },
@@ -65,7 +65,7 @@ pub enum Command {
         key: SessionKey,
     },
     /// Removes departed sessions whose contacts have been told.
-    Forget {
+    ForgetDeparted {
         keys: Vec<SessionKey>,
     },
     Change {
@@ -85,7 +85,7 @@ pub enum Command {
         departed: Vec<Departed>,
     },
     /// Advances the deduplication window to the leader's time.
-    Turn {
+    AdvanceWindow {
         at: Timestamp,
     },
 }
@@ -101,7 +101,7 @@ pub enum Outcome {
         session: SessionKey,
     },
     /// The account has [`SESSIONS_PER_ACCOUNT_MAX`](super::SESSIONS_PER_ACCOUNT_MAX) sessions.
-    TooMany,
+    TooManySessions,
     Ended,
     Changed,
     /// The session does not exist in this epoch.
@@ -113,9 +113,9 @@ pub enum Outcome {
 pub struct Redelivery {
     pub key: SessionKey,
     /// The ids of the stored messages that become pending.
-    pub more: Vec<StoredId>,
+    pub to_add: Vec<StoredId>,
     /// The ids of the stored messages that have been delivered.
-    pub got: Vec<StoredId>,
+    pub to_remove: Vec<StoredId>,
 }
 
 /// A session's unacked messages.

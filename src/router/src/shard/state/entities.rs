@@ -7,23 +7,23 @@ use vesta_engine::service::RecordChange;
 use vesta_xmpp::BareJid;
 
 /// The size of one proposal, which must fit into a message between routers.
-const PIECE_BYTES: usize = 256 * 1024;
+const CHUNK_BYTES: usize = 256 * 1024;
 
 /// Splits record changes into chunks that each fit into one proposal.
-pub fn in_pieces(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
-    let (mut pieces, mut piece, mut bytes) = (Vec::new(), Vec::new(), 0);
+pub fn split_into_chunks(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
+    let (mut chunks, mut chunk, mut bytes) = (Vec::new(), Vec::new(), 0);
     for change in changes {
         bytes += change.name.len() + change.value.as_ref().map_or(0, Bytes::len);
-        piece.push(change);
-        if bytes >= PIECE_BYTES {
-            pieces.push(std::mem::take(&mut piece));
+        chunk.push(change);
+        if bytes >= CHUNK_BYTES {
+            chunks.push(std::mem::take(&mut chunk));
             bytes = 0;
         }
     }
-    if !piece.is_empty() {
-        pieces.push(piece);
+    if !chunk.is_empty() {
+        chunks.push(chunk);
     }
-    pieces
+    chunks
 }
 
 /// Replicated records, keyed by entity and then by name. An entity without records has no entry.
@@ -80,9 +80,9 @@ mod tests {
     fn entity_is_removed_with_its_last_record() {
         let coven = BareJid::parse("coven@rooms.example.com").expect("a JID");
         let mut entities = Entities::default();
-        let entered = vec![change("firstwitch", Some("1")), change("secondwitch", Some("2"))];
-        entities.apply(coven.clone(), entered.clone());
-        entities.apply(coven.clone(), entered);
+        let joined = vec![change("firstwitch", Some("1")), change("secondwitch", Some("2"))];
+        entities.apply(coven.clone(), joined.clone());
+        entities.apply(coven.clone(), joined);
         entities.apply(coven.clone(), vec![change("firstwitch", None), change("hag", Some("3"))]);
         assert_eq!(entities.records(&coven), [("hag".into(), "3".into()), ("secondwitch".into(), "2".into())]);
         entities.apply(coven.clone(), vec![change("hag", None), change("secondwitch", None)]);
@@ -97,12 +97,12 @@ mod tests {
             name: number.to_string(),
             value: Some(vec![b'x'; bytes].into()),
         };
-        let few = vec![change(1, 0), change(2, PIECE_BYTES)];
-        assert_eq!(in_pieces(few.clone()), [few]);
+        let few = vec![change(1, 0), change(2, CHUNK_BYTES)];
+        assert_eq!(split_into_chunks(few.clone()), [few]);
         let many: Vec<_> = (0..2_000).map(|number| change(number, 1_000)).collect();
-        let pieces = in_pieces(many.clone());
-        assert!(pieces.len() > 7 && pieces.iter().all(|piece| piece.len() < 300));
-        assert_eq!(pieces.concat(), many);
-        assert!(in_pieces(Vec::new()).is_empty());
+        let chunks = split_into_chunks(many.clone());
+        assert!(chunks.len() > 7 && chunks.iter().all(|chunk| chunk.len() < 300));
+        assert_eq!(chunks.concat(), many);
+        assert!(split_into_chunks(Vec::new()).is_empty());
     }
 }

@@ -27,7 +27,7 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, FullJid, Jid};
 
 pub use command::{Checkpoint, Command, Outcome, Redelivery, Unacked};
-pub use entities::{Entities, in_pieces};
+pub use entities::{Entities, split_into_chunks};
 pub use replicated::{Replicated, ShardMachine, term_of};
 pub use window::WindowStart;
 
@@ -74,7 +74,7 @@ impl Record {
     }
 
     /// The resumption state, if the session is detached or its manager is presumed lost.
-    pub fn lost(&self) -> Option<&Resumption> {
+    pub fn detached_or_lost(&self) -> Option<&Resumption> {
         self.resumption.as_deref().filter(|it| it.detached_at.is_some() || !it.checkpoint.is_empty())
     }
 }
@@ -93,7 +93,7 @@ pub struct ShardState {
     /// Sessions by number.
     sessions: BTreeMap<u64, Record>,
     departed: BTreeMap<u64, Departed>,
-    departed_from: BTreeSet<(BareJid, u64)>,
+    departed_by_account: BTreeSet<(BareJid, u64)>,
     /// Each account's session numbers, in bind order.
     accounts: HashMap<BareJid, SmallVec<[u64; 2]>>,
     /// How many sessions each manager holds.
@@ -112,8 +112,8 @@ fn set_login(session: &mut Session, login: &[u8]) {
 impl ShardState {
     pub fn apply(&mut self, command: Command) -> Outcome {
         match command {
-            Command::Bind { jid, manager, stream, at, after, login } => {
-                self.last_session = self.last_session.max(after);
+            Command::Bind { jid, manager, stream, at, min_session, login } => {
+                self.last_session = self.last_session.max(min_session);
                 self.bind(jid, (manager, stream), at, &login)
             }
             Command::MakeResumable { key, mut resumption } => self.change(key, |record| {
@@ -130,7 +130,7 @@ impl ShardState {
                 redeliveries.into_iter().for_each(|redelivery| self.track_redelivery(redelivery));
                 Outcome::Changed
             }
-            Command::Unacked { sessions } => {
+            Command::SetUnacked { sessions } => {
                 for Unacked { key, messages } in sessions {
                     self.change_resumption(key, |resumption| resumption.unacked = messages);
                 }
@@ -142,20 +142,20 @@ impl ShardState {
                 }
                 Outcome::Changed
             }
-            Command::Checkpoints { checkpoints } => {
+            Command::SaveCheckpoints { checkpoints } => {
                 for Checkpoint { key, frames } in checkpoints {
                     self.change_resumption(key, |resumption| resumption.checkpoint = frames);
                 }
                 Outcome::Changed
             }
-            Command::Resume { key, manager, stream, pending_entries, from, login } => {
-                self.resume(key, (manager, stream), pending_entries, from, &login)
+            Command::Resume { key, manager, stream, pending_entries, checkpoint, login } => {
+                self.resume(key, (manager, stream), pending_entries, checkpoint, &login)
             }
             Command::End { key } => self.end(key),
-            Command::Forget { keys } => {
+            Command::ForgetDeparted { keys } => {
                 for key in keys {
                     if let Some(departed) = self.departed.remove(&key.number) {
-                        self.departed_from.remove(&whose(&departed));
+                        self.departed_by_account.remove(&departed_index_key(&departed));
                     }
                 }
                 Outcome::Changed
@@ -167,13 +167,13 @@ impl ShardState {
                 self.entities.apply(entity, changes);
                 Outcome::Changed
             }
-            Command::Turn { at } => {
-                self.window_start.turn(at);
+            Command::AdvanceWindow { at } => {
+                self.window_start.advance(at);
                 Outcome::Changed
             }
             Command::Inherit { last_session, window_start, records, departed } => {
                 self.inherit(last_session, window_start, records);
-                departed.into_iter().for_each(|departed| self.keep(departed));
+                departed.into_iter().for_each(|departed| self.insert_departed(departed));
                 Outcome::Changed
             }
         }
@@ -198,11 +198,11 @@ impl ShardState {
         })
     }
 
-    fn track_redelivery(&mut self, Redelivery { key, more, mut got }: Redelivery) {
-        got.sort_unstable();
+    fn track_redelivery(&mut self, Redelivery { key, to_add, mut to_remove }: Redelivery) {
+        to_remove.sort_unstable();
         self.change_resumption(key, |resumption| {
-            resumption.pending_entries.extend(more);
-            resumption.pending_entries.retain(|entry| got.binary_search(entry).is_err());
+            resumption.pending_entries.extend(to_add);
+            resumption.pending_entries.retain(|entry| to_remove.binary_search(entry).is_err());
             resumption.pending_entries.sort_unstable();
             resumption.pending_entries.dedup();
         });
@@ -225,7 +225,7 @@ impl ShardState {
         key: SessionKey,
         (manager, stream): (ManagerName, StreamId),
         pending_entries: Vec<StoredId>,
-        from: Bytes,
+        checkpoint: Bytes,
         login: &[u8],
     ) -> Outcome {
         let Some(record) = self.sessions.get_mut(&key.number) else { return Outcome::Unknown };
@@ -237,7 +237,7 @@ impl ShardState {
         };
         resumption.detached_at = None;
         resumption.pending_entries = pending_entries;
-        resumption.resumed_from = from;
+        resumption.resumed_from = checkpoint;
         resumption.checkpoint = Vec::new();
         let session = Arc::make_mut(&mut record.session);
         session.key.epoch += 1;
@@ -245,12 +245,12 @@ impl ShardState {
         let resumed = session.key;
         record.stream = stream;
         let before = std::mem::replace(&mut record.manager, manager.clone());
-        self.release(&before);
+        self.decrement_manager_count(&before);
         *self.managers.entry(manager).or_default() += 1;
         Outcome::Resumed { session: resumed }
     }
 
-    fn release(&mut self, manager: &ManagerName) {
+    fn decrement_manager_count(&mut self, manager: &ManagerName) {
         if let Some(count) = self.managers.get_mut(manager) {
             *count -= 1;
             if *count == 0 {
@@ -272,7 +272,7 @@ impl ShardState {
         }
         let replaced = self.records(&account).find(|it| it.session.jid == jid).map(|it| it.session.key);
         if replaced.is_none() && self.session_count(&account) >= SESSIONS_PER_ACCOUNT_MAX {
-            return Outcome::TooMany;
+            return Outcome::TooManySessions;
         }
         if let Some(key) = replaced {
             self.depart(key.number, true);
@@ -294,12 +294,12 @@ impl ShardState {
 
     fn depart(&mut self, number: u64, replaced: bool) {
         if let Some(record) = self.remove(number) {
-            self.keep(Departed { record, replaced });
+            self.insert_departed(Departed { record, replaced });
         }
     }
 
-    fn keep(&mut self, departed: Departed) {
-        self.departed_from.insert(whose(&departed));
+    fn insert_departed(&mut self, departed: Departed) {
+        self.departed_by_account.insert(departed_index_key(&departed));
         self.departed.insert(departed.record.session.key.number, departed);
     }
 
@@ -318,7 +318,7 @@ impl ShardState {
                 self.accounts.remove(account);
             }
         }
-        self.release(&record.manager);
+        self.decrement_manager_count(&record.manager);
         Some(record)
     }
 
@@ -328,7 +328,7 @@ impl ShardState {
     }
 
     /// The session in any epoch.
-    pub fn of_number(&self, number: u64) -> Option<&Record> {
+    pub fn by_number(&self, number: u64) -> Option<&Record> {
         self.sessions.get(&number)
     }
 
@@ -336,8 +336,8 @@ impl ShardState {
         self.departed.get(&key.number).filter(|departed| departed.record.session.key == key)
     }
 
-    pub fn departed_from(&self, account: &BareJid) -> impl Iterator<Item = &Departed> {
-        let numbers = self.departed_from.range((account.clone(), 0)..=(account.clone(), u64::MAX));
+    pub fn departed_by_account(&self, account: &BareJid) -> impl Iterator<Item = &Departed> {
+        let numbers = self.departed_by_account.range((account.clone(), 0)..=(account.clone(), u64::MAX));
         numbers.filter_map(|(_, number)| self.departed.get(number))
     }
 
@@ -362,7 +362,7 @@ impl ShardState {
         self.accounts.get(account).into_iter().flatten().filter_map(|number| self.sessions.get(number))
     }
 
-    pub fn with_jid(&self, jid: &Jid) -> Option<&Record> {
+    pub fn by_jid(&self, jid: &Jid) -> Option<&Record> {
         let numbers = self.accounts.get(jid.bare_str())?;
         numbers.iter().filter_map(|number| self.sessions.get(number)).find(|it| it.session.jid.as_str() == jid.as_str())
     }
@@ -403,12 +403,12 @@ impl ShardState {
         for record in records {
             state.insert(record);
         }
-        departed.into_iter().for_each(|departed| state.keep(departed));
+        departed.into_iter().for_each(|departed| state.insert_departed(departed));
         state
     }
 }
 
-fn whose(departed: &Departed) -> (BareJid, u64) {
+fn departed_index_key(departed: &Departed) -> (BareJid, u64) {
     let session = &departed.record.session;
     (session.jid.to_bare(), session.key.number)
 }

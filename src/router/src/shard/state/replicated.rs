@@ -43,16 +43,16 @@ pub struct Replicated {
     /// The generation and term of the leadership. The store rejects writes with an older fence.
     pub fence: Fence,
     /// The generation in which the cluster was bootstrapped. Session numbers are unique within it.
-    pub life: u64,
+    pub bootstrap_generation: u64,
     pub group: Group<ShardMachine>,
     /// Cancelled when the leadership ends.
-    pub over: CancellationToken,
+    pub ended: CancellationToken,
 }
 
 impl Replicated {
     /// Reads the state under its lock.
-    pub fn read<R>(&self, look: impl FnOnce(&ShardState) -> R) -> R {
-        self.group.read(|machine| look(&machine.0))
+    pub fn read<R>(&self, reader: impl FnOnce(&ShardState) -> R) -> R {
+        self.group.read(|machine| reader(&machine.0))
     }
 
     /// The leadership's number across all generations.
@@ -61,12 +61,12 @@ impl Replicated {
     }
 
     /// Whether no other leader has acted between the leadership of `term` and this one.
-    pub fn follows(&self, term: Term) -> bool {
+    pub fn directly_follows(&self, term: Term) -> bool {
         self.group.previous_term().is_some_and(|previous| term_of(self.fence.generation, previous) == term)
     }
 
     /// The highest session number that an earlier generation may have used.
-    pub fn sessions_before(&self) -> u64 {
+    pub fn max_earlier_session(&self) -> u64 {
         self.fence.generation.saturating_sub(1) * SESSIONS_PER_GENERATION
     }
 
@@ -76,7 +76,7 @@ impl Replicated {
     /// [`Undecided`] if the outcome is unknown. The command may still be applied.
     pub async fn propose(&self, command: Command) -> Result<Outcome, OutcomeUnknown> {
         // An ended leadership must not propose, even if this node leads again in a newer term.
-        if self.over.is_cancelled() {
+        if self.ended.is_cancelled() {
             return Err(OutcomeUnknown);
         }
         self.outcome(self.group.propose(command.encode()).await)
@@ -90,7 +90,7 @@ impl Replicated {
         &self,
         command: Command,
     ) -> Result<impl Future<Output = Result<Bytes, ProposeError>> + use<>, OutcomeUnknown> {
-        if self.over.is_cancelled() {
+        if self.ended.is_cancelled() {
             return Err(OutcomeUnknown);
         }
         Ok(self.group.propose_deferred(command.encode()).await)
@@ -116,8 +116,8 @@ impl Replicated {
     }
 
     /// Whether a session is detached or its manager is presumed lost.
-    pub fn is_taken_for_lost(&self, key: SessionKey) -> bool {
-        self.read(|state| state.record(key).is_some_and(|record| record.lost().is_some()))
+    pub fn is_presumed_lost(&self, key: SessionKey) -> bool {
+        self.read(|state| state.record(key).is_some_and(|record| record.detached_or_lost().is_some()))
     }
 
     pub fn account_of(&self, key: SessionKey) -> Option<BareJid> {

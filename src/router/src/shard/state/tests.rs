@@ -11,7 +11,7 @@ fn bind(state: &mut ShardState, jid: &str, stream: u64) -> Outcome {
         manager: ManagerName { name: "cm-1".into(), incarnation: 7 },
         stream: StreamId(stream),
         at: Timestamp(1),
-        after: 0,
+        min_session: 0,
     })
 }
 
@@ -35,7 +35,7 @@ fn the_newest_stream_takes_a_resource_over() {
 }
 
 #[test]
-fn a_bind_that_is_repeated_gets_the_same_session() {
+fn repeated_bind_gets_the_same_session() {
     let mut state = ShardState::default();
     let first = bind(&mut state, "juliet@example.com/balcony", 1);
     assert_eq!(bind(&mut state, "juliet@example.com/balcony", 1), first);
@@ -61,14 +61,14 @@ fn resumption() -> Resumption {
     }
 }
 
-fn resume(state: &mut ShardState, key: SessionKey, by: &str, stream: u64) -> Outcome {
+fn resume(state: &mut ShardState, key: SessionKey, manager_name: &str, stream: u64) -> Outcome {
     state.apply(Command::Resume {
         login: Default::default(),
         key,
-        manager: manager(by),
+        manager: manager(manager_name),
         stream: StreamId(stream),
         pending_entries: vec![StoredId(8)],
-        from: Bytes::new(),
+        checkpoint: Bytes::new(),
     })
 }
 
@@ -97,11 +97,11 @@ fn pending_entries_are_kept_until_the_session_receives_them() {
     let pending_entries = |state: &ShardState, key| {
         state.record(key).and_then(|it| Some(it.resumption.as_ref()?.pending_entries.clone()))
     };
-    let track_redelivery = |key, more: &[u64], got: &[u64]| Command::TrackRedeliveries {
+    let track_redelivery = |key, to_add: &[u64], to_remove: &[u64]| Command::TrackRedeliveries {
         redeliveries: vec![Redelivery {
             key,
-            more: more.iter().copied().map(StoredId).collect(),
-            got: got.iter().copied().map(StoredId).collect(),
+            to_add: to_add.iter().copied().map(StoredId).collect(),
+            to_remove: to_remove.iter().copied().map(StoredId).collect(),
         }],
     };
     state.apply(track_redelivery(session, &[7, 5], &[]));
@@ -134,12 +134,12 @@ fn an_account_has_a_bounded_number_of_sessions() {
     for n in 0..SESSIONS_PER_ACCOUNT_MAX as u64 {
         key(&bind(&mut state, &format!("juliet@example.com/{n}"), n));
     }
-    assert_eq!(bind(&mut state, "juliet@example.com/one-more", 999), Outcome::TooMany);
+    assert_eq!(bind(&mut state, "juliet@example.com/one-more", 999), Outcome::TooManySessions);
     key(&bind(&mut state, "juliet@example.com/0", 1000));
 }
 
 #[test]
-fn a_session_that_has_ended_is_kept_until_it_may_be_forgotten() {
+fn ended_session_is_kept_as_departed_until_removed() {
     let mut state = ShardState::default();
     let session = key(&bind(&mut state, "juliet@example.com/balcony", 1));
     assert_eq!(state.apply(Command::Change { key: session, change: SessionChange::Interested }), Outcome::Changed);
@@ -152,10 +152,10 @@ fn a_session_that_has_ended_is_kept_until_it_may_be_forgotten() {
     assert!(departed.record.session.interested && !departed.replaced);
     let account = departed.record.session.jid.to_bare();
     let numbers = |state: &ShardState| -> Vec<_> {
-        state.departed_from(&account).map(|departed| departed.record.session.key.number).collect()
+        state.departed_by_account(&account).map(|departed| departed.record.session.key.number).collect()
     };
     assert_eq!(numbers(&state), [session.number]);
-    assert_eq!(state.apply(Command::Forget { keys: vec![session] }), Outcome::Changed);
+    assert_eq!(state.apply(Command::ForgetDeparted { keys: vec![session] }), Outcome::Changed);
     assert!(numbers(&state).is_empty());
     assert_eq!(state.apply(Command::End { key: session }), Outcome::Unknown);
     assert_eq!(state.all_departed().count(), 0);

@@ -11,7 +11,7 @@ pub struct WindowStart {
 
 impl WindowStart {
     /// Advances the window to `at`. An earlier time than `newest` means that the clock jumped back, and replaces `newest`.
-    pub fn turn(&mut self, at: Timestamp) {
+    pub fn advance(&mut self, at: Timestamp) {
         match self.newest {
             Timestamp(0) => *self = Self { older: at, newest: at },
             newest if at < newest => *self = Self { older: self.older.min(at), newest: at },
@@ -34,7 +34,7 @@ mod tests {
     fn deduplication_window_covers_the_last_interval_despite_clock_skew() {
         let mut window_start = WindowStart::default();
         let mut since = |at| {
-            window_start.turn(Timestamp(at));
+            window_start.advance(Timestamp(at));
             window_start.since()
         };
         assert_eq!(since(100), Some(Timestamp(100)));

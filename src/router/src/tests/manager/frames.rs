@@ -13,11 +13,11 @@ use vesta_xmpp::stream_error::StreamCondition;
 use super::Manager;
 
 /// How long a session waits before it is announced again.
-const SETTLE: Duration = Duration::from_secs(1);
+const REANNOUNCE_DELAY: Duration = Duration::from_secs(1);
 
 impl Manager {
     /// Handles a frame from a router. `None` means that the link was lost.
-    pub(super) fn hear(&mut self, router: &'static str, frame: Option<ToManager>) {
+    pub(super) fn handle_frame(&mut self, router: &'static str, frame: Option<ToManager>) {
         match frame {
             None => {
                 self.links.remove(router);
@@ -25,29 +25,29 @@ impl Manager {
             }
             Some(ToManager::Welcome { node, leaders, .. }) => {
                 self.nodes.insert(node, router);
-                self.observe(leaders);
+                self.update_leaders(leaders);
                 self.announce_where(|_| true);
                 self.link_all();
             }
-            Some(ToManager::Leaders(leaders)) => self.observe(leaders),
-            Some(ToManager::Announced { session, epoch: _, outcome }) => self.announced(session, outcome),
-            Some(ToManager::Deliver { .. }) if self.is_deaf => {}
+            Some(ToManager::Leaders(leaders)) => self.update_leaders(leaders),
+            Some(ToManager::Announced { session, epoch: _, outcome }) => self.handle_announced(session, outcome),
+            Some(ToManager::Deliver { .. }) if self.drops_deliveries => {}
             Some(ToManager::Deliver { shard, term, targets, stanza, receipt, .. }) => {
                 let is_current = term >= self.term(shard);
                 // The manager accepts no deliveries for sessions whose client has left.
                 let has_left = |target: &Target| self.has_left(SessionId { shard, number: target.session });
-                let open: Vec<_> = targets.into_iter().filter(|target| !has_left(target)).collect();
-                let mut is_taken = is_current && !open.is_empty();
-                for target in open.iter().filter(|_| is_current) {
+                let live_targets: Vec<_> = targets.into_iter().filter(|target| !has_left(target)).collect();
+                let mut is_taken = is_current && !live_targets.is_empty();
+                for target in live_targets.iter().filter(|_| is_current) {
                     let id = SessionId { shard, number: target.session };
-                    is_taken &= self.delivered((router, term), id, target.sequence, &stanza);
+                    is_taken &= self.handle_delivery((router, term), id, target.sequence, &stanza);
                 }
                 let refused = if is_taken { Vec::new() } else { vec![receipt] };
                 let taken = ToRouter::Taken { receipt, refused };
-                match &mut self.withheld {
+                match &mut self.withheld_receipts {
                     _ if receipt == 0 => {}
                     Some(withheld) => withheld.push((router, taken)),
-                    None => self.tell(router, taken),
+                    None => self.send_to_router(router, taken),
                 }
             }
             Some(ToManager::Accepted { session, sequence, .. }) => self.accept(session, sequence),
@@ -58,11 +58,11 @@ impl Manager {
             }
             Some(ToManager::NotLeader { request, leader }) => {
                 self.replies.insert(request, ToManager::NotLeader { request, leader });
-                self.observe(vec![leader]);
+                self.update_leaders(vec![leader]);
             }
             Some(ToManager::Resumed { request, result }) => {
                 if let Ok(resumed) = &result {
-                    self.put_resumed(resumed);
+                    self.insert_resumed(resumed);
                 }
                 self.replies.insert(request, ToManager::Resumed { request, result });
             }
@@ -84,19 +84,19 @@ impl Manager {
         }
     }
 
-    fn observe(&mut self, leaders: Vec<Leader>) {
-        for news in leaders {
-            let none = Leader { shard: news.shard, term: Term(0), node: None };
-            let known = self.leaders.entry(news.shard).or_insert(none);
-            if news.term > known.term || (news.term == known.term && known.node.is_none() && news.node.is_some()) {
-                *known = news;
-                self.announce_where(|id| id.shard == news.shard);
+    fn update_leaders(&mut self, leaders: Vec<Leader>) {
+        for update in leaders {
+            let none = Leader { shard: update.shard, term: Term(0), node: None };
+            let known = self.leaders.entry(update.shard).or_insert(none);
+            if update.term > known.term || (update.term == known.term && known.node.is_none() && update.node.is_some()) {
+                *known = update;
+                self.announce_where(|id| id.shard == update.shard);
             }
         }
     }
 
-    pub(super) fn announce_where(&mut self, which: impl Fn(SessionId) -> bool) {
-        let ids: Vec<_> = self.sessions.keys().copied().filter(|id| which(*id)).collect();
+    pub(super) fn announce_where(&mut self, predicate: impl Fn(SessionId) -> bool) {
+        let ids: Vec<_> = self.sessions.keys().copied().filter(|id| predicate(*id)).collect();
         for id in ids {
             let term = self.term(id.shard);
             let session = self.sessions.get_mut(&id).expect("it was there");
@@ -113,7 +113,7 @@ impl Manager {
                 accepted: Sequence(session.accepted),
                 sent: Sequence(session.accepted + session.window.len() as u64),
                 received_messages: session.entries.clone(),
-                high_water_marks: session.heard.clone(),
+                high_water_marks: session.marks.clone(),
             };
             self.send(id.shard, announce);
         }
@@ -121,7 +121,7 @@ impl Manager {
 
     /// Announces a session whose bind or resume answer arrived after the news of the next leader. That leader knows all sessions except
     /// this one.
-    pub(super) fn announce_if_led_anew(&mut self, id: SessionId) {
+    pub(super) fn announce_if_leader_changed(&mut self, id: SessionId) {
         if self.sessions[&id].bound.term < self.term(id.shard) {
             self.announce_where(|it| it == id);
         }
@@ -131,7 +131,7 @@ impl Manager {
         self.leaders.get(&shard).map_or(Term(0), |leader| leader.term)
     }
 
-    fn announced(&mut self, id: SessionId, outcome: Announced) {
+    fn handle_announced(&mut self, id: SessionId, outcome: Announced) {
         let known = self.term(id.shard);
         let Some(session) = self.sessions.get_mut(&id) else { return };
         match outcome {
@@ -143,12 +143,12 @@ impl Manager {
                 while session.accepted < accepted.0 && session.window.pop_front().is_some() {
                     session.accepted += 1;
                 }
-                let again: Vec<_> = session.window.iter().cloned().zip(session.accepted + 1..).collect();
+                let to_retransmit: Vec<_> = session.window.iter().cloned().zip(session.accepted + 1..).collect();
                 let epoch = session.bound.epoch;
                 if !restored.is_empty() {
                     self.send(id.shard, ToRouter::Restore { session: id, epoch, last, stanzas: restored.into() });
                 }
-                for (event, sequence) in again {
+                for (event, sequence) in to_retransmit {
                     self.send(id.shard, ToRouter::Inbound { session: id, epoch, sequence: Sequence(sequence), event });
                 }
                 if is_detached {
@@ -157,11 +157,11 @@ impl Manager {
             }
             Announced::Unknown => session.closed = Some(StreamCondition::Reset),
             Announced::NotLeader(leader) => {
-                if self.unsettled.is_empty() {
-                    self.settled_at = Instant::now() + SETTLE;
+                if self.to_reannounce.is_empty() {
+                    self.reannounce_at = Instant::now() + REANNOUNCE_DELAY;
                 }
-                self.unsettled.insert(id);
-                self.observe(vec![leader]);
+                self.to_reannounce.insert(id);
+                self.update_leaders(vec![leader]);
             }
         }
     }
@@ -172,16 +172,16 @@ impl Manager {
     }
 
     /// Handles a delivery from the leader of a term. Returns `false` if the session must get it from another leader.
-    fn delivered(
+    fn handle_delivery(
         &mut self,
         (router, term): (&str, Term),
         id: SessionId,
         sequence: Sequence,
         stanza: &Envelope,
     ) -> bool {
-        let is_of_leader = self.leader(id.shard).is_none_or(|leader| leader == router);
+        let is_from_leader = self.leader(id.shard).is_none_or(|leader| leader == router);
         let Some(session) = self.sessions.get_mut(&id) else { return true };
-        if !session.announced.map_or(is_of_leader, |announced| announced == term) {
+        if !session.announced.map_or(is_from_leader, |announced| announced == term) {
             return false;
         }
         if sequence.0 <= session.received {
@@ -195,13 +195,13 @@ impl Manager {
         session.received += 1;
         session.entries.record_stanza(stanza);
         if let Some(entry) = BroadcastEntry::of(stanza) {
-            session.heard.record_stanza(stanza, entry);
+            session.marks.record_stanza(stanza, entry);
         }
         session.inbox.push_back(stanza.clone());
         let epoch = session.bound.epoch;
         if let Some(unacked_queue) = &mut session.unacked_queue {
             unacked_queue.push_back(Arc::new(stanza.clone()));
-        } else if !self.silent.contains(&id) {
+        } else if !self.not_reading.contains(&id) {
             self.send(id.shard, ToRouter::Delivered { session: id, epoch, sequence });
         }
         true

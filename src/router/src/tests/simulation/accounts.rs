@@ -12,30 +12,30 @@ use vesta_tests::ledger::history::{Account, History};
 
 use super::bugs::Bug;
 use super::nemesis;
-use super::runs::{Breach, Outcome};
-use super::stage::{MANAGERS, Stage, account, cluster};
-use super::talker::Talker;
+use super::runs::{RuleViolation, Outcome};
+use super::harness::{MANAGERS, Harness, account, start_routers};
+use super::chat_user::ChatUser;
 use crate::tests::world::World;
 
 /// The number of active accounts, in pairs of contacts.
-const TALKERS: u32 = 8;
+const ACTIVE_USERS: u32 = 8;
 /// The number of accounts that log in only after the faults have ended.
-const AWAY: u32 = 2;
+const OFFLINE_USERS: u32 = 2;
 
 /// Runs the simulation for one seed.
-pub(super) async fn play(seed: u64, bug: Option<Bug>, archives: Archives) -> Outcome {
-    let begun = Instant::now();
-    let mut stage = Stage::set(world(seed, archives).await, seed, bug);
-    let wires = stage.world.wires.clone();
-    let (breaches, history) = tokio::select! {
+pub(super) async fn run(seed: u64, bug: Option<Bug>, archives: Archives) -> Outcome {
+    let start = Instant::now();
+    let mut harness = Harness::new(start_cluster(seed, archives).await, seed, bug);
+    let network = harness.world.network.clone();
+    let (violations, history) = tokio::select! {
         biased;
-        breach = wires.members.breach() => (vec![breach], History::default()),
-        seen = live_through(&mut stage, seed, archives) => seen,
+        violation = network.acked_entries.wait_for_violation() => (vec![violation], History::default()),
+        seen = run_with_faults(&mut harness, seed, archives) => seen,
     };
-    Outcome::of_history(seed, begun, breaches, &history)
+    Outcome::from_history(seed, start, violations, &history)
 }
 
-async fn world(seed: u64, archives: Archives) -> World {
+async fn start_cluster(seed: u64, archives: Archives) -> World {
     let mut modules: Vec<Arc<dyn Module>> = vec![
         Arc::new(xep0160_offline::OfflineMessages::new(&xep0160_offline::Config::default())),
         Arc::new(xep0280_carbons::Carbons),
@@ -44,70 +44,70 @@ async fn world(seed: u64, archives: Archives) -> World {
         let config = xep0313_archive::Config { page_max: 500, ..Default::default() };
         modules.insert(0, Arc::new(xep0313_archive::Archive::new(&config)));
     }
-    let world = cluster(seed, modules).await;
-    for number in (0..TALKERS).step_by(2) {
-        world.befriend(&account(number), &account(number + 1)).await;
+    let world = start_routers(seed, modules).await;
+    for number in (0..ACTIVE_USERS).step_by(2) {
+        world.subscribe_mutually(&account(number), &account(number + 1)).await;
     }
-    for number in TALKERS..TALKERS + AWAY {
-        world.make_account(&account(number)).await;
+    for number in ACTIVE_USERS..ACTIVE_USERS + OFFLINE_USERS {
+        world.create_account(&account(number)).await;
     }
     world
 }
 
 /// Runs the clients' traffic through a seed's faults. Returns the violated invariants and the clients' history.
-async fn live_through(stage: &mut Stage<Talker>, seed: u64, archives: Archives) -> (Vec<Breach>, History) {
-    stage.enter(TALKERS).await;
-    nemesis::during(nemesis::ANY, seed, stage, 0..60, |stage| {
-        befalls_a_manager(stage);
-        somebody_moves(stage);
+async fn run_with_faults(harness: &mut Harness<ChatUser>, seed: u64, archives: Archives) -> (Vec<RuleViolation>, History) {
+    harness.add_users(ACTIVE_USERS).await;
+    nemesis::run_with_faults(nemesis::ALL_FAULTS, seed, harness, 0..60, |harness| {
+        inject_manager_fault(harness);
+        random_user_action(harness);
     })
     .await;
-    stage.comes_to_rest().await;
-    stage.enter(AWAY).await;
-    stage.comes_to_rest().await;
-    let seen = (0..).zip(&stage.people).map(|(number, talker)| {
-        (number, Account { events: talker.events.clone(), archive: stage.archive(&account(number)), backwards: None })
+    harness.settle().await;
+    harness.add_users(OFFLINE_USERS).await;
+    harness.settle().await;
+    let seen = (0..).zip(&harness.users).map(|(number, user)| {
+        (number, Account { events: user.events.clone(), archive: harness.archive(&account(number)), backwards: None })
     });
     let history = History(seen.collect());
-    let mut breaches = stage.broken_by_routers();
-    breaches.extend(check_with(archives, &history).into_iter().map(Breach::from));
-    (breaches, history)
+    let mut violations = harness.cluster_violations();
+    violations.extend(check_with(archives, &history).into_iter().map(RuleViolation::from));
+    (violations, history)
 }
 
 /// Occasionally kills a connection manager with all its connections, or drains one. A replacement starts after a while.
-fn befalls_a_manager(Stage { managers, people, chance, .. }: &mut Stage<Talker>) {
+fn inject_manager_fault(Harness { managers, users, rng, .. }: &mut Harness<ChatUser>) {
     let running = managers.running();
-    let manager = running[chance.of(running.len())];
-    match (running.len() == MANAGERS, chance.of(1_000)) {
+    let manager = running[rng.below(running.len())];
+    match (running.len() == MANAGERS, rng.below(1_000)) {
         (false, 0..20) => managers.start(),
-        (true, 0) => managers.drain(manager, chance.milliseconds(5_000..30_000)),
+        (true, 0) => managers.drain(manager, rng.milliseconds(5_000..30_000)),
         (true, 1..3) => {
             managers.kill(manager);
-            let there = people.iter_mut().filter(|talker| talker.client.manager() == Some(manager));
-            there.for_each(|talker| talker.client.loses_connection());
+            let connected = users.iter_mut().filter(|user| user.client.manager() == Some(manager));
+            connected.for_each(|user| user.client.drop_connection());
         }
         _ => {}
     }
 }
 
-fn somebody_moves(stage: &mut Stage<Talker>) {
-    let which = stage.chance.of(stage.people.len());
-    if !stage.is_up(which) {
+fn random_user_action(harness: &mut Harness<ChatUser>) {
+    let index = harness.rng.below(harness.users.len());
+    if !harness.ensure_connected(index) {
         return;
     }
-    let (talker, number) = (&mut stage.people[which], which as u32);
-    let to = match stage.chance.of(40) {
-        0 => return talker.client.loses_connection(),
+    let (user, number) = (&mut harness.users[index], index as u32);
+    let to = match harness.rng.below(40) {
+        0 => return user.client.drop_connection(),
         // Change networks while the message just sent is in flight.
         1 => {
-            talker.says(number ^ 1);
-            return talker.client.changes_network();
+            user.send_message(number ^ 1);
+            return user.client.abandon_connection();
         }
-        2..10 => return talker.client.acknowledges(),
-        10..15 => TALKERS + number % AWAY,
-        15..18 => (number + 2) % TALKERS,
+        2..10 => return user.client.send_ack(),
+        10..15 => ACTIVE_USERS + number % OFFLINE_USERS,
+        15..18 => (number + 2) % ACTIVE_USERS,
         _ => number ^ 1,
     };
-    stage.said.fetch_add(1, Ordering::Relaxed);
-    talker.says(to);
+    harness.sent.fetch_add(1, Ordering::Relaxed);
+    user.send_message(to);
 }

@@ -32,7 +32,7 @@ impl Bug {
         Bug::IdReused,
     ];
 
-    pub(super) fn named(name: &str) -> Self {
+    pub(super) fn from_name(name: &str) -> Self {
         let found = Self::ALL.into_iter().find(|bug| format!("{bug:?}") == name);
         found.unwrap_or_else(|| panic!("{name} is none of {:?}", Self::ALL))
     }
@@ -42,9 +42,9 @@ impl Bug {
             Bug::HastyAcknowledgement => world.store.plant_bug(StoreBug::Hasty),
             Bug::NoFence => world.store.plant_bug(StoreBug::Unfenced),
             Bug::NoDeduplication => world.store.plant_bug(StoreBug::Markless),
-            Bug::EpochNotChecked => drop(world.wires.epochs.set(Default::default())),
-            Bug::VoteNotSynced => world.residents().iter().for_each(|name| world.platter(name).forget_votes()),
-            Bug::IdReused => world.residents().iter().for_each(|name| world.platter(name).forget_logs()),
+            Bug::EpochNotChecked => drop(world.network.epochs.set(Default::default())),
+            Bug::VoteNotSynced => world.permanent_routers().iter().for_each(|name| world.disk(name).forget_votes()),
+            Bug::IdReused => world.permanent_routers().iter().for_each(|name| world.disk(name).forget_logs()),
         }
     }
 }

@@ -31,17 +31,17 @@ pub(super) fn credentials() -> Credentials {
 
 /// An event at a client.
 #[derive(Debug)]
-pub(super) enum News {
+pub(super) enum ClientEvent {
     /// A resource was bound. Any previous session has ended.
     Bound,
     /// The new session is ready. The server did not ack these stanzas in the previous one.
-    Begun(Vec<Envelope>),
+    SessionStarted(Vec<Envelope>),
     /// The session was resumed, and the unacked stanzas were retransmitted.
     Resumed,
     /// The client received this stanza.
-    Came(Envelope),
+    Received(Envelope),
     /// The server acked this stanza and is now responsible for it.
-    Counted(Envelope),
+    Acked(Envelope),
     /// The connection is lost.
     Disconnected,
 }
@@ -51,14 +51,14 @@ pub(super) struct Client {
     account: BareJid,
     connection: Option<Connection>,
     /// An abandoned connection that the manager still considers open.
-    forsaken: Option<Connection>,
+    abandoned: Option<Connection>,
     /// The session's resumption id and its count of received stanzas.
     resumption: Option<Resumption>,
     /// The number of stanzas that the server has acked in this session.
-    counted: u32,
+    acked: u32,
     /// The unacked stanzas, oldest first.
-    uncounted: VecDeque<Envelope>,
-    news: VecDeque<News>,
+    unacked: VecDeque<Envelope>,
+    events: VecDeque<ClientEvent>,
 }
 
 struct Connection {
@@ -93,8 +93,8 @@ impl Connection {
 impl Client {
     /// Creates a disconnected client.
     pub(super) fn new(account: BareJid) -> Self {
-        let (uncounted, news) = (VecDeque::new(), VecDeque::new());
-        Self { account, connection: None, forsaken: None, resumption: None, counted: 0, uncounted, news }
+        let (unacked, events) = (VecDeque::new(), VecDeque::new());
+        Self { account, connection: None, abandoned: None, resumption: None, acked: 0, unacked, events }
     }
 
     /// The number of the manager that the client is connected to.
@@ -103,17 +103,17 @@ impl Client {
     }
 
     /// Whether the client has a session and can send stanzas.
-    pub(super) fn is_up(&self) -> bool {
+    pub(super) fn is_ready(&self) -> bool {
         self.resumption.is_some() && self.connection.as_ref().is_some_and(|it| it.negotiation.is_none())
     }
 
     /// Whether the client can send stanzas and the server has acked all that it sent.
-    pub(super) fn is_done(&self) -> bool {
-        self.is_up() && self.uncounted.is_empty()
+    pub(super) fn is_fully_acked(&self) -> bool {
+        self.is_ready() && self.unacked.is_empty()
     }
 
     /// Begins to log in over a new connection.
-    pub(super) fn connects(&mut self, manager: usize, stream: DuplexStream) {
+    pub(super) fn connect(&mut self, manager: usize, stream: DuplexStream) {
         let config = Config {
             resource: Some(RESOURCE.to_owned()),
             require_tls: false,
@@ -123,63 +123,63 @@ impl Client {
         let negotiation = Some(Initiating::new(config).resuming(self.resumption.clone()));
         let (input, scanner) = (BytesMut::new(), Scanner::new(Limits::REPARSE));
         self.connection = Some(Connection { manager, stream, input, scanner, negotiation });
-        self.negotiates(Event::Connected);
+        self.negotiate(Event::Connected);
     }
 
     /// Sends a stanza and requests an ack. Without a session, queues the stanza for the next one.
-    pub(super) fn sends(&mut self, stanza: Envelope) {
-        if self.is_up() {
+    pub(super) fn send(&mut self, stanza: Envelope) {
+        if self.is_ready() {
             let mut xml = Vec::new();
             stanza.write(&mut xml, None);
-            self.writes(&xml);
-            self.commands(&Command::Request);
+            self.write(&xml);
+            self.send_command(&Command::Request);
         }
-        self.uncounted.push_back(stanza);
+        self.unacked.push_back(stanza);
     }
 
     /// Sends a stanza given as XML without its namespace.
-    pub(super) fn says(&mut self, xml: &str) {
+    pub(super) fn send_xml(&mut self, xml: &str) {
         let (name, rest) = xml.split_at(xml.find([' ', '/', '>']).expect("a start tag"));
         let xml = format!("{name} xmlns='{}'{rest}", ns::CLIENT);
-        self.sends(Envelope::read_standalone(xml.as_bytes()).expect("a stanza"));
+        self.send(Envelope::read_standalone(xml.as_bytes()).expect("a stanza"));
     }
 
     /// Acks the stanzas received so far.
-    pub(super) fn acknowledges(&mut self) {
-        if let Some(&Resumption { handled, .. }) = self.resumption.as_ref().filter(|_| self.is_up()) {
-            self.commands(&Command::Answer { handled });
+    pub(super) fn send_ack(&mut self) {
+        if let Some(&Resumption { handled, .. }) = self.resumption.as_ref().filter(|_| self.is_ready()) {
+            self.send_command(&Command::Answer { handled });
         }
     }
 
     /// Closes the stream, which ends the session.
-    pub(super) fn logs_out(&mut self) {
-        self.writes(b"</stream:stream>");
+    pub(super) fn log_out(&mut self) {
+        self.write(b"</stream:stream>");
         self.resumption = None;
-        self.loses_connection();
+        self.drop_connection();
     }
 
     /// Drops the connection. The manager notices immediately.
-    pub(super) fn loses_connection(&mut self) {
-        self.changes_network();
-        self.is_missed();
+    pub(super) fn drop_connection(&mut self) {
+        self.abandon_connection();
+        self.close_abandoned();
     }
 
     /// Abandons the connection, as on a network change. The manager does not notice until [`Client::close_abandoned`].
-    pub(super) fn changes_network(&mut self) {
-        self.forsaken = self.connection.take();
-        self.news.push_back(News::Disconnected);
+    pub(super) fn abandon_connection(&mut self) {
+        self.abandoned = self.connection.take();
+        self.events.push_back(ClientEvent::Disconnected);
     }
 
     /// Closes the abandoned connection, so that its manager notices the loss.
-    pub(super) fn is_missed(&mut self) {
-        self.forsaken = None;
+    pub(super) fn close_abandoned(&mut self) {
+        self.abandoned = None;
     }
 
-    fn commands(&mut self, command: &Command) {
-        self.writes(&command.to_element().to_bytes(ns::CLIENT));
+    fn send_command(&mut self, command: &Command) {
+        self.write(&command.to_element().to_bytes(ns::CLIENT));
     }
 
-    fn writes(&mut self, bytes: &[u8]) {
+    fn write(&mut self, bytes: &[u8]) {
         let stream = &mut self.connection.as_mut().expect("it is connected").stream;
         // Ignore write errors: the next read detects a connection that the manager has closed.
         let _written = unconstrained(stream.write_all(bytes)).now_or_never().expect("the pipe's buffer is not full");
@@ -189,74 +189,74 @@ impl Client {
 /// The client's handling of input.
 impl Client {
     /// Polls for the next event.
-    pub(super) fn news(&mut self) -> Option<News> {
-        while self.news.is_empty() {
+    pub(super) fn poll_event(&mut self) -> Option<ClientEvent> {
+        while self.events.is_empty() {
             let connection = self.connection.as_mut()?;
             match connection.read()? {
-                Item::Close => self.loses_connection(),
-                item if connection.negotiation.is_some() => self.negotiates(Event::Item(item)),
+                Item::Close => self.drop_connection(),
+                item if connection.negotiation.is_some() => self.negotiate(Event::Item(item)),
                 Item::Stanza(stanza) => {
                     self.resumption.iter_mut().for_each(|resumption| resumption.handled += 1);
-                    self.news.push_back(News::Came(stanza));
+                    self.events.push_back(ClientEvent::Received(stanza));
                 }
                 Item::Element(element) => match Notice::read(&element).expect("the manager keeps to XEP-0198") {
-                    Some(notice) => self.notices(notice),
+                    Some(notice) => self.handle_notice(notice),
                     None => tracing::debug!(account = %self.account, ?element, "the stream ends"),
                 },
                 item => panic!("{} has read {item:?}", self.account),
             }
         }
-        self.news.pop_front()
+        self.events.pop_front()
     }
 
-    fn negotiates(&mut self, event: Event) {
+    fn negotiate(&mut self, event: Event) {
         let negotiation = self.connection().negotiation.as_mut().expect("it is logging in");
         for action in negotiation.handle(event, &mut |bytes| bytes.fill(7)) {
             match action {
-                Action::Send(bytes) => self.writes(&bytes),
+                Action::Send(bytes) => self.write(&bytes),
                 Action::StartTls => panic!("the simulation has no TLS"),
                 Action::Restart => self.connection().scanner = Scanner::new(Limits::REPARSE),
                 Action::NotResumed(failed) => {
                     self.resumption = None;
-                    self.count_up_to(failed.handled.unwrap_or(self.counted));
+                    self.ack_up_to(failed.handled.unwrap_or(self.acked));
                 }
                 Action::Established { .. } => {
                     self.connection().negotiation = None;
-                    self.news.push_back(News::Bound);
-                    self.commands(&Command::Enable { resume: true, max: None });
+                    self.events.push_back(ClientEvent::Bound);
+                    self.send_command(&Command::Enable { resume: true, max: None });
                 }
                 Action::Resumed { handled, .. } => {
                     self.connection().negotiation = None;
-                    self.news.push_back(News::Resumed);
-                    self.count_up_to(handled);
-                    std::mem::take(&mut self.uncounted).into_iter().for_each(|stanza| self.sends(stanza));
+                    self.events.push_back(ClientEvent::Resumed);
+                    self.ack_up_to(handled);
+                    std::mem::take(&mut self.unacked).into_iter().for_each(|stanza| self.send(stanza));
                 }
                 Action::Fail(failure) => {
                     tracing::debug!(account = %self.account, %failure, "no login");
-                    return self.loses_connection();
+                    return self.drop_connection();
                 }
             }
         }
     }
 
-    fn notices(&mut self, notice: Notice) {
+    fn handle_notice(&mut self, notice: Notice) {
         match notice {
             Notice::Enabled { id: Some(previous), .. } => {
-                (self.resumption, self.counted) = (Some(Resumption { previous, handled: 0 }), 0);
-                self.news.push_back(News::Begun(self.uncounted.drain(..).collect()));
+                (self.resumption, self.acked) = (Some(Resumption { previous, handled: 0 }), 0);
+                self.events.push_back(ClientEvent::SessionStarted(self.unacked.drain(..).collect()));
             }
-            Notice::Answer { handled } if self.is_up() => self.count_up_to(handled),
+            Notice::Answer { handled } if self.is_ready() => self.ack_up_to(handled),
             // The client acks only when the test tells it to. A closing stream reports its count, even before `<enabled/>`.
             Notice::Request | Notice::Answer { .. } => {}
             notice => panic!("{} was told {notice:?}", self.account),
         }
     }
 
-    fn count_up_to(&mut self, handled: u32) {
-        assert!(handled >= self.counted, "the count of {} goes back to {handled}", self.account);
-        for _ in std::mem::replace(&mut self.counted, handled)..handled {
-            let stanza = self.uncounted.pop_front().expect("the server acks only stanzas that were sent");
-            self.news.push_back(News::Counted(stanza));
+    fn ack_up_to(&mut self, handled: u32) {
+        assert!(handled >= self.acked, "the count of {} goes back to {handled}", self.account);
+        for _ in std::mem::replace(&mut self.acked, handled)..handled {
+            let stanza = self.unacked.pop_front().expect("the server acks only stanzas that were sent");
+            self.events.push_back(ClientEvent::Acked(stanza));
         }
     }
 
@@ -267,7 +267,7 @@ impl Client {
 
 impl std::fmt::Debug for Client {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (manager, is_up, first) = (self.manager(), self.is_up(), self.uncounted.front());
-        write!(formatter, "{} at {manager:?}, up: {is_up}, not counted from {first:?}", self.account)
+        let (manager, is_ready, first) = (self.manager(), self.is_ready(), self.unacked.front());
+        write!(formatter, "{} at {manager:?}, up: {is_ready}, not counted from {first:?}", self.account)
     }
 }

@@ -16,19 +16,19 @@ pub(in crate::tests) struct Epochs(Mutex<HashMap<SessionId, Epoch>>);
 
 impl Epochs {
     /// Wraps a link so that its frames always carry the newest epoch.
-    pub(in crate::tests) fn confuse(self: &Arc<Self>, mut link: RouterLink, tasks: &TaskTracker) -> RouterLink {
+    pub(in crate::tests) fn wrap_link(self: &Arc<Self>, mut link: RouterLink, tasks: &TaskTracker) -> RouterLink {
         let (mut near, far) = link::pair();
         let epochs = self.clone();
         tasks.spawn(async move {
             loop {
                 let is_up = tokio::select! {
                     frame = link.receiver.recv() => match frame {
-                        Some(frame) => near.sender.send(epochs.stamp(frame)).await.is_ok(),
+                        Some(frame) => near.sender.send(epochs.restamp(frame)).await.is_ok(),
                         None => false,
                     },
                     frame = near.receiver.recv() => match frame {
                         Some(frame) => {
-                            epochs.learn(&frame);
+                            epochs.record_epoch(&frame);
                             link.sender.send(frame).await.is_ok()
                         }
                         None => false,
@@ -42,7 +42,7 @@ impl Epochs {
         far
     }
 
-    fn learn(&self, frame: &ToManager) {
+    fn record_epoch(&self, frame: &ToManager) {
         let bound: &BoundSession = match frame {
             ToManager::Bound { result: Ok(bound), .. } => bound,
             ToManager::Resumed { result: Ok(resumed), .. } => &resumed.bound,
@@ -53,7 +53,7 @@ impl Epochs {
         *newest = bound.epoch.max(*newest);
     }
 
-    fn stamp(&self, mut frame: ToRouter) -> ToRouter {
+    fn restamp(&self, mut frame: ToRouter) -> ToRouter {
         if let ToRouter::Announce { session, epoch, .. }
         | ToRouter::Restore { session, epoch, .. }
         | ToRouter::Detached { session, epoch }

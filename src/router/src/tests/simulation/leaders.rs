@@ -4,29 +4,29 @@ use std::collections::BTreeMap;
 
 use vesta_wire::{ShardId, Term};
 
-use super::runs::Breach;
+use super::runs::RuleViolation;
 use crate::tests::world::{SHARDS, World};
 
 /// The observed leader of each shard in each term.
 #[derive(Default)]
-pub(super) struct Leaders {
+pub(super) struct LeaderChecker {
     seen: BTreeMap<(ShardId, Term), &'static str>,
-    pub(super) breaches: Vec<Breach>,
+    pub(super) violations: Vec<RuleViolation>,
 }
 
-impl Leaders {
+impl LeaderChecker {
     /// Samples every shard's leaders and records violations.
-    pub(super) fn look(&mut self, world: &World) {
+    pub(super) fn sample(&mut self, world: &World) {
         for shard in (0..SHARDS).map(ShardId) {
-            let acting = world.acting(shard);
-            if acting.len() > 1 {
-                self.breaches.push(Breach::new("OneLeader", format!("{shard} is led at the same time by {acting:?}")));
+            let active = world.active_leaders(shard);
+            if active.len() > 1 {
+                self.violations.push(RuleViolation::new("OneLeader", format!("{shard} is led at the same time by {active:?}")));
             }
-            for (name, term) in acting {
+            for (name, term) in active {
                 let first = *self.seen.entry((shard, term)).or_insert(name);
                 if first != name {
-                    let what = format!("{shard} is led in {term:?} by {first} and by {name}");
-                    self.breaches.push(Breach::new("OneLeader", what));
+                    let details = format!("{shard} is led in {term:?} by {first} and by {name}");
+                    self.violations.push(RuleViolation::new("OneLeader", details));
                 }
             }
         }

@@ -8,39 +8,39 @@ use tokio::sync::SetOnce;
 use vesta_wire::NodeId;
 use vesta_wire::raft::{AppendReply, AppendRequest, GroupId, Vote};
 
-use super::runs::Breach;
+use super::runs::RuleViolation;
 
 /// The entries that members have acked to their leaders.
 #[derive(Default)]
-pub(in crate::tests) struct Members {
+pub(in crate::tests) struct AckedEntries {
     /// The last index that each member has acked, per leader vote.
-    confirmed: Mutex<BTreeMap<(NodeId, Vote), u64>>,
-    breach: SetOnce<Breach>,
+    last_acked: Mutex<BTreeMap<(NodeId, Vote), u64>>,
+    violation: SetOnce<RuleViolation>,
 }
 
-impl Members {
+impl AckedEntries {
     /// Observes an append request. Returns a callback that must be given the member's reply.
-    pub(in crate::tests) fn asked(&self, request: &AppendRequest) -> impl FnOnce(&AppendReply) + use<'_> {
+    pub(in crate::tests) fn observe_append(&self, request: &AppendRequest) -> impl FnOnce(&AppendReply) + use<'_> {
         let (member, is_meta) = ((request.receiver.node, request.vote), request.receiver.group == GroupId::META);
         let previous = request.previous.map(|id| id.index);
         let last = request.entries.last().map(|entry| entry.id.index).or(previous);
-        let known = self.confirmed.lock().get(&member).copied();
+        let known = self.last_acked.lock().get(&member).copied();
         move |reply| match (reply, last) {
             _ if !is_meta => {}
             (AppendReply::Success, Some(last)) => {
-                self.confirmed.lock().entry(member).and_modify(|it| *it = last.max(*it)).or_insert(last);
+                self.last_acked.lock().entry(member).and_modify(|it| *it = last.max(*it)).or_insert(last);
             }
             (AppendReply::Conflict, _) if previous.is_some() && previous <= known => {
-                let what = format!("node {} had confirmed entry {known:?}, and lacks {previous:?}", member.0);
+                let details = format!("node {} had confirmed entry {known:?}, and lacks {previous:?}", member.0);
                 // The first violation is enough.
-                let _ = self.breach.set(Breach::new("NothingForgotten", what));
+                let _ = self.violation.set(RuleViolation::new("NothingForgotten", details));
             }
             _ => {}
         }
     }
 
     /// Waits until a member has lost an acked entry. Raft makes no progress after that.
-    pub(super) async fn breach(&self) -> Breach {
-        self.breach.wait().await.clone()
+    pub(super) async fn wait_for_violation(&self) -> RuleViolation {
+        self.violation.wait().await.clone()
     }
 }

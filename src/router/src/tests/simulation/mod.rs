@@ -27,9 +27,9 @@
 //! run of every seed, and the seeds that find the planted bugs must be searched for again.
 
 mod accounts;
-mod acquaintance;
+mod roster_user;
 mod bugs;
-mod chance;
+mod rng;
 mod client;
 mod contacts;
 pub(super) mod epochs;
@@ -38,13 +38,13 @@ mod managers;
 pub(super) mod members;
 mod nemesis;
 mod occupants;
-mod one_order;
+mod message_order;
 mod phones;
 mod rooms;
 mod runs;
-mod stage;
-mod system;
-mod talker;
+mod harness;
+mod os_random;
+mod chat_user;
 mod visits;
 
 use std::ops::Range;
@@ -57,17 +57,17 @@ use tracing_subscriber::fmt::time::FormatTime;
 use vesta_tests::ledger::check::Archives;
 
 use bugs::Bug;
-use chance::Chance;
+use rng::Rng;
 use runs::{Outcome, run};
 
 /// The names of the tests that run one seed when started in their own process.
-const ACCOUNTS: &str = "tests::simulation::one_seed";
-const NO_ARCHIVE: &str = "tests::simulation::accounts_scenario_without_archives_runs_one_seed";
-const ROOMS: &str = "tests::simulation::one_seed_in_rooms";
-const CONTACTS: &str = "tests::simulation::contacts_scenario_runs_one_seed";
-const PHONES: &str = "tests::simulation::one_seed_with_phones";
+const ACCOUNTS_TEST: &str = "tests::simulation::one_seed";
+const NO_ARCHIVE_TEST: &str = "tests::simulation::accounts_scenario_without_archives_runs_one_seed";
+const ROOMS_TEST: &str = "tests::simulation::one_seed_in_rooms";
+const CONTACTS_TEST: &str = "tests::simulation::contacts_scenario_runs_one_seed";
+const PHONES_TEST: &str = "tests::simulation::one_seed_with_phones";
 /// The minimum number of acked stanzas for a run to be meaningful.
-const TELLING: usize = 100;
+const ACKED_STANZAS_MIN: usize = 100;
 
 /// The seeds in `VESTA_SIMULATION_SEEDS`, or only seed 0. `tests/run --full simulation` sets more.
 fn seeds() -> Range<u64> {
@@ -77,7 +77,7 @@ fn seeds() -> Range<u64> {
     first..end.parse().unwrap_or(first + 1)
 }
 
-fn hours(time: Duration) -> String {
+fn format_hours(time: Duration) -> String {
     format!("{:.3} simulated hours", time.as_secs_f64() / 3_600.0)
 }
 
@@ -86,22 +86,22 @@ struct SimulatedTime;
 
 impl FormatTime for SimulatedTime {
     fn format_time(&self, out: &mut Writer<'_>) -> std::fmt::Result {
-        static BEGUN: OnceLock<Instant> = OnceLock::new();
-        write!(out, "{:.3}", BEGUN.get_or_init(Instant::now).elapsed().as_secs_f64())
+        static START: OnceLock<Instant> = OnceLock::new();
+        write!(out, "{:.3}", START.get_or_init(Instant::now).elapsed().as_secs_f64())
     }
 }
 
 /// Runs the scenario with the seed given to this process.
-fn perform<P: Future<Output = Outcome> + 'static>(play: impl FnOnce(u64) -> P + Send + 'static) {
+fn run_scenario<P: Future<Output = Outcome> + 'static>(scenario: impl FnOnce(u64) -> P + Send + 'static) {
     if let Ok(filter) = std::env::var("VESTA_SIMULATION_LOG") {
         tracing_subscriber::fmt().with_env_filter(filter).with_timer(SimulatedTime).with_ansi(false).init();
     }
-    let seed = runs::seed();
+    let seed = runs::seed_from_env();
     // Use a new thread, which has not drawn any randomness yet.
     let run = std::thread::spawn(move || {
-        system::repeat(Chance::new(seed, 3));
+        os_random::seed_thread(Rng::new(seed, 3));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
-        runtime.expect("a runtime").block_on(play(seed)).report();
+        runtime.expect("a runtime").block_on(scenario(seed)).report();
     });
     run.join().expect("the run does not panic");
 }
@@ -109,98 +109,98 @@ fn perform<P: Future<Output = Outcome> + 'static>(play: impl FnOnce(u64) -> P + 
 #[test]
 #[ignore = "the other tests start it, in a process for each seed"]
 fn one_seed() {
-    perform(|seed| accounts::play(seed, runs::bug(), Archives::Kept));
+    run_scenario(|seed| accounts::run(seed, runs::bug_from_env(), Archives::Kept));
 }
 
 #[test]
 #[ignore = "the other tests start it, in a process for each seed"]
 fn accounts_scenario_without_archives_runs_one_seed() {
-    perform(|seed| accounts::play(seed, runs::bug(), Archives::None));
+    run_scenario(|seed| accounts::run(seed, runs::bug_from_env(), Archives::None));
 }
 
 #[test]
 #[ignore = "the other tests start it, in a process for each seed"]
 fn one_seed_in_rooms() {
-    perform(|seed| rooms::play(seed, runs::bug()));
+    run_scenario(|seed| rooms::run(seed, runs::bug_from_env()));
 }
 
 #[test]
 #[ignore = "the other tests start it, in a process for each seed"]
 fn contacts_scenario_runs_one_seed() {
-    perform(|seed| contacts::play(seed, runs::bug()));
+    run_scenario(|seed| contacts::run(seed, runs::bug_from_env()));
 }
 
 #[test]
 #[ignore = "the other tests start it, in a process for each seed"]
 fn one_seed_with_phones() {
-    perform(phones::play);
+    run_scenario(phones::run);
 }
 
 /// Asserts that no seed breaks a rule.
-fn hold(play: &str) {
-    let (seeds, mut passed) = (seeds(), Duration::ZERO);
+fn assert_invariants(scenario: &str) {
+    let (seeds, mut elapsed) = (seeds(), Duration::ZERO);
     for seed in seeds.clone() {
-        let run = run(play, seed, runs::bug());
-        print!("{}", run.told);
-        println!("seed {seed}: {}", hours(run.passed));
-        passed += run.passed;
-        assert!(run.broken.is_empty(), "seed {seed} breaks {:?} after {}: {}", run.broken, hours(passed), run.told);
-        assert!(run.counted >= TELLING, "seed {seed} has too few acked stanzas");
+        let run = run(scenario, seed, runs::bug_from_env());
+        print!("{}", run.output);
+        println!("seed {seed}: {}", format_hours(run.elapsed));
+        elapsed += run.elapsed;
+        assert!(run.violated_rules.is_empty(), "seed {seed} breaks {:?} after {}: {}", run.violated_rules, format_hours(elapsed), run.output);
+        assert!(run.acked >= ACKED_STANZAS_MIN, "seed {seed} has too few acked stanzas");
     }
-    println!("{} seeds, {}", seeds.count(), hours(passed));
+    println!("{} seeds, {}", seeds.count(), format_hours(elapsed));
 }
 
 #[test]
 fn account_invariants_hold_across_seeds() {
-    hold(ACCOUNTS);
+    assert_invariants(ACCOUNTS_TEST);
 }
 
 #[test]
 fn delivery_invariants_hold_without_archives_across_seeds() {
-    hold(NO_ARCHIVE);
+    assert_invariants(NO_ARCHIVE_TEST);
 }
 
 #[test]
 fn room_invariants_hold_across_seeds() {
-    hold(ROOMS);
+    assert_invariants(ROOMS_TEST);
 }
 
 #[test]
 fn presence_invariants_hold_across_seeds() {
-    hold(CONTACTS);
+    assert_invariants(CONTACTS_TEST);
 }
 
 #[test]
 fn phones_keep_their_sessions_across_seeds() {
-    hold(PHONES);
+    assert_invariants(PHONES_TEST);
 }
 
 /// Asserts that seeds which once failed break no rule. A code change can alter a seed's run, so they may no longer reproduce their bugs.
 /// `tests::regressions` reproduces those deterministically.
-fn hold_again(play: &str, once_failed: &[u64]) {
-    for seed in once_failed {
-        let run = run(play, *seed, None);
-        assert!(run.broken.is_empty(), "{}", run.told);
+fn assert_invariants_for(scenario: &str, regression_seeds: &[u64]) {
+    for seed in regression_seeds {
+        let run = run(scenario, *seed, None);
+        assert!(run.violated_rules.is_empty(), "{}", run.output);
     }
 }
 
 /// Covers a leadership handover before a manager is linked, and one just after a broken link.
 #[test]
 fn presence_invariants_hold_for_regression_seeds() {
-    hold_again(CONTACTS, &[107, 171]);
+    assert_invariants_for(CONTACTS_TEST, &[107, 171]);
 }
 
 /// Covers a join response lost with a second leader, a retransmitted join with and without a preceding leave, and messages sent after a
 /// session has ended.
 #[test]
 fn room_invariants_hold_for_regression_seeds() {
-    hold_again(ROOMS, &[43, 259, 385, 381]);
+    assert_invariants_for(ROOMS_TEST, &[43, 259, 385, 381]);
 }
 
 /// Shows that the simulation can detect bugs. The search for each bug starts with the seed that last found it.
 #[test]
 fn planted_bugs_are_found() {
-    const ENOUGH: Range<u64> = 0..80;
+    const SEARCH_SEEDS: Range<u64> = 0..80;
     for (bug, rule, found_last) in [
         (Bug::NoDeduplication, "NothingDoubled", 0),
         (Bug::IdReused, "NothingForgotten", 1),
@@ -209,8 +209,8 @@ fn planted_bugs_are_found() {
         (Bug::EpochNotChecked, "SessionKept", 4),
         (Bug::VoteNotSynced, "OneLeader", 5),
     ] {
-        let finds = |seed: &u64| run(ACCOUNTS, *seed, Some(bug)).broken.iter().any(|broken| broken == rule);
-        let found = std::iter::once(found_last).chain(ENOUGH).find(finds);
+        let finds = |seed: &u64| run(ACCOUNTS_TEST, *seed, Some(bug)).violated_rules.iter().any(|broken| broken == rule);
+        let found = std::iter::once(found_last).chain(SEARCH_SEEDS).find(finds);
         println!("{bug:?} is found by seed {found:?}");
         assert!(found.is_some(), "{bug:?} is not found");
     }
@@ -219,8 +219,8 @@ fn planted_bugs_are_found() {
 /// A failure can only be debugged if its run is reproducible.
 #[test]
 fn a_seed_gives_the_same_run_each_time() {
-    for play in [ACCOUNTS, ROOMS] {
-        let [one, other] = [run(play, 0, None), run(play, 0, None)];
-        assert_eq!(one.trace, other.trace, "one run: {}\nanother run: {}", one.told, other.told);
+    for scenario in [ACCOUNTS_TEST, ROOMS_TEST] {
+        let [one, other] = [run(scenario, 0, None), run(scenario, 0, None)];
+        assert_eq!(one.history_hash, other.history_hash, "one run: {}\nanother run: {}", one.output, other.output);
     }
 }

@@ -10,11 +10,11 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use vesta_wire::ShardId;
 
-use super::TELLING;
-use super::chance::Chance;
-use super::stage::{Person, Stage};
+use super::ACKED_STANZAS_MIN;
+use super::rng::Rng;
+use super::harness::{SimulatedUser, Harness};
 use crate::clock;
-use crate::tests::world::{GUEST, SHARDS, World, decommission, soon};
+use crate::tests::world::{TEMPORARY_ROUTER, SHARDS, World, decommission, eventually};
 
 /// A fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,163 +25,163 @@ pub(super) enum Fault {
     Restart,
     /// A leader crashes, its successor is partitioned, and the third router crashes too. The first and the third then continue without the
     /// second.
-    Succession,
+    DoubleFailover,
     /// A router crashes and comes back with an empty disk, under another Raft id.
-    Replace,
+    ReplaceDisk,
     /// An additional router joins and is removed again.
-    Visit,
+    TemporaryRouter,
     /// A router is partitioned from all other nodes, then reconnected.
     Isolate,
     /// A one-way partition: a router receives everything, but nothing that it sends arrives.
-    Silence,
+    OneWayPartition,
     /// All connections of a router break. They can be reopened immediately.
-    Break,
+    BreakLinks,
     /// The database writes nothing for a while.
-    Hold,
+    StallStore,
     /// The database commits writes, but responds late.
-    Whisper,
+    DelayStoreReplies,
     /// The wall clock jumps forward or back by up to an hour.
-    Jump,
+    ClockJump,
 }
 
 /// The faults to choose from for each of the two sequences: routers, and their environment.
-pub(super) type Rows = [&'static [Fault]; 2];
+pub(super) type FaultSets = [&'static [Fault]; 2];
 
 /// All faults.
-pub(super) const ANY: Rows = [
-    &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::Succession, Fault::Replace, Fault::Visit],
-    &[Fault::Isolate, Fault::Silence, Fault::Break, Fault::Hold, Fault::Whisper, Fault::Jump],
+pub(super) const ALL_FAULTS: FaultSets = [
+    &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::DoubleFailover, Fault::ReplaceDisk, Fault::TemporaryRouter],
+    &[Fault::Isolate, Fault::OneWayPartition, Fault::BreakLinks, Fault::StallStore, Fault::DelayStoreReplies, Fault::ClockJump],
 ];
 
 /// Faults under which no connected occupant misses a room's message. A room's fan-out waits ten seconds for a shard's leader and then
 /// skips some recipients (`routing/queued`). So no second router is partitioned while one is unavailable, and no router's responses are
 /// withheld for long.
-pub(super) const FOR_ROOMS: Rows = [
-    &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::Succession, Fault::Replace, Fault::Visit, Fault::Isolate],
-    &[Fault::Break, Fault::Hold, Fault::Whisper, Fault::Jump],
+pub(super) const ROOM_FAULTS: FaultSets = [
+    &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::DoubleFailover, Fault::ReplaceDisk, Fault::TemporaryRouter, Fault::Isolate],
+    &[Fault::BreakLinks, Fault::StallStore, Fault::DelayStoreReplies, Fault::ClockJump],
 ];
 
 /// Faults under which stanzas other than messages are delivered too. Those are not stored, so they survive the loss of one node, but not
 /// of two.
-pub(super) const ONE_AT_A_TIME: Rows = [
-    &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::Restart, Fault::Visit, Fault::Isolate, Fault::Break],
-    &[Fault::Jump],
+pub(super) const SINGLE_FAULTS: FaultSets = [
+    &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::Restart, Fault::TemporaryRouter, Fault::Isolate, Fault::BreakLinks],
+    &[Fault::ClockJump],
 ];
 
 /// The minimum number of faults per sequence.
-const LEAST: usize = 4;
+const FAULTS_MIN: usize = 4;
 /// After this time, `ACKED_STANZAS_MIN` sent stanzas are enough to end the faults.
-const LONG: Duration = Duration::from_secs(60);
+const SOFT_TIME_LIMIT: Duration = Duration::from_secs(60);
 /// After this time, the faults end however few stanzas were sent, because much later retransmissions are no longer deduplicated (P2).
-const LONGEST: Duration = Duration::from_secs(200);
+const HARD_TIME_LIMIT: Duration = Duration::from_secs(200);
 /// Timeout for all faults together. They usually take a minute and a half.
-const ENDLESS: Duration = Duration::from_secs(600);
+const FAULTS_TIMEOUT: Duration = Duration::from_secs(600);
 /// Timeout for electing a successor.
-const SUCCESSION: Duration = Duration::from_secs(5);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many stanzas should be sent during the faults.
-const ENOUGH: usize = 200;
+const STANZAS_TARGET: usize = 200;
 
 /// Runs both fault sequences concurrently until enough stanzas were sent, then prints the faults. Meanwhile calls `act` repeatedly, each
 /// time after a random pause from `pauses`, in milliseconds.
-pub(super) async fn during<P: Person>(
-    rows: Rows,
+pub(super) async fn run_with_faults<P: SimulatedUser>(
+    fault_sets: FaultSets,
     seed: u64,
-    stage: &mut Stage<P>,
+    harness: &mut Harness<P>,
     pauses: Range<u64>,
-    mut moves: impl FnMut(&mut Stage<P>),
+    mut act: impl FnMut(&mut Harness<P>),
 ) {
-    let (begun, world, said) = (Instant::now(), &stage.world, &stage.said);
-    let row = |faults, part| torment(world.clone(), faults, said.clone(), Chance::new(seed, part));
-    let (routers, around) = (row(rows[0], 1), row(rows[1], 2));
+    let (start, world, sent) = (Instant::now(), &harness.world, &harness.sent);
+    let sequence = |faults, part| inject_faults(world.clone(), faults, sent.clone(), Rng::new(seed, part));
+    let (routers, environment) = (sequence(fault_sets[0], 1), sequence(fault_sets[1], 2));
     let mut both = JoinSet::new();
-    both.spawn(async move { tokio::join!(routers, around) });
+    both.spawn(async move { tokio::join!(routers, environment) });
     loop {
-        if let Some(suffered) = both.try_join_next() {
-            return println!("seed {seed}: {:?}", suffered.expect("the fault task does not panic"));
+        if let Some(injected) = both.try_join_next() {
+            return println!("seed {seed}: {:?}", injected.expect("the fault task does not panic"));
         }
-        assert!(begun.elapsed() < ENDLESS, "the faults timed out: the routers never recover");
-        let pause = stage.chance.milliseconds(pauses.clone());
-        stage.passes(pause).await;
-        moves(stage);
+        assert!(start.elapsed() < FAULTS_TIMEOUT, "the faults timed out: the routers never recover");
+        let pause = harness.rng.milliseconds(pauses.clone());
+        harness.advance(pause).await;
+        act(harness);
     }
 }
 
 /// Injects one fault after another until `sent` has counted enough stanzas. Returns the injected faults.
-async fn torment(
+async fn inject_faults(
     world: Arc<World>,
     faults: &'static [Fault],
-    said: Arc<AtomicUsize>,
-    mut chance: Chance,
+    sent: Arc<AtomicUsize>,
+    mut rng: Rng,
 ) -> Vec<String> {
-    let (begun, routers, mut suffered) = (Instant::now(), world.residents(), Vec::new());
+    let (start, routers, mut injected) = (Instant::now(), world.permanent_routers(), Vec::new());
     let is_enough = || {
-        let enough = if begun.elapsed() > LONG { TELLING } else { ENOUGH };
-        said.load(Ordering::Relaxed) >= enough || begun.elapsed() > LONGEST
+        let enough = if start.elapsed() > SOFT_TIME_LIMIT { ACKED_STANZAS_MIN } else { STANZAS_TARGET };
+        sent.load(Ordering::Relaxed) >= enough || start.elapsed() > HARD_TIME_LIMIT
     };
-    while suffered.len() < LEAST || !is_enough() {
-        sleep(chance.milliseconds(0..8_000)).await;
-        let fault = faults[chance.of(faults.len())];
-        let router = routers[chance.of(routers.len())];
-        suffered.push(format!("{fault:?} {router}"));
+    while injected.len() < FAULTS_MIN || !is_enough() {
+        sleep(rng.milliseconds(0..8_000)).await;
+        let fault = faults[rng.below(faults.len())];
+        let router = routers[rng.below(routers.len())];
+        injected.push(format!("{fault:?} {router}"));
         tracing::info!(?fault, router, "strikes");
-        strike(&world, fault, router, &mut chance).await;
+        inject(&world, fault, router, &mut rng).await;
     }
-    suffered
+    injected
 }
 
-async fn strike(world: &World, fault: Fault, router: &'static str, chance: &mut Chance) {
+async fn inject(world: &World, fault: Fault, router: &'static str, rng: &mut Rng) {
     match fault {
         Fault::Crash => {
             world.crash(router);
-            sleep(chance.milliseconds(1..10_000)).await;
+            sleep(rng.milliseconds(1..10_000)).await;
             world.start(router).await.expect("it is a member");
         }
         Fault::Restart => {
             world.stop(router).await;
-            sleep(chance.milliseconds(1..2_000)).await;
+            sleep(rng.milliseconds(1..2_000)).await;
             world.start(router).await.expect("it is a member");
         }
-        Fault::Succession => succession(world, router, chance).await,
-        Fault::Replace => {
+        Fault::DoubleFailover => double_failover(world, router, rng).await,
+        Fault::ReplaceDisk => {
             world.crash(router);
-            world.platter(router).replace();
-            sleep(chance.milliseconds(1..10_000)).await;
+            world.disk(router).replace();
+            sleep(rng.milliseconds(1..10_000)).await;
             world.start(router).await.expect("it replaces its old node");
             // Wait before the next fault, because data that a majority has lost cannot be recovered.
-            soon("the new disk has everything", world.settled()).await;
+            eventually("the new disk has everything", world.settled()).await;
         }
-        Fault::Visit => {
-            world.platter(GUEST).replace();
-            world.start(GUEST).await.expect("it is admitted");
-            sleep(chance.milliseconds(1..10_000)).await;
-            while world.order(decommission(GUEST)).await.is_err() {
+        Fault::TemporaryRouter => {
+            world.disk(TEMPORARY_ROUTER).replace();
+            world.start(TEMPORARY_ROUTER).await.expect("it is admitted");
+            sleep(rng.milliseconds(1..10_000)).await;
+            while world.run_cluster_command(decommission(TEMPORARY_ROUTER)).await.is_err() {
                 sleep(Duration::from_millis(100)).await;
             }
-            soon("it is let go", world.router(GUEST).cancel.cancelled()).await;
-            world.kill(GUEST);
+            eventually("it is let go", world.router(TEMPORARY_ROUTER).cancel.cancelled()).await;
+            world.kill(TEMPORARY_ROUTER);
         }
         Fault::Isolate => {
-            world.wires.cut(router);
-            sleep(chance.milliseconds(10..20_000)).await;
-            world.wires.heal(router);
+            world.network.partition(router);
+            sleep(rng.milliseconds(10..20_000)).await;
+            world.network.heal(router);
         }
-        Fault::Silence => {
-            world.wires.silence(router);
-            sleep(chance.milliseconds(10..20_000)).await;
-            world.wires.give_voice(router);
+        Fault::OneWayPartition => {
+            world.network.mute(router);
+            sleep(rng.milliseconds(10..20_000)).await;
+            world.network.unmute(router);
         }
-        Fault::Break => world.wires.break_links(router),
-        Fault::Jump => clock::jump(chance.of(7_200) as i64 - 3_600),
-        Fault::Hold => {
+        Fault::BreakLinks => world.network.break_links(router),
+        Fault::ClockJump => clock::jump(rng.below(7_200) as i64 - 3_600),
+        Fault::StallStore => {
             world.store.hold();
-            sleep(chance.milliseconds(1..5_000)).await;
+            sleep(rng.milliseconds(1..5_000)).await;
             world.store.release();
         }
-        Fault::Whisper => {
+        Fault::DelayStoreReplies => {
             world.store.hold();
-            for _ in 0..chance.of(200) {
+            for _ in 0..rng.below(200) {
                 sleep(Duration::from_millis(1)).await;
-                match chance.once_in(2) {
+                match rng.one_in(2) {
                     true => drop(world.store.commit_next()),
                     false => drop(world.store.complete_next()),
                 }
@@ -191,29 +191,29 @@ async fn strike(world: &World, fault: Fault, router: &'static str, chance: &mut 
     }
 }
 
-async fn succession(world: &World, first: &'static str, chance: &mut Chance) {
+async fn double_failover(world: &World, first: &'static str, rng: &mut Rng) {
     let led = (0..SHARDS).map(ShardId).find(|shard| world.leader(*shard) == Some(first));
     world.crash(first);
     let successor = async |shard| loop {
         sleep(Duration::from_millis(10)).await;
-        if let [(name, _)] = world.acting(shard)[..] {
+        if let [(name, _)] = world.active_leaders(shard)[..] {
             return name;
         }
     };
     // If the others cannot elect a leader because one of them is partitioned, this is an ordinary crash.
     let second = match led {
-        Some(shard) => timeout(SUCCESSION, successor(shard)).await.ok(),
+        Some(shard) => timeout(ELECTION_TIMEOUT, successor(shard)).await.ok(),
         None => None,
     };
     let Some(second) = second else { return world.start(first).await.expect("it is a member") };
     // Give all nodes time to see the new leader.
     sleep(Duration::from_millis(100)).await;
-    let third = world.residents().into_iter().find(|name| ![first, second].contains(name)).expect("there are three");
-    world.wires.cut(second);
+    let third = world.permanent_routers().into_iter().find(|name| ![first, second].contains(name)).expect("there are three");
+    world.network.partition(second);
     world.crash(third);
-    sleep(chance.milliseconds(1..1_000)).await;
+    sleep(rng.milliseconds(1..1_000)).await;
     let (one, other) = tokio::join!(world.start(first), world.start(third));
     one.and(other).expect("both are members");
-    sleep(chance.milliseconds(1..10_000)).await;
-    world.wires.heal(second);
+    sleep(rng.milliseconds(1..10_000)).await;
+    world.network.heal(second);
 }

@@ -5,21 +5,21 @@ use vesta_tests::ledger::history::Event;
 
 /// A join or leave that a room has announced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Movement {
+pub(super) struct OccupancyChange {
     pub(super) room: u32,
-    pub(super) who: u32,
-    pub(super) enters: bool,
+    pub(super) user: u32,
+    pub(super) is_join: bool,
 }
 
 /// Returns the unexpected joins and leaves in a room. `allowed` lists the users that may join or leave: visitors, and users whose session
 /// ended.
-pub(super) fn moved(seen: &[Movement], room: u32, moving: &[u32]) -> Vec<String> {
-    let strange = seen.iter().filter(|it| it.room == room && !moving.contains(&it.who));
-    strange.map(|it| format!("{} was seen to {}", it.who, if it.enters { "enter" } else { "leave" })).collect()
+pub(super) fn unexpected_changes(seen: &[OccupancyChange], room: u32, allowed: &[u32]) -> Vec<String> {
+    let unexpected = seen.iter().filter(|it| it.room == room && !allowed.contains(&it.user));
+    unexpected.map(|it| format!("{} was seen to {}", it.user, if it.is_join { "enter" } else { "leave" })).collect()
 }
 
 /// Whether a user's last message to a room was refused. That message is sent after all faults have healed.
-pub(super) fn is_silenced(events: &[Event], room: u32) -> bool {
+pub(super) fn is_last_message_refused(events: &[Event], room: u32) -> bool {
     let last = events.iter().rev().find_map(|event| match event {
         Event::Sent(line) if line.to == room => Some(*line),
         _ => None,
@@ -35,17 +35,17 @@ mod tests {
 
     #[test]
     fn only_occupants_that_lost_a_session_may_be_seen_leaving() {
-        let leaves = |room, who| Movement { room, who, enters: false };
+        let leaves = |room, user| OccupancyChange { room, user, is_join: false };
         let seen = [leaves(7, 1), leaves(7, 2), leaves(8, 2)];
-        assert_eq!(moved(&seen, 7, &[1]), ["2 was seen to leave"]);
-        assert_eq!(moved(&seen, 8, &[2]), [""; 0]);
+        assert_eq!(unexpected_changes(&seen, 7, &[1]), ["2 was seen to leave"]);
+        assert_eq!(unexpected_changes(&seen, 8, &[2]), [""; 0]);
     }
 
     #[test]
     fn occupant_counts_as_removed_if_its_last_message_is_refused() {
         let line = |to, sequence| Line { from: 1, to, sequence };
         let events = [Event::Sent(line(7, 1)), Event::Refused(line(7, 1)), Event::Sent(line(7, 2))];
-        assert!(!is_silenced(&events, 7), "it may have been too late for the first one");
-        assert!(is_silenced(&events[..2], 7) && !is_silenced(&events[..2], 8));
+        assert!(!is_last_message_refused(&events, 7), "it may have been too late for the first one");
+        assert!(is_last_message_refused(&events[..2], 7) && !is_last_message_refused(&events[..2], 8));
     }
 }

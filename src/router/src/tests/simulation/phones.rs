@@ -11,26 +11,26 @@ use vesta_modules::{xep0160_offline, xep0313_archive, xep0357_push};
 use vesta_tests::ledger::check::{Archives, check_with};
 use vesta_tests::ledger::history::{Account, Event, History};
 
-use super::runs::{Breach, Outcome};
-use super::stage::{Stage, account, cluster};
-use super::talker::Talker;
-use crate::tests::world::soon;
+use super::runs::{RuleViolation, Outcome};
+use super::harness::{Harness, account, start_routers};
+use super::chat_user::ChatUser;
+use crate::tests::world::eventually;
 
 const PHONES: u32 = 8;
 const FAULTS: usize = 6;
 const RESUME_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time between two faults, in which the leaders notice a lost manager and replicate its sessions.
-const CALM: Duration = Duration::from_secs(15);
+const FAULT_INTERVAL: Duration = Duration::from_secs(15);
 
 struct Phones {
-    stage: Stage<Talker>,
+    harness: Harness<ChatUser>,
     /// The time until which each phone stays disconnected.
     asleep_until: Vec<Instant>,
 }
 
 /// Runs the scenario with one seed. Accounts have archives if the seed is even.
-pub(super) async fn play(seed: u64) -> Outcome {
-    let (begun, archives) = (Instant::now(), if seed.is_multiple_of(2) { Archives::Kept } else { Archives::None });
+pub(super) async fn run(seed: u64) -> Outcome {
+    let (start, archives) = (Instant::now(), if seed.is_multiple_of(2) { Archives::Kept } else { Archives::None });
     let mut modules: Vec<Arc<dyn Module>> = vec![
         Arc::new(xep0160_offline::OfflineMessages::new(&Default::default())),
         Arc::new(xep0357_push::Push(Default::default())),
@@ -38,46 +38,46 @@ pub(super) async fn play(seed: u64) -> Outcome {
     if archives == Archives::Kept {
         modules.insert(0, Arc::new(xep0313_archive::Archive::new(&Default::default())));
     }
-    let world = cluster(seed, modules).await;
+    let world = start_routers(seed, modules).await;
     for number in (0..PHONES).step_by(2) {
-        world.befriend(&account(number), &account(number + 1)).await;
+        world.subscribe_mutually(&account(number), &account(number + 1)).await;
     }
-    let mut stage: Stage<Talker> = Stage::with_resume_timeout(world, seed, None, RESUME_TIMEOUT);
-    stage.enter(PHONES).await;
-    for phone in &mut stage.people {
+    let mut harness: Harness<ChatUser> = Harness::with_resume_timeout(world, seed, None, RESUME_TIMEOUT);
+    harness.add_users(PHONES).await;
+    for phone in &mut harness.users {
         phone
             .client
-            .says("<iq type='set' id='push'><enable xmlns='urn:xmpp:push:0' jid='push.invalid' node='n'/></iq>");
+            .send_xml("<iq type='set' id='push'><enable xmlns='urn:xmpp:push:0' jid='push.invalid' node='n'/></iq>");
     }
-    stage.all_is_counted().await;
+    harness.wait_until_acked().await;
 
-    let mut phones = Phones { stage, asleep_until: vec![begun; PHONES as usize] };
+    let mut phones = Phones { harness, asleep_until: vec![start; PHONES as usize] };
     for _ in 0..FAULTS {
-        phones.suffer_fault().await;
-        phones.talk_for(CALM).await;
+        phones.inject_fault().await;
+        phones.chat_for(FAULT_INTERVAL).await;
     }
-    let Phones { mut stage, .. } = phones;
-    stage.comes_to_rest().await;
+    let Phones { mut harness, .. } = phones;
+    harness.settle().await;
 
-    let mut breaches = stage.broken_by_routers();
-    let renewed = stage.people.iter().filter(|it| it.events.iter().any(|event| matches!(event, Event::NewSession)));
-    breaches
-        .extend(renewed.map(|it| Breach::new("SessionKept", format!("{} has lost its session", account(it.number)))));
-    let seen = stage.people.iter().map(|it| {
-        (it.number, Account { events: it.events.clone(), archive: stage.archive(&account(it.number)), backwards: None })
+    let mut violations = harness.cluster_violations();
+    let renewed = harness.users.iter().filter(|it| it.events.iter().any(|event| matches!(event, Event::NewSession)));
+    violations
+        .extend(renewed.map(|it| RuleViolation::new("SessionKept", format!("{} has lost its session", account(it.number)))));
+    let seen = harness.users.iter().map(|it| {
+        (it.number, Account { events: it.events.clone(), archive: harness.archive(&account(it.number)), backwards: None })
     });
     let history = History(seen.collect());
-    breaches.extend(check_with(archives, &history).into_iter().map(Breach::from));
-    Outcome::of_history(seed, begun, breaches, &history)
+    violations.extend(check_with(archives, &history).into_iter().map(RuleViolation::from));
+    Outcome::from_history(seed, start, violations, &history)
 }
 
 impl Phones {
-    async fn suffer_fault(&mut self) {
-        let world = self.stage.world.clone();
-        soon("the routers settle", world.settled()).await;
-        let routers = world.residents();
-        let router = routers[self.stage.chance.of(routers.len())];
-        let (is_crash, mut fault) = (self.stage.chance.once_in(4), JoinSet::new());
+    async fn inject_fault(&mut self) {
+        let world = self.harness.world.clone();
+        eventually("the routers settle", world.settled()).await;
+        let routers = world.permanent_routers();
+        let router = routers[self.harness.rng.below(routers.len())];
+        let (is_crash, mut fault) = (self.harness.rng.one_in(4), JoinSet::new());
         tracing::info!(router, is_crash, "strikes");
         fault.spawn(async move {
             // A manager may die just before the hand-over, too.
@@ -87,55 +87,55 @@ impl Phones {
             } else {
                 world.stop(router).await
             }
-            sleep(CALM).await;
+            sleep(FAULT_INTERVAL).await;
             world.start(router).await.expect("it is a member");
         });
         if !is_crash {
-            let end = Instant::now() + self.stage.chance.milliseconds(0..60);
+            let end = Instant::now() + self.harness.rng.milliseconds(0..60);
             while Instant::now() < end {
-                self.stage.passes(Duration::from_millis(1)).await;
-                self.one_moves();
+                self.harness.advance(Duration::from_millis(1)).await;
+                self.random_user_action();
             }
             self.kill_manager();
         }
         while fault.try_join_next().is_none() {
-            self.talk_for(Duration::from_secs(1)).await;
+            self.chat_for(Duration::from_secs(1)).await;
         }
     }
 
     fn kill_manager(&mut self) {
-        let Stage { managers, people, chance, .. } = &mut self.stage;
+        let Harness { managers, users, rng, .. } = &mut self.harness;
         let running = managers.running();
-        let manager = running[chance.of(running.len())];
+        let manager = running[rng.below(running.len())];
         managers.kill(manager);
-        let there = people.iter_mut().filter(|phone| phone.client.manager() == Some(manager));
-        there.for_each(|phone| phone.client.loses_connection());
+        let connected = users.iter_mut().filter(|phone| phone.client.manager() == Some(manager));
+        connected.for_each(|phone| phone.client.drop_connection());
         managers.start();
     }
 
-    async fn talk_for(&mut self, time: Duration) {
+    async fn chat_for(&mut self, time: Duration) {
         let end = Instant::now() + time;
         while Instant::now() < end {
-            let pause = self.stage.chance.milliseconds(0..400);
-            self.stage.passes(pause).await;
-            self.one_moves();
+            let pause = self.harness.rng.milliseconds(0..400);
+            self.harness.advance(pause).await;
+            self.random_user_action();
         }
     }
 
-    fn one_moves(&mut self) {
-        let which = self.stage.chance.of(PHONES as usize);
-        if Instant::now() < self.asleep_until[which] || !self.stage.is_up(which) {
+    fn random_user_action(&mut self) {
+        let index = self.harness.rng.below(PHONES as usize);
+        if Instant::now() < self.asleep_until[index] || !self.harness.ensure_connected(index) {
             return;
         }
-        let phone = &mut self.stage.people[which];
-        match self.stage.chance.of(20) {
+        let phone = &mut self.harness.users[index];
+        match self.harness.rng.below(20) {
             0 => {
-                phone.client.loses_connection();
-                self.asleep_until[which] = Instant::now() + self.stage.chance.milliseconds(0..40_000);
+                phone.client.drop_connection();
+                self.asleep_until[index] = Instant::now() + self.harness.rng.milliseconds(0..40_000);
             }
-            1..5 => phone.client.acknowledges(),
-            5..8 => phone.says((phone.number + 2) % PHONES),
-            _ => phone.says(phone.number ^ 1),
+            1..5 => phone.client.send_ack(),
+            5..8 => phone.send_message((phone.number + 2) % PHONES),
+            _ => phone.send_message(phone.number ^ 1),
         }
     }
 }

@@ -19,218 +19,218 @@ use vesta_xmpp::{BareJid, Jid};
 
 use super::bugs::Bug;
 use super::nemesis;
-use super::occupants::{is_silenced, moved};
-use super::one_order::overtaken;
-use super::runs::{Breach, Outcome};
-use super::stage::{Stage, cluster};
-use super::talker::Talker;
-use super::visits::{Stay, is_shown};
-use crate::tests::world::soon;
+use super::occupants::{is_last_message_refused, unexpected_changes};
+use super::message_order::out_of_order;
+use super::runs::{RuleViolation, Outcome};
+use super::harness::{Harness, start_routers};
+use super::chat_user::ChatUser;
+use super::visits::{JoinState, is_present};
+use crate::tests::world::eventually;
 
 const DOMAIN: &str = "rooms.example.com";
 const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
 /// The first room number. Lower numbers are accounts.
-const FIRST: u32 = 1_000;
+const FIRST_ROOM_NUMBER: u32 = 1_000;
 const ROOMS: usize = 2;
 const OCCUPANTS: usize = 6;
 /// The first `STABLE_OCCUPANTS` occupants never lose their connection.
-const STEADY: usize = 4;
+const STABLE_OCCUPANTS: usize = 4;
 /// The numbers of the users that join and leave without sending messages. They also keep their connections.
 const VISITORS: Range<usize> = OCCUPANTS..OCCUPANTS + 2;
 
 /// The address of the room with this number. `None` if the number is an account's.
-pub(super) fn address(number: u32) -> Option<BareJid> {
-    let room = number.checked_sub(FIRST)?;
+pub(super) fn room_jid(number: u32) -> Option<BareJid> {
+    let room = number.checked_sub(FIRST_ROOM_NUMBER)?;
     Some(BareJid::parse(&format!("room-{room}@{DOMAIN}")).expect("a JID"))
 }
 
 /// The number of the room that `from` belongs to, if any.
-pub(super) fn number_of(from: &Jid) -> Option<u32> {
+pub(super) fn room_number_of(from: &Jid) -> Option<u32> {
     let room = from.local().filter(|_| from.domain() == DOMAIN)?;
-    Some(FIRST + room.strip_prefix("room-")?.parse::<u32>().ok()?)
+    Some(FIRST_ROOM_NUMBER + room.strip_prefix("room-")?.parse::<u32>().ok()?)
 }
 
-fn number(room: usize) -> u32 {
-    FIRST + room as u32
+fn room_number(room: usize) -> u32 {
+    FIRST_ROOM_NUMBER + room as u32
 }
 
 /// Runs the scenario with one seed.
-pub(super) async fn play(seed: u64, bug: Option<Bug>) -> Outcome {
-    let begun = Instant::now();
+pub(super) async fn run(seed: u64, bug: Option<Bug>) -> Outcome {
+    let start = Instant::now();
     let rooms = xep0045_muc::Rooms::new(&Default::default(), &Default::default());
-    let mut stage = Stage::set(cluster(seed, vec![Arc::new(rooms)]).await, seed, bug);
-    fill(&mut stage).await;
-    nemesis::during(nemesis::FOR_ROOMS, seed, &mut stage, 0..150, |stage| {
-        somebody_moves(stage);
-        somebody_visits(stage);
+    let mut harness = Harness::new(start_routers(seed, vec![Arc::new(rooms)]).await, seed, bug);
+    join_all(&mut harness).await;
+    nemesis::run_with_faults(nemesis::ROOM_FAULTS, seed, &mut harness, 0..150, |harness| {
+        random_occupant_action(harness);
+        random_visitor_action(harness);
     })
     .await;
-    stage.all_is_counted().await;
+    harness.wait_until_acked().await;
     // All faults have healed. Each remaining occupant sends one more message to each room.
-    for occupant in stage.people[..OCCUPANTS].iter_mut().filter(|it| !has_left(it)) {
-        (0..ROOMS).for_each(|room| occupant.says(number(room)));
+    for occupant in harness.users[..OCCUPANTS].iter_mut().filter(|it| !has_left(it)) {
+        (0..ROOMS).for_each(|room| occupant.send_message(room_number(room)));
     }
-    stage.comes_to_rest().await;
-    let seen = stage.people.iter().map(|it| (it.number, Account { events: it.events.clone(), ..Account::default() }));
-    Outcome::of_history(seed, begun, breaches(&stage), &History(seen.collect()))
+    harness.settle().await;
+    let seen = harness.users.iter().map(|it| (it.number, Account { events: it.events.clone(), ..Account::default() }));
+    Outcome::from_history(seed, start, room_violations(&harness), &History(seen.collect()))
 }
 
 /// Joins every occupant to every room, and waits until all have seen each other.
-async fn fill(stage: &mut Stage<Talker>) {
-    stage.enter(OCCUPANTS as u32).await;
+async fn join_all(harness: &mut Harness<ChatUser>) {
+    harness.add_users(OCCUPANTS as u32).await;
     for at in 0..OCCUPANTS {
-        (0..ROOMS).for_each(|room| enters(&mut stage.people[at], room));
-        stage.all_is_counted().await;
+        (0..ROOMS).for_each(|room| join(&mut harness.users[at], room));
+        harness.wait_until_acked().await;
     }
-    soon("everybody sees everybody", async {
-        while stage.people.iter().any(|it| it.movements.len() < ROOMS * OCCUPANTS) {
-            stage.passes(Duration::from_millis(100)).await;
+    eventually("everybody sees everybody", async {
+        while harness.users.iter().any(|it| it.occupancy_changes.len() < ROOMS * OCCUPANTS) {
+            harness.advance(Duration::from_millis(100)).await;
         }
     })
     .await;
     // Record only joins and leaves from here on. Ack first, because a leader that was partitioned resends unacked presence.
-    stage.people.iter_mut().for_each(|it| it.client.acknowledges());
-    stage.passes(Duration::from_secs(5)).await;
-    stage.people.iter_mut().for_each(|it| it.movements.clear());
-    stage.enter(VISITORS.len() as u32).await;
+    harness.users.iter_mut().for_each(|it| it.client.send_ack());
+    harness.advance(Duration::from_secs(5)).await;
+    harness.users.iter_mut().for_each(|it| it.occupancy_changes.clear());
+    harness.add_users(VISITORS.len() as u32).await;
 }
 
-fn enters(talker: &mut Talker, room: usize) {
-    let (room, nick) = (address(number(room)).expect("a room"), format!("talker-{}", talker.number));
-    talker.client.says(&format!("<presence to='{room}/{nick}'>{JOIN}</presence>"));
+fn join(user: &mut ChatUser, room: usize) {
+    let (room, nick) = (room_jid(room_number(room)).expect("a room"), format!("talker-{}", user.number));
+    user.client.send_xml(&format!("<presence to='{room}/{nick}'>{JOIN}</presence>"));
     // The first occupant creates the room and unlocks it for the others.
-    if talker.number == 0 {
+    if user.number == 0 {
         let form = "<x xmlns='jabber:x:data' type='submit'/>";
         let query = format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>");
-        talker.client.says(&format!("<iq type='set' id='open' to='{room}'>{query}</iq>"));
+        user.client.send_xml(&format!("<iq type='set' id='open' to='{room}'>{query}</iq>"));
     }
 }
 
-fn somebody_moves(stage: &mut Stage<Talker>) {
-    let which = stage.chance.of(OCCUPANTS);
-    if !stage.is_up(which) || has_left(&stage.people[which]) {
+fn random_occupant_action(harness: &mut Harness<ChatUser>) {
+    let index = harness.rng.below(OCCUPANTS);
+    if !harness.ensure_connected(index) || has_left(&harness.users[index]) {
         return;
     }
-    let occupant = &mut stage.people[which];
-    match stage.chance.of(40) {
-        0 if which >= STEADY => occupant.client.loses_connection(),
-        1 if which >= STEADY => occupant.client.changes_network(),
-        2..25 => occupant.client.acknowledges(),
+    let occupant = &mut harness.users[index];
+    match harness.rng.below(40) {
+        0 if index >= STABLE_OCCUPANTS => occupant.client.drop_connection(),
+        1 if index >= STABLE_OCCUPANTS => occupant.client.abandon_connection(),
+        2..25 => occupant.client.send_ack(),
         _ => {
-            stage.said.fetch_add(1, Ordering::Relaxed);
-            occupant.says(number(stage.chance.of(ROOMS)));
+            harness.sent.fetch_add(1, Ordering::Relaxed);
+            occupant.send_message(room_number(harness.rng.below(ROOMS)));
         }
     }
 }
 
 /// A visitor joins or leaves either a shared room or its own room.
-fn somebody_visits(stage: &mut Stage<Talker>) {
-    let which = VISITORS.start + stage.chance.of(VISITORS.len());
-    if !stage.is_up(which) || !stage.chance.once_in(3) {
+fn random_visitor_action(harness: &mut Harness<ChatUser>) {
+    let index = VISITORS.start + harness.rng.below(VISITORS.len());
+    if !harness.ensure_connected(index) || !harness.rng.one_in(3) {
         return;
     }
-    let visitor = &mut stage.people[which];
-    visitor.client.acknowledges();
-    let room = number(Some(stage.chance.of(ROOMS + 1)).filter(|room| *room < ROOMS).unwrap_or(which));
-    let to = format!("{}/talker-{which}", address(room).expect("a room"));
-    let stay = visitor.stays.entry(room).or_default();
-    match stay {
-        Stay::Outside => {
-            let id = stage.chance.of(usize::MAX).to_string();
-            visitor.client.says(&format!("<presence id='{id}' to='{to}'>{JOIN}</presence>"));
-            visitor.movements.retain(|it| it.room != room);
-            *stay = Stay::Entering(id);
+    let visitor = &mut harness.users[index];
+    visitor.client.send_ack();
+    let room = room_number(Some(harness.rng.below(ROOMS + 1)).filter(|room| *room < ROOMS).unwrap_or(index));
+    let to = format!("{}/talker-{index}", room_jid(room).expect("a room"));
+    let state = visitor.join_states.entry(room).or_default();
+    match state {
+        JoinState::Outside => {
+            let id = harness.rng.below(usize::MAX).to_string();
+            visitor.client.send_xml(&format!("<presence id='{id}' to='{to}'>{JOIN}</presence>"));
+            visitor.occupancy_changes.retain(|it| it.room != room);
+            *state = JoinState::Joining(id);
         }
-        Stay::Inside => {
-            visitor.client.says(&format!("<presence type='unavailable' to='{to}'/>"));
-            *stay = Stay::Leaving;
+        JoinState::Joined => {
+            visitor.client.send_xml(&format!("<presence type='unavailable' to='{to}'/>"));
+            *state = JoinState::Leaving;
         }
-        Stay::Entering(_) | Stay::Seated | Stay::Leaving | Stay::Refused => return,
+        JoinState::Joining(_) | JoinState::AwaitingSubject | JoinState::Leaving | JoinState::Refused => return,
     }
-    tracing::debug!(talker = which, room, ?stay);
+    tracing::debug!(talker = index, room, ?state);
 }
 
 /// Checks that each visitor got a response, and that occupants who were never disconnected know which visitors are present.
-fn broken_by_visits(all: &[Talker]) -> Vec<Breach> {
+fn visitor_violations(users: &[ChatUser]) -> Vec<RuleViolation> {
     let mut broken = Vec::new();
-    for visitor in &all[VISITORS] {
-        for (room, stay) in visitor.stays.iter().filter(|(_, stay)| **stay != Stay::Refused) {
-            let what = format!("{} is {stay:?} in room {room}", visitor.number);
-            if stay.waits() {
-                broken.push(Breach::new("Answered", what));
+    for visitor in &users[VISITORS] {
+        for (room, state) in visitor.join_states.iter().filter(|(_, state)| **state != JoinState::Refused) {
+            let details = format!("{} is {state:?} in room {room}", visitor.number);
+            if state.is_waiting() {
+                broken.push(RuleViolation::new("Answered", details));
                 continue;
             }
-            let is_there = |it: &&Talker| match VISITORS.contains(&(it.number as usize)) {
-                true => it.stays.get(room) == Some(&Stay::Inside),
-                false => *room < number(ROOMS),
+            let is_in_room = |it: &&ChatUser| match VISITORS.contains(&(it.number as usize)) {
+                true => it.join_states.get(room) == Some(&JoinState::Joined),
+                false => *room < room_number(ROOMS),
             };
-            let witnesses = all.iter().filter(|it| !was_away(it)).filter(is_there);
+            let witnesses = users.iter().filter(|it| !was_disconnected(it)).filter(is_in_room);
             let misled =
-                witnesses.filter(|it| is_shown(&it.movements, *room, visitor.number) != (*stay == Stay::Inside));
-            broken.extend(misled.map(|it| Breach::new("TrueOccupants", format!("{what}, unknown to {}", it.number))));
+                witnesses.filter(|it| is_present(&it.occupancy_changes, *room, visitor.number) != (*state == JoinState::Joined));
+            broken.extend(misled.map(|it| RuleViolation::new("TrueOccupants", format!("{details}, unknown to {}", it.number))));
         }
     }
     broken
 }
 
 /// Returns the rule violations in all rooms.
-fn breaches(stage: &Stage<Talker>) -> Vec<Breach> {
-    let mut breaches = stage.broken_by_routers();
-    breaches.extend(broken_by_visits(&stage.people));
-    for closed in stage.people[..STEADY].iter().chain(&stage.people[VISITORS]).filter(|it| was_away(it)) {
-        breaches.push(Breach::new("SessionKept", format!("{} was disconnected by a router", closed.number)));
+fn room_violations(harness: &Harness<ChatUser>) -> Vec<RuleViolation> {
+    let mut violations = harness.cluster_violations();
+    violations.extend(visitor_violations(&harness.users));
+    for closed in harness.users[..STABLE_OCCUPANTS].iter().chain(&harness.users[VISITORS]).filter(|it| was_disconnected(it)) {
+        violations.push(RuleViolation::new("SessionKept", format!("{} was disconnected by a router", closed.number)));
     }
-    for room in (0..ROOMS).map(number) {
-        let archive = stage.archive(&address(room).expect("a room"));
-        for occupant in &stage.people {
-            let broken = broken_for(&stage.people, occupant, room, &archive).into_iter();
-            breaches.extend(broken.map(|Breach { rule, what }| {
-                Breach::new(rule, format!("{what} (as {} has seen room {room})", occupant.number))
+    for room in (0..ROOMS).map(room_number) {
+        let archive = harness.archive(&room_jid(room).expect("a room"));
+        for occupant in &harness.users {
+            let broken = violations_for(&harness.users, occupant, room, &archive).into_iter();
+            violations.extend(broken.map(|RuleViolation { rule, details }| {
+                RuleViolation::new(rule, format!("{details} (as {} has seen room {room})", occupant.number))
             }));
         }
     }
-    breaches
+    violations
 }
 
 /// Returns a room's rule violations as seen by one occupant.
-fn broken_for(all: &[Talker], occupant: &Talker, room: u32, archive: &[Row]) -> Vec<Breach> {
-    let seen = seen_in(occupant, room);
-    let heard: Vec<Line> =
+fn violations_for(users: &[ChatUser], occupant: &ChatUser, room: u32, archive: &[Row]) -> Vec<RuleViolation> {
+    let seen = received_in(occupant, room);
+    let received: Vec<Line> =
         seen.iter().filter_map(|it| if let Event::Received(line) = it { Some(*line) } else { None }).collect();
-    let said = all.iter().flat_map(|it| it.events.iter().cloned());
-    let mut violations = check(&History::of_room(room, said, seen, archive));
+    let events = users.iter().flat_map(|it| it.events.iter().cloned());
+    let mut violations = check(&History::of_room(room, events, seen, archive));
     let is_visitor = |number: u32| VISITORS.contains(&(number as usize));
-    violations.retain(|it| it.rule != Rule::AllDelivered || !(was_away(occupant) || is_visitor(occupant.number)));
-    let mut broken: Vec<_> = violations.into_iter().map(Breach::from).collect();
-    broken.extend(overtaken(archive, &heard).into_iter().map(|what| Breach::new("OneOrder", what)));
+    violations.retain(|it| it.rule != Rule::AllDelivered || !(was_disconnected(occupant) || is_visitor(occupant.number)));
+    let mut broken: Vec<_> = violations.into_iter().map(RuleViolation::from).collect();
+    broken.extend(out_of_order(archive, &received).into_iter().map(|details| RuleViolation::new("OneOrder", details)));
     if has_left(occupant) || is_visitor(occupant.number) {
         return broken;
     }
-    let moving: Vec<u32> = all.iter().filter(|it| has_left(it) || is_visitor(it.number)).map(|it| it.number).collect();
-    let moved = moved(&occupant.movements, room, &moving);
-    broken.extend(moved.into_iter().map(|what| Breach::new("OccupantsStay", what)));
-    if is_silenced(&occupant.events, room) {
-        broken.push(Breach::new("OccupantsStay", "it may not speak any more"));
+    let allowed: Vec<u32> = users.iter().filter(|it| has_left(it) || is_visitor(it.number)).map(|it| it.number).collect();
+    let moved = unexpected_changes(&occupant.occupancy_changes, room, &allowed);
+    broken.extend(moved.into_iter().map(|details| RuleViolation::new("OccupantsStay", details)));
+    if is_last_message_refused(&occupant.events, room) {
+        broken.push(RuleViolation::new("OccupantsStay", "it may not speak any more"));
     }
     broken
 }
 
 /// Whether an occupant's session ended, which removes it from all rooms.
-fn has_left(occupant: &Talker) -> bool {
+fn has_left(occupant: &ChatUser) -> bool {
     occupant.events.contains(&Event::NewSession)
 }
 
-fn was_away(occupant: &Talker) -> bool {
+fn was_disconnected(occupant: &ChatUser) -> bool {
     occupant.events.contains(&Event::Disconnected)
 }
 
 /// The messages that an occupant received from a room while it was in the room.
-fn seen_in(occupant: &Talker, room: u32) -> Vec<Event> {
-    let is_from_there = |event: &&Event| match event {
+fn received_in(occupant: &ChatUser, room: u32) -> Vec<Event> {
+    let is_from_room = |event: &&Event| match event {
         Event::Received(line) => line.to == room,
         Event::Altered(_) => true,
         _ => false,
     };
-    let while_there = occupant.events.iter().take_while(|event| **event != Event::NewSession);
-    while_there.filter(is_from_there).cloned().collect()
+    let first_session = occupant.events.iter().take_while(|event| **event != Event::NewSession);
+    first_session.filter(is_from_room).cloned().collect()
 }

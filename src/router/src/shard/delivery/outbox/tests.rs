@@ -10,11 +10,11 @@ fn message(id: &str) -> Arc<Envelope> {
     Arc::new(envelope)
 }
 
-fn left(stanzas: Vec<Unconfirmed>) -> Vec<Arc<Envelope>> {
+fn envelopes(stanzas: Vec<Unconfirmed>) -> Vec<Arc<Envelope>> {
     stanzas.into_iter().map(|it| it.stanza).collect()
 }
 
-fn sent(outbox: &mut Outbox) -> Vec<(u64, String)> {
+fn send_all(outbox: &mut Outbox) -> Vec<(u64, String)> {
     std::iter::from_fn(|| outbox.next_unsent())
         .map(|(sequence, stanza)| (sequence.0, stanza.id.as_deref().unwrap_or_default().to_owned()))
         .collect()
@@ -26,10 +26,10 @@ fn stanzas_are_numbered_from_one_and_forgotten_when_confirmed() {
     for id in ["a", "b", "c"] {
         outbox.push(message(id), 0).expect("room");
     }
-    assert_eq!(sent(&mut outbox), [(1, "a".into()), (2, "b".into()), (3, "c".into())]);
+    assert_eq!(send_all(&mut outbox), [(1, "a".into()), (2, "b".into()), (3, "c".into())]);
     outbox.confirm(Sequence(2));
     outbox.confirm(Sequence(1));
-    assert_eq!(left(outbox.into_unconfirmed()), [message("c")]);
+    assert_eq!(envelopes(outbox.into_unconfirmed()), [message("c")]);
 }
 
 #[test]
@@ -38,9 +38,9 @@ fn unreceived_stanzas_are_retransmitted_with_their_sequence_numbers() {
     for id in ["a", "b", "c"] {
         outbox.push(message(id), 0).expect("room");
     }
-    sent(&mut outbox);
+    send_all(&mut outbox);
     outbox.resynchronise(Sequence(1), Sequence(1));
-    assert_eq!(sent(&mut outbox), [(2, "b".into()), (3, "c".into())]);
+    assert_eq!(send_all(&mut outbox), [(2, "b".into()), (3, "c".into())]);
 }
 
 #[test]
@@ -49,10 +49,10 @@ fn stanzas_acked_only_by_the_manager_are_kept_but_not_retransmitted() {
     for id in ["a", "b", "c"] {
         outbox.push(message(id), 0).expect("room");
     }
-    sent(&mut outbox);
+    send_all(&mut outbox);
     outbox.resynchronise(Sequence(2), Sequence(1));
-    assert_eq!(sent(&mut outbox), [(3, "c".into())]);
-    assert_eq!(left(outbox.into_unconfirmed()), [message("b"), message("c")]);
+    assert_eq!(send_all(&mut outbox), [(3, "c".into())]);
+    assert_eq!(envelopes(outbox.into_unconfirmed()), [message("b"), message("c")]);
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn new_leader_continues_from_the_managers_last_sequence_number() {
     outbox.push(message("a"), 0).expect("room");
     assert!(!outbox.has_unsent());
     outbox.resynchronise(Sequence(41), Sequence(40));
-    assert_eq!(sent(&mut outbox), [(42, "a".into())]);
+    assert_eq!(send_all(&mut outbox), [(42, "a".into())]);
 }
 
 #[test]
@@ -69,18 +69,18 @@ fn managers_unacked_queue_is_restored_in_chunks_newest_first() {
     let mut outbox = Outbox::inherited();
     outbox.push(message("e"), 0).expect("room");
     outbox.resynchronise(Sequence(14), Sequence(10));
-    assert!(outbox.lacks());
+    assert!(outbox.is_incomplete());
     assert_eq!(outbox.progress(), None, "progress is unknown while unacked stanzas are missing");
     outbox.restore(Sequence(14), vec![message("c"), message("d")]);
-    assert!(outbox.lacks());
+    assert!(outbox.is_incomplete());
     outbox.restore(Sequence(13), vec![message("not joined")]);
     outbox.restore(Sequence(12), vec![message("a"), message("b")]);
-    assert!(!outbox.lacks());
+    assert!(!outbox.is_incomplete());
     assert_eq!(outbox.progress(), Some((Sequence(14), Sequence(10))));
-    assert_eq!(sent(&mut outbox), [(15, "e".into())]);
+    assert_eq!(send_all(&mut outbox), [(15, "e".into())]);
     outbox.confirm(Sequence(12));
     outbox.resynchronise(Sequence(12), Sequence(12));
-    assert_eq!(sent(&mut outbox), [(13, "c".into()), (14, "d".into()), (15, "e".into())]);
+    assert_eq!(send_all(&mut outbox), [(13, "c".into()), (14, "d".into()), (15, "e".into())]);
 }
 
 /// P1 takes priority over P2: it is unknown which other sessions received a restored stanza.
@@ -89,7 +89,7 @@ fn restored_stanza_is_assumed_to_have_no_other_recipients() {
     let mut outbox = Outbox::inherited();
     outbox.resynchronise(Sequence(1), Sequence(0));
     outbox.restore(Sequence(1), vec![message("a")]);
-    assert_eq!(outbox.into_unconfirmed().iter().map(|it| it.others).collect::<Vec<_>>(), [0]);
+    assert_eq!(outbox.into_unconfirmed().iter().map(|it| it.other_holders).collect::<Vec<_>>(), [0]);
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn stanza_refused_by_a_full_link_keeps_its_sequence_number() {
     outbox.push(message("a"), 0).expect("room");
     assert!(outbox.next_unsent().is_some());
     outbox.unsend();
-    assert_eq!(sent(&mut outbox), [(1, "a".into())]);
+    assert_eq!(send_all(&mut outbox), [(1, "a".into())]);
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn ack_for_an_unsent_stanza_is_ignored() {
     let mut outbox = Outbox::fresh();
     outbox.push(message("a"), 0).expect("room");
     outbox.confirm(Sequence(9));
-    assert_eq!(sent(&mut outbox), [(1, "a".into())]);
+    assert_eq!(send_all(&mut outbox), [(1, "a".into())]);
 }
 
 /// The position that a client reports on resumption is newer than its last ack.
@@ -116,10 +116,10 @@ fn stored_messages_count_as_received_up_to_the_clients_position() {
     for logged in [10, 20, 30] {
         outbox.push(Arc::new(Envelope { logged, ..Envelope::clone(&message("a")) }), 0).expect("room");
     }
-    sent(&mut outbox);
-    assert_eq!(outbox.got(Sequence(2)), ReceivedMessages::new(0, [10, 20]));
+    send_all(&mut outbox);
+    assert_eq!(outbox.delivered_entries(Sequence(2)), ReceivedMessages::new(0, [10, 20]));
     outbox.confirm(Sequence(1));
-    assert_eq!(outbox.got(Sequence(1)), ReceivedMessages::new(0, [10]));
+    assert_eq!(outbox.delivered_entries(Sequence(1)), ReceivedMessages::new(0, [10]));
 }
 
 #[test]
@@ -129,24 +129,24 @@ fn full_outbox_returns_an_error_and_keeps_its_stanzas() {
         outbox.push(message("a"), 0).expect("room");
     }
     assert_eq!(outbox.push(message("b"), 0), Err(Full));
-    for _ in 0..WITH_BULK_MAX {
-        outbox.push_over(message("c"), 0).expect("room until the session has ended");
+    for _ in 0..STANZAS_WITH_BULK_MAX {
+        outbox.push_over_limit(message("c"), 0).expect("room until the session has ended");
     }
-    assert_eq!(outbox.push_over(message("d"), 0), Err(Full));
-    assert_eq!(outbox.into_unconfirmed().len(), STANZAS_MAX + WITH_BULK_MAX);
+    assert_eq!(outbox.push_over_limit(message("d"), 0), Err(Full));
+    assert_eq!(outbox.into_unconfirmed().len(), STANZAS_MAX + STANZAS_WITH_BULK_MAX);
 }
 
 /// A session is not closed again for an offline backlog that exceeds the outbox, or for rejoining many rooms with hundreds of occupants.
 #[test]
 fn offline_backlog_and_occupant_presence_leave_capacity_for_other_stanzas() {
-    let mut waited = Envelope::clone(&message("a"));
-    waited.flags.set(Flags::DELAY);
+    let mut offline = Envelope::clone(&message("a"));
+    offline.flags.set(Flags::DELAY);
     let mut occupant = Envelope::new(StanzaType::Presence(PresenceType::Available));
     occupant.flags.set(Flags::MUC_USER);
     occupant.content = vec![b'x'; 400].into();
-    for bulk in [Arc::new(waited), Arc::new(occupant)] {
+    for bulk in [Arc::new(offline), Arc::new(occupant)] {
         let mut outbox = Outbox::fresh();
-        for _ in 0..WITH_BULK_MAX - STANZAS_MAX {
+        for _ in 0..STANZAS_WITH_BULK_MAX - STANZAS_MAX {
             outbox.push(bulk.clone(), 0).expect("room");
         }
         for _ in 0..STANZAS_MAX {
@@ -155,17 +155,17 @@ fn offline_backlog_and_occupant_presence_leave_capacity_for_other_stanzas() {
         assert_eq!(outbox.push(bulk, 0), Err(Full));
         assert_eq!(outbox.push(message("b"), 0), Err(Full));
         // Acked stanzas free their space.
-        sent(&mut outbox);
-        outbox.confirm(Sequence((WITH_BULK_MAX - 1) as u64));
+        send_all(&mut outbox);
+        outbox.confirm(Sequence((STANZAS_WITH_BULK_MAX - 1) as u64));
         outbox.push(message("b"), 0).expect("room");
     }
 }
 
 #[test]
-fn into_untaken_returns_only_unsent_stanzas() {
+fn into_unreceived_returns_only_unsent_stanzas() {
     let mut outbox = Outbox::fresh();
     outbox.push(message("a"), 0).expect("room");
     outbox.push(message("b"), 0).expect("room");
     outbox.next_unsent();
-    assert_eq!(left(outbox.into_untaken()), [message("b")]);
+    assert_eq!(envelopes(outbox.into_unreceived()), [message("b")]);
 }

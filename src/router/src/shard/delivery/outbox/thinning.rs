@@ -26,7 +26,7 @@ pub(super) fn is_placeholder(stanza: &Envelope) -> bool {
 }
 
 #[derive(Clone, Copy)]
-enum Worth {
+enum Importance {
     Needed,
     Superseded,
     /// A room message, with the number of newer ones of its kind from its room.
@@ -48,16 +48,16 @@ fn is_archived(stanza: &Envelope) -> bool {
 
 /// Classifies stanzas by importance. They must be passed in newest first.
 #[derive(Default)]
-struct Rating<'a> {
+struct Classifier<'a> {
     presences: BTreeSet<&'a str>,
     chat_states: BTreeSet<&'a str>,
     subjects: BTreeSet<&'a str>,
     rooms: BTreeMap<(&'a str, bool), usize>,
 }
 
-impl<'a> Rating<'a> {
-    fn next(&mut self, Unconfirmed { stanza, guard, .. }: &'a Unconfirmed) -> Worth {
-        let Some(from) = stanza.from.as_ref().filter(|_| !guard.is_awaited()) else { return Worth::Needed };
+impl<'a> Classifier<'a> {
+    fn classify(&mut self, Unconfirmed { stanza, guard, .. }: &'a Unconfirmed) -> Importance {
+        let Some(from) = stanza.from.as_ref().filter(|_| !guard.is_awaited()) else { return Importance::Needed };
         let is_subject = stanza.flags.has(Flags::SUBJECT) && !stanza.flags.has(Flags::BODY);
         let is_newest = match stanza.kind {
             StanzaType::Presence(_) if stanza.is_ephemeral() => self.presences.insert(from.as_str()),
@@ -67,28 +67,28 @@ impl<'a> Rating<'a> {
                 let is_archived = is_archived(stanza);
                 let count = self.rooms.entry((from.bare_str(), is_archived)).or_default();
                 *count += 1;
-                return Worth::Ranked { newer: *count - 1, is_archived };
+                return Importance::Ranked { newer: *count - 1, is_archived };
             }
             _ if stanza.is_ephemeral() => self.chat_states.insert(from.as_str()),
             _ => true,
         };
-        if is_newest { Worth::Needed } else { Worth::Superseded }
+        if is_newest { Importance::Needed } else { Importance::Superseded }
     }
 }
 
 impl Outbox {
     /// Drops superseded stanzas and old room messages. Returns how many were dropped.
-    pub fn thin(&mut self) -> usize {
-        let mut rating = Rating::default();
-        let mut worths: Vec<_> = self.stanzas.iter().rev().map(|it| rating.next(it)).collect();
-        worths.reverse();
-        let [unarchived, archived] = self.messages_per_room(&worths);
+    pub fn drop_nonessential(&mut self) -> usize {
+        let mut classifier = Classifier::default();
+        let mut importances: Vec<_> = self.stanzas.iter().rev().map(|it| classifier.classify(it)).collect();
+        importances.reverse();
+        let [unarchived, archived] = self.messages_per_room(&importances);
         let mut dropped = 0;
-        for (it, worth) in self.stanzas.iter_mut().zip(worths) {
-            let is_dropped = match worth {
-                Worth::Needed => false,
-                Worth::Superseded => true,
-                Worth::Ranked { newer, is_archived } => newer >= if is_archived { archived } else { unarchived },
+        for (it, importance) in self.stanzas.iter_mut().zip(importances) {
+            let is_dropped = match importance {
+                Importance::Needed => false,
+                Importance::Superseded => true,
+                Importance::Ranked { newer, is_archived } => newer >= if is_archived { archived } else { unarchived },
             };
             if is_dropped {
                 self.load.remove(&it.stanza);
@@ -102,39 +102,39 @@ impl Outbox {
     }
 
     /// How many unarchived and archived messages each room can keep, so that an eighth of the outbox stays free.
-    fn messages_per_room(&self, worths: &[Worth]) -> [usize; 2] {
+    fn messages_per_room(&self, importances: &[Importance]) -> [usize; 2] {
         let (mut stanzas_free, mut bytes_free) = (STANZAS_MAX * 7 / 8, BYTES_MAX * 7 / 8);
         let mut ranks: [Vec<(usize, usize)>; 2] = Default::default();
-        for (Unconfirmed { stanza, .. }, worth) in self.stanzas.iter().zip(worths) {
-            match *worth {
-                Worth::Needed if !is_placeholder(stanza) && !super::comes_in_bulk(stanza) => {
+        for (Unconfirmed { stanza, .. }, importance) in self.stanzas.iter().zip(importances) {
+            match *importance {
+                Importance::Needed if !is_placeholder(stanza) && !super::is_bulk(stanza) => {
                     stanzas_free = stanzas_free.saturating_sub(1);
                     bytes_free = bytes_free.saturating_sub(stanza.weight());
                 }
-                Worth::Ranked { newer: rank, is_archived } => {
+                Importance::Ranked { newer: rank, is_archived } => {
                     let ranks = &mut ranks[usize::from(is_archived)];
                     ranks.resize(ranks.len().max(rank + 1), (0, 0));
                     ranks[rank] = (ranks[rank].0 + 1, ranks[rank].1 + stanza.weight());
                 }
-                Worth::Needed | Worth::Superseded => {}
+                Importance::Needed | Importance::Superseded => {}
             }
         }
         let mut free = (stanzas_free, bytes_free);
-        let unarchived = take_fitting(&ranks[0], &mut free);
-        [unarchived, take_fitting(&ranks[1], &mut (free.0.min(ROOM_MESSAGES_MAX), free.1.min(ROOM_BYTES_MAX)))]
+        let unarchived = count_fitting(&ranks[0], &mut free);
+        [unarchived, count_fitting(&ranks[1], &mut (free.0.min(ROOM_MESSAGES_MAX), free.1.min(ROOM_BYTES_MAX)))]
     }
 
     pub(super) fn remove_unsent_placeholders(&mut self) {
         if self.load.placeholders > 0 {
-            let (before, mut places) = (self.stanzas.len(), 0..);
-            self.stanzas.retain(|it| places.next().is_some_and(|at| at < self.sent) || !is_placeholder(&it.stanza));
+            let (before, mut indices) = (self.stanzas.len(), 0..);
+            self.stanzas.retain(|it| indices.next().is_some_and(|at| at < self.sent) || !is_placeholder(&it.stanza));
             self.load.placeholders -= before - self.stanzas.len();
         }
     }
 
     /// The sent stanzas for a checkpoint of at most `bytes_max`, with placeholders for those that matter least. `None`: the messages
     /// to the account alone are larger.
-    pub fn sent_essentials(&self, bytes_max: usize) -> Option<Vec<Arc<Envelope>>> {
+    pub fn essential_sent_stanzas(&self, bytes_max: usize) -> Option<Vec<Arc<Envelope>>> {
         let levels: [fn(&Envelope) -> bool; 2] = [
             |stanza| !stanza.is_ephemeral() && !is_groupchat(stanza),
             |stanza| !stanza.is_ephemeral() && outlives_session(stanza) && !stanza.flags.has(Flags::COPY),
@@ -148,7 +148,7 @@ impl Outbox {
 }
 
 /// Counts the leading (stanzas, bytes) pairs of `ranks` that fit into `free`, and subtracts them from `free`.
-fn take_fitting(ranks: &[(usize, usize)], free: &mut (usize, usize)) -> usize {
+fn count_fitting(ranks: &[(usize, usize)], free: &mut (usize, usize)) -> usize {
     let take = |(stanzas, bytes): &(usize, usize)| {
         *free = (free.0.checked_sub(*stanzas)?, free.1.checked_sub(*bytes)?);
         Some(())

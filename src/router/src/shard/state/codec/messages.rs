@@ -76,7 +76,7 @@ pub(super) enum CommandKind {
     #[prost(message, tag = "7")]
     RemoveDirected(ChangeMessage),
     #[prost(message, tag = "8")]
-    Forget(KeysMessage),
+    ForgetDeparted(KeysMessage),
     #[prost(message, tag = "9")]
     MakeResumable(MakeResumableMessage),
     #[prost(message, tag = "10")]
@@ -95,7 +95,7 @@ pub(super) enum CommandKind {
     Inherit(SnapshotMessage),
     /// Milliseconds since the Unix epoch.
     #[prost(uint64, tag = "17")]
-    Turn(u64),
+    AdvanceWindow(u64),
     #[prost(message, tag = "18")]
     Checkpoints(CheckpointsMessage),
     #[prost(message, tag = "19")]
@@ -152,7 +152,7 @@ pub(super) struct ResumeMessage {
     #[prost(fixed64, repeated, tag = "5")]
     pub(super) pending_entries: Vec<u64>,
     #[prost(bytes = "bytes", tag = "6")]
-    pub(super) from: Bytes,
+    pub(super) checkpoint: Bytes,
     #[prost(bytes = "bytes", tag = "7")]
     pub(super) login: Bytes,
 }
@@ -222,9 +222,9 @@ pub(super) struct RedeliveryMessage {
     pub(super) key: Option<KeyMessage>,
     /// Tag 2 is retired. It held the first id of this list.
     #[prost(fixed64, repeated, tag = "3")]
-    pub(super) more: Vec<u64>,
+    pub(super) to_add: Vec<u64>,
     #[prost(fixed64, repeated, tag = "4")]
-    pub(super) got: Vec<u64>,
+    pub(super) to_remove: Vec<u64>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -262,7 +262,7 @@ pub(super) struct BindMessage {
     #[prost(uint64, tag = "4")]
     pub(super) at_ms: u64,
     #[prost(uint64, tag = "5")]
-    pub(super) after: u64,
+    pub(super) min_session: u64,
     #[prost(bytes = "bytes", tag = "6")]
     pub(super) login: Bytes,
 }
@@ -348,9 +348,9 @@ pub(super) struct SnapshotMessage {
     #[prost(message, repeated, tag = "4")]
     pub(super) entities: Vec<EntityMessage>,
     #[prost(uint64, tag = "5")]
-    pub(super) older_turn_ms: u64,
+    pub(super) window_older_ms: u64,
     #[prost(uint64, tag = "6")]
-    pub(super) newest_turn_ms: u64,
+    pub(super) window_newest_ms: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -376,7 +376,7 @@ impl EntityMessage {
 
 impl SnapshotMessage {
     pub(super) fn window_start(&self) -> WindowStart {
-        WindowStart { older: Timestamp(self.older_turn_ms), newest: Timestamp(self.newest_turn_ms) }
+        WindowStart { older: Timestamp(self.window_older_ms), newest: Timestamp(self.window_newest_ms) }
     }
 }
 
@@ -425,7 +425,7 @@ impl ResumptionMessage {
             received_before: self.received_before,
             sent_before: self.sent_before,
             detached_at: self.detached_at_ms.map(Timestamp),
-            pending_entries: entries(self.pending_entries),
+            pending_entries: numbers_to_ids(self.pending_entries),
             unacked: self.unacked,
             checkpoint: self.checkpoint,
             resumed_from: self.resumed_from,
@@ -441,7 +441,7 @@ impl From<&Resumption> for ResumptionMessage {
             received_before: resumption.received_before,
             sent_before: resumption.sent_before,
             detached_at_ms: resumption.detached_at.map(|at| at.0),
-            pending_entries: numbers(&resumption.pending_entries),
+            pending_entries: ids_to_numbers(&resumption.pending_entries),
             unacked: resumption.unacked.clone(),
             checkpoint: resumption.checkpoint.clone(),
             resumed_from: resumption.resumed_from.clone(),
@@ -527,10 +527,10 @@ pub(super) fn full_jid(text: &str) -> Result<FullJid, CodecError> {
     FullJid::parse(text).map_err(|error| CodecError(error.to_string()))
 }
 
-pub(super) fn numbers(entries: &[StoredId]) -> Vec<u64> {
+pub(super) fn ids_to_numbers(entries: &[StoredId]) -> Vec<u64> {
     entries.iter().map(|entry| entry.0).collect()
 }
 
-pub(super) fn entries(numbers: Vec<u64>) -> Vec<StoredId> {
+pub(super) fn numbers_to_ids(numbers: Vec<u64>) -> Vec<StoredId> {
     numbers.into_iter().map(StoredId).collect()
 }

@@ -14,8 +14,8 @@ use messages::{
     BindMessage, BoundMessage, ChangeMessage, CheckpointMessage, CheckpointsMessage, CommandKind, CommandMessage,
     DepartedMessage, DetachMessage, EntityMessage, FlagMessage, KeyMessage, KeysMessage, MakeResumableMessage,
     OutcomeKind, OutcomeMessage, ReadsArchiveMessage, RecordMessage, RedeliveriesMessage, RedeliveryMessage,
-    ResumeMessage, SlotMessage, SnapshotMessage, UnackedListMessage, UnackedMessage, entries, full_jid, jid, key,
-    numbers,
+    ResumeMessage, SlotMessage, SnapshotMessage, UnackedListMessage, UnackedMessage, numbers_to_ids, full_jid, jid, key,
+    ids_to_numbers,
 };
 
 use super::{Checkpoint, Command, Entities, FLAG_SLOT, Outcome, Redelivery, ShardState, Unacked, WindowStart};
@@ -38,12 +38,12 @@ impl From<prost::DecodeError> for CodecError {
 impl Command {
     pub fn encode(&self) -> Bytes {
         let kind = match self {
-            Command::Bind { jid, manager, stream, at, after, login } => CommandKind::Bind(BindMessage {
+            Command::Bind { jid, manager, stream, at, min_session, login } => CommandKind::Bind(BindMessage {
                 jid: jid.to_string(),
                 manager: Some(manager.into()),
                 stream: stream.0,
                 at_ms: at.0,
-                after: *after,
+                min_session: *min_session,
                 login: login.clone(),
             }),
             Command::MakeResumable { key, resumption } => CommandKind::MakeResumable(MakeResumableMessage {
@@ -54,20 +54,20 @@ impl Command {
             Command::TrackRedeliveries { redeliveries } => {
                 let message = |redelivery: &Redelivery| RedeliveryMessage {
                     key: Some(redelivery.key.into()),
-                    more: numbers(&redelivery.more),
-                    got: numbers(&redelivery.got),
+                    to_add: ids_to_numbers(&redelivery.to_add),
+                    to_remove: ids_to_numbers(&redelivery.to_remove),
                 };
                 CommandKind::TrackRedeliveries(RedeliveriesMessage {
                     redeliveries: redeliveries.iter().map(message).collect(),
                 })
             }
-            Command::Resume { key, manager, stream, pending_entries, from, login } => {
+            Command::Resume { key, manager, stream, pending_entries, checkpoint, login } => {
                 CommandKind::Resume(ResumeMessage {
                     key: Some((*key).into()),
                     manager: Some(manager.into()),
                     stream: stream.0,
-                    pending_entries: numbers(pending_entries),
-                    from: from.clone(),
+                    pending_entries: ids_to_numbers(pending_entries),
+                    checkpoint: checkpoint.clone(),
                     login: login.clone(),
                 })
             }
@@ -75,28 +75,28 @@ impl Command {
             Command::DropUnacked { keys } => {
                 CommandKind::DropUnacked(KeysMessage { keys: keys.iter().copied().map(KeyMessage::from).collect() })
             }
-            Command::Forget { keys } => {
-                CommandKind::Forget(KeysMessage { keys: keys.iter().copied().map(KeyMessage::from).collect() })
+            Command::ForgetDeparted { keys } => {
+                CommandKind::ForgetDeparted(KeysMessage { keys: keys.iter().copied().map(KeyMessage::from).collect() })
             }
             Command::Change { key, change } => encode_change(*key, change),
             Command::ChangeRecords { entity, changes } => {
                 CommandKind::ChangeRecords(EntityMessage::new(entity, changes.clone()))
             }
-            Command::Unacked { sessions } => {
+            Command::SetUnacked { sessions } => {
                 let message = |it: &Unacked| UnackedMessage { key: Some(it.key.into()), messages: it.messages.clone() };
                 CommandKind::Unacked(UnackedListMessage { sessions: sessions.iter().map(message).collect() })
             }
-            Command::Checkpoints { checkpoints } => {
+            Command::SaveCheckpoints { checkpoints } => {
                 let message =
                     |it: &Checkpoint| CheckpointMessage { key: Some(it.key.into()), frames: it.frames.clone() };
                 CommandKind::Checkpoints(CheckpointsMessage { checkpoints: checkpoints.iter().map(message).collect() })
             }
-            Command::Turn { at } => CommandKind::Turn(at.0),
+            Command::AdvanceWindow { at } => CommandKind::AdvanceWindow(at.0),
             Command::Inherit { last_session, window_start, records, departed } => {
                 CommandKind::Inherit(SnapshotMessage {
                     last_session: *last_session,
-                    older_turn_ms: window_start.older.0,
-                    newest_turn_ms: window_start.newest.0,
+                    window_older_ms: window_start.older.0,
+                    window_newest_ms: window_start.newest.0,
                     records: records.iter().map(RecordMessage::from).collect(),
                     departed: departed.iter().map(DepartedMessage::from).collect(),
                     entities: Vec::new(),
@@ -115,7 +115,7 @@ impl Command {
                 manager: bind.manager.ok_or_else(|| missing("the manager"))?.into(),
                 stream: StreamId(bind.stream),
                 at: Timestamp(bind.at_ms),
-                after: bind.after,
+                min_session: bind.min_session,
                 login: bind.login,
             }),
             CommandKind::MakeResumable(message) => Ok(Command::MakeResumable {
@@ -127,7 +127,7 @@ impl Command {
             }
             CommandKind::TrackRedeliveries(message) => {
                 let redelivery = |it: RedeliveryMessage| {
-                    Ok(Redelivery { key: key(it.key)?, more: entries(it.more), got: entries(it.got) })
+                    Ok(Redelivery { key: key(it.key)?, to_add: numbers_to_ids(it.to_add), to_remove: numbers_to_ids(it.to_remove) })
                 };
                 Ok(Command::TrackRedeliveries {
                     redeliveries: message
@@ -141,16 +141,16 @@ impl Command {
                 key: key(message.key)?,
                 manager: message.manager.ok_or_else(|| missing("the manager"))?.into(),
                 stream: StreamId(message.stream),
-                pending_entries: entries(message.pending_entries),
-                from: message.from,
+                pending_entries: numbers_to_ids(message.pending_entries),
+                checkpoint: message.checkpoint,
                 login: message.login,
             }),
             CommandKind::End(key) => Ok(Command::End { key: key.into() }),
             CommandKind::DropUnacked(message) => {
                 Ok(Command::DropUnacked { keys: message.keys.into_iter().map(SessionKey::from).collect() })
             }
-            CommandKind::Forget(message) => {
-                Ok(Command::Forget { keys: message.keys.into_iter().map(SessionKey::from).collect() })
+            CommandKind::ForgetDeparted(message) => {
+                Ok(Command::ForgetDeparted { keys: message.keys.into_iter().map(SessionKey::from).collect() })
             }
             CommandKind::ChangeRecords(message) => {
                 let (entity, changes) = message.decode()?;
@@ -159,19 +159,19 @@ impl Command {
             CommandKind::Unacked(message) => {
                 let unacked = |it: UnackedMessage| Ok(Unacked { key: key(it.key)?, messages: it.messages });
                 let sessions = message.sessions.into_iter().map(unacked).collect::<Result<_, CodecError>>()?;
-                Ok(Command::Unacked { sessions })
+                Ok(Command::SetUnacked { sessions })
             }
             CommandKind::Checkpoints(message) => {
                 let checkpoint = |it: CheckpointMessage| Ok(Checkpoint { key: key(it.key)?, frames: it.frames });
                 let checkpoints = message.checkpoints.into_iter().map(checkpoint).collect::<Result<_, CodecError>>()?;
-                Ok(Command::Checkpoints { checkpoints })
+                Ok(Command::SaveCheckpoints { checkpoints })
             }
-            CommandKind::Turn(at) => Ok(Command::Turn { at: Timestamp(at) }),
-            CommandKind::Inherit(left) => Ok(Command::Inherit {
-                last_session: left.last_session,
-                window_start: left.window_start(),
-                records: left.records.into_iter().map(RecordMessage::decode).collect::<Result<_, _>>()?,
-                departed: left.departed.into_iter().map(DepartedMessage::decode).collect::<Result<_, _>>()?,
+            CommandKind::AdvanceWindow(at) => Ok(Command::AdvanceWindow { at: Timestamp(at) }),
+            CommandKind::Inherit(snapshot) => Ok(Command::Inherit {
+                last_session: snapshot.last_session,
+                window_start: snapshot.window_start(),
+                records: snapshot.records.into_iter().map(RecordMessage::decode).collect::<Result<_, _>>()?,
+                departed: snapshot.departed.into_iter().map(DepartedMessage::decode).collect::<Result<_, _>>()?,
             }),
             CommandKind::Unavailable(key) => change(key.into(), SessionChange::Presence(None)),
             CommandKind::Interested(key) => change(key.into(), SessionChange::Interested),
@@ -225,7 +225,7 @@ impl Outcome {
                 replaced: replaced.map(KeyMessage::from),
             }),
             Outcome::Resumed { session } => OutcomeKind::Resumed((*session).into()),
-            Outcome::TooMany => OutcomeKind::TooMany(true),
+            Outcome::TooManySessions => OutcomeKind::TooMany(true),
             Outcome::Ended => OutcomeKind::Ended(true),
             Outcome::Changed => OutcomeKind::Changed(true),
             Outcome::Unknown => OutcomeKind::Unknown(true),
@@ -239,7 +239,7 @@ impl Outcome {
                 Ok(Outcome::Bound { session: key(bound.session)?, replaced: bound.replaced.map(SessionKey::from) })
             }
             OutcomeKind::Resumed(session) => Ok(Outcome::Resumed { session: session.into() }),
-            OutcomeKind::TooMany(_) => Ok(Outcome::TooMany),
+            OutcomeKind::TooMany(_) => Ok(Outcome::TooManySessions),
             OutcomeKind::Ended(_) => Ok(Outcome::Ended),
             OutcomeKind::Changed(_) => Ok(Outcome::Changed),
             OutcomeKind::Unknown(_) => Ok(Outcome::Unknown),
@@ -258,8 +258,8 @@ impl ShardState {
             records,
             departed,
             entities,
-            older_turn_ms: older.0,
-            newest_turn_ms: newest.0,
+            window_older_ms: older.0,
+            window_newest_ms: newest.0,
         }
         .encode_to_vec()
         .into()
@@ -311,7 +311,7 @@ mod tests {
                 manager: ManagerName { name: "cm-1".into(), incarnation: u64::MAX },
                 stream: StreamId(5),
                 at: Timestamp(1_700_000_000_000),
-                after: 1 << 32,
+                min_session: 1 << 32,
             },
             Command::MakeResumable {
                 key,
@@ -328,9 +328,9 @@ mod tests {
                 },
             },
             Command::Detach { key, at: Timestamp(8) },
-            Command::Unacked { sessions: vec![Unacked { key, messages: vec![Bytes::from_static(b"another")] }] },
+            Command::SetUnacked { sessions: vec![Unacked { key, messages: vec![Bytes::from_static(b"another")] }] },
             Command::TrackRedeliveries {
-                redeliveries: vec![Redelivery { key, more: vec![StoredId(9)], got: vec![StoredId(6), StoredId(7)] }],
+                redeliveries: vec![Redelivery { key, to_add: vec![StoredId(9)], to_remove: vec![StoredId(6), StoredId(7)] }],
             },
             Command::Resume {
                 login: Bytes::from_static(b"PLAIN"),
@@ -338,11 +338,11 @@ mod tests {
                 manager: ManagerName { name: "cm-2".into(), incarnation: 1 },
                 stream: StreamId(u64::MAX),
                 pending_entries: vec![StoredId(5)],
-                from: Bytes::from_static(b"where it stood"),
+                checkpoint: Bytes::from_static(b"where it stood"),
             },
             Command::DropUnacked { keys: vec![key] },
             Command::End { key },
-            Command::Forget { keys: vec![key, SessionKey { number: 4, epoch: 1 }] },
+            Command::ForgetDeparted { keys: vec![key, SessionKey { number: 4, epoch: 1 }] },
             change(SessionChange::Presence(None)),
             change(SessionChange::Presence(Some(available()))),
             change(SessionChange::Interested),
@@ -359,8 +359,8 @@ mod tests {
                 ],
             },
             Command::Inherit { last_session: 1 << 32, window_start, records: Vec::new(), departed: Vec::new() },
-            Command::Turn { at: Timestamp(9) },
-            Command::Checkpoints {
+            Command::AdvanceWindow { at: Timestamp(9) },
+            Command::SaveCheckpoints {
                 checkpoints: vec![Checkpoint { key, frames: vec![Bytes::from_static(b"another one")] }],
             },
         ]
@@ -378,10 +378,10 @@ mod tests {
         let mut state = ShardState::default();
         let mut outcomes: Vec<_> = commands().into_iter().map(|command| state.apply(command)).collect();
         let Command::Bind { jid, manager, at, .. } = commands().remove(0) else { panic!("the first one binds") };
-        let again = Command::Bind { login: Bytes::new(), jid, manager, stream: StreamId(6), at, after: 0 };
-        outcomes.push(state.apply(again));
+        let rebind = Command::Bind { login: Bytes::new(), jid, manager, stream: StreamId(6), at, min_session: 0 };
+        outcomes.push(state.apply(rebind));
         outcomes.push(state.apply(Command::End { key: SessionKey { number: 2, epoch: 1 } }));
-        outcomes.push(Outcome::TooMany);
+        outcomes.push(Outcome::TooManySessions);
         outcomes.push(Outcome::Resumed { session: SessionKey { number: 2, epoch: 7 } });
         for outcome in outcomes {
             assert_eq!(Outcome::decode(&outcome.encode()).expect("readable"), outcome);

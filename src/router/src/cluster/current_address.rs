@@ -13,42 +13,42 @@ use vesta_wire::raft::{
 use crate::router::Router;
 
 /// A Raft dialer that replaces each member's stored address with its current one.
-pub struct Located {
+pub struct CurrentAddressDialer {
     dialer: Arc<dyn RaftDialer>,
     router: Weak<Router>,
 }
 
-impl Located {
+impl CurrentAddressDialer {
     /// Wraps the Raft dialer of `router`.
     pub fn new(router: &Arc<Router>) -> Arc<Self> {
         Arc::new(Self { dialer: router.dialers.raft.clone(), router: Arc::downgrade(router) })
     }
 
-    fn now(&self, member: &RouterInfo) -> RouterInfo {
+    fn with_current_address(&self, member: &RouterInfo) -> RouterInfo {
         let Some(router) = self.router.upgrade() else { return member.clone() };
         router.announcements.apply(router.router(member.node).unwrap_or_else(|| member.clone()))
     }
 }
 
 #[async_trait]
-impl RaftDialer for Located {
+impl RaftDialer for CurrentAddressDialer {
     async fn append(&self, to: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError> {
-        self.dialer.append(&self.now(to), request).await
+        self.dialer.append(&self.with_current_address(to), request).await
     }
 
     async fn vote(&self, to: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError> {
-        self.dialer.vote(&self.now(to), request).await
+        self.dialer.vote(&self.with_current_address(to), request).await
     }
 
     async fn snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
-        self.dialer.snapshot(&self.now(to), request).await
+        self.dialer.snapshot(&self.with_current_address(to), request).await
     }
 
     async fn transfer(&self, to: &RouterInfo, request: TransferRequest) -> Result<(), RaftCallError> {
-        self.dialer.transfer(&self.now(to), request).await
+        self.dialer.transfer(&self.with_current_address(to), request).await
     }
 
     async fn has_exited(&self, member: &RouterInfo) -> bool {
-        self.dialer.has_exited(&self.now(member)).await
+        self.dialer.has_exited(&self.with_current_address(member)).await
     }
 }

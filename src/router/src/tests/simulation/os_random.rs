@@ -8,15 +8,15 @@ use std::ffi::c_uint;
 use std::fs::File;
 use std::io::Read;
 
-use super::chance::Chance;
+use super::rng::Rng;
 
 thread_local! {
-    static REPEATED: Cell<Option<Chance>> = const { Cell::new(None) };
+    static SEEDED_RNG: Cell<Option<Rng>> = const { Cell::new(None) };
 }
 
 /// Makes this thread draw all randomness from `rng`. Call it on a new thread, because generators that are already seeded keep their seed.
-pub(super) fn repeat(chance: Chance) {
-    REPEATED.set(Some(chance));
+pub(super) fn seed_thread(rng: Rng) {
+    SEEDED_RNG.set(Some(rng));
     vesta_connection_manager::repeat_chance(|| crate::clock::random::<1>()[0]);
 }
 
@@ -27,10 +27,10 @@ extern "C" fn getrandom(buffer: *mut u8, length: usize, _flags: c_uint) -> isize
     }
     // SAFETY: the caller of getrandom(2) passes a buffer of that length.
     let bytes = unsafe { std::slice::from_raw_parts_mut(buffer, length) };
-    let is_filled = match REPEATED.take() {
-        Some(mut chance) => {
-            bytes.fill_with(|| chance.of(256) as u8);
-            REPEATED.set(Some(chance));
+    let is_filled = match SEEDED_RNG.take() {
+        Some(mut rng) => {
+            bytes.fill_with(|| rng.below(256) as u8);
+            SEEDED_RNG.set(Some(rng));
             true
         }
         None => File::open("/dev/urandom").and_then(|mut urandom| urandom.read_exact(bytes)).is_ok(),

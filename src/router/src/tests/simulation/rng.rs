@@ -5,17 +5,17 @@ use std::time::Duration;
 
 /// A SplitMix64 generator, which is small and random enough for the simulation's choices.
 #[derive(Clone, Debug)]
-pub(super) struct Chance(u64);
+pub(super) struct Rng(u64);
 
-impl Chance {
+impl Rng {
     /// Creates a generator. The same seed gives the same sequence, and each `part` of the run gets its own.
     pub(super) fn new(seed: u64, part: u64) -> Self {
-        let mut chance = Self(seed ^ part.wrapping_mul(0xd1b5_4a32_d192_ed03));
-        chance.number();
-        chance
+        let mut rng = Self(seed ^ part.wrapping_mul(0xd1b5_4a32_d192_ed03));
+        rng.next_u64();
+        rng
     }
 
-    fn number(&mut self) -> u64 {
+    fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -23,21 +23,21 @@ impl Chance {
     }
 
     /// A random number in `0..bound`.
-    pub(super) fn of(&mut self, many: usize) -> usize {
-        (self.number() % many as u64) as usize
+    pub(super) fn below(&mut self, bound: usize) -> usize {
+        (self.next_u64() % bound as u64) as usize
     }
 
     /// Returns true with probability 1/`times`.
-    pub(super) fn once_in(&mut self, times: usize) -> bool {
-        self.of(times) == 0
+    pub(super) fn one_in(&mut self, times: usize) -> bool {
+        self.below(times) == 0
     }
 
     /// A random duration within a range of milliseconds.
     pub(super) fn milliseconds(&mut self, range: Range<u64>) -> Duration {
-        Duration::from_millis(range.start + self.number() % (range.end - range.start))
+        Duration::from_millis(range.start + self.next_u64() % (range.end - range.start))
     }
     /// A random frame delay: usually zero, but occasionally long.
-    pub(super) fn hesitation(&mut self) -> Duration {
-        if self.once_in(60) { self.milliseconds(1..1_000) } else { Duration::ZERO }
+    pub(super) fn frame_delay(&mut self) -> Duration {
+        if self.one_in(60) { self.milliseconds(1..1_000) } else { Duration::ZERO }
     }
 }

@@ -13,20 +13,20 @@ use vesta_tests::ledger::history::Row;
 use vesta_xmpp::{BareJid, Envelope};
 
 use super::bugs::Bug;
-use super::chance::Chance;
-use super::client::{self, Client, News};
-use super::leaders::Leaders;
+use super::rng::Rng;
+use super::client::{self, Client, ClientEvent};
+use super::leaders::LeaderChecker;
 use super::managers::Managers;
-use super::runs::Breach;
-use super::talker;
-use crate::tests::world::{FENCE, HOST, LATER, NAMES, World, shard};
+use super::runs::RuleViolation;
+use super::chat_user;
+use crate::tests::world::{TEST_FENCE, HOST, EXTRA_ROUTERS, ROUTER_NAMES, World, shard};
 
 /// The number of connection managers that a scenario keeps running.
 pub(super) const MANAGERS: usize = 2;
 /// Timeout for all stanzas to be acked after the faults have healed.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(300);
 /// How often waiting users poll their clients.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The JID of the simulated account with this number.
 pub(super) fn account(number: u32) -> BareJid {
@@ -39,135 +39,135 @@ pub(super) fn number_of(name: &str) -> Option<u32> {
 }
 
 /// Starts three routers, or five for every third seed. With five, each router holds only some shards and must be told who leads the others.
-pub(super) async fn cluster(seed: u64, modules: Vec<Arc<dyn Module>>) -> World {
-    let more = if seed % 3 == 1 { &LATER[..] } else { &[] };
-    World::with_disks(&[&NAMES, more].concat(), modules).await
+pub(super) async fn start_routers(seed: u64, modules: Vec<Arc<dyn Module>>) -> World {
+    let more = if seed % 3 == 1 { &EXTRA_ROUTERS[..] } else { &[] };
+    World::with_disks(&[&ROUTER_NAMES, more].concat(), modules).await
 }
 
 /// A simulated user.
-pub(super) trait Person {
+pub(super) trait SimulatedUser {
     /// Creates the user of the account with this number.
     fn new(number: u32) -> Self;
     /// The user's client.
     fn client(&mut self) -> &mut Client;
     /// Handles an event from the user's client.
-    fn hears(&mut self, news: News);
+    fn handle_event(&mut self, event: ClientEvent);
 }
 
 /// The cluster, connection managers and users of one run.
-pub(super) struct Stage<P> {
+pub(super) struct Harness<P> {
     pub(super) world: Arc<World>,
     pub(super) managers: Managers,
     /// Indexed by account number.
-    pub(super) people: Vec<P>,
+    pub(super) users: Vec<P>,
     /// How many stanzas the users have sent.
-    pub(super) said: Arc<AtomicUsize>,
-    pub(super) chance: Chance,
-    leaders: Leaders,
+    pub(super) sent: Arc<AtomicUsize>,
+    pub(super) rng: Rng,
+    leaders: LeaderChecker,
 }
 
-impl<P: Person> Stage<P> {
+impl<P: SimulatedUser> Harness<P> {
     /// Creates a harness without users. Enables random frame delays and plants `bug`, if given.
-    pub(super) fn set(world: World, seed: u64, bug: Option<Bug>) -> Self {
+    pub(super) fn new(world: World, seed: u64, bug: Option<Bug>) -> Self {
         Self::with_resume_timeout(world, seed, bug, Duration::from_secs(300))
     }
 
     /// Like [`Harness::new`], with the given `clients.resume_timeout`.
     pub(super) fn with_resume_timeout(world: World, seed: u64, bug: Option<Bug>, resume_timeout: Duration) -> Self {
-        let hesitates = Mutex::new(Chance::new(seed, 4));
-        let hesitation = move || hesitates.lock().hesitation();
-        assert!(world.wires.hesitation.set(Box::new(hesitation)).is_ok(), "the world is new");
+        let delay_rng = Mutex::new(Rng::new(seed, 4));
+        let frame_delay = move || delay_rng.lock().frame_delay();
+        assert!(world.network.frame_delay.set(Box::new(frame_delay)).is_ok(), "the world is new");
         if let Some(bug) = bug {
             bug.plant(&world);
         }
-        let mut managers = Managers::new(world.wires.clone(), resume_timeout);
+        let mut managers = Managers::new(world.network.clone(), resume_timeout);
         (0..MANAGERS).for_each(|_| managers.start());
-        let (world, chance) = (Arc::new(world), Chance::new(seed, 0));
-        Self { world, managers, people: Vec::new(), said: Arc::default(), chance, leaders: Leaders::default() }
+        let (world, rng) = (Arc::new(world), Rng::new(seed, 0));
+        Self { world, managers, users: Vec::new(), sent: Arc::default(), rng, leaders: LeaderChecker::default() }
     }
 
     /// Creates and logs in `count` more users.
-    pub(super) async fn enter(&mut self, count: u32) {
-        for number in (self.people.len() as u32..).take(count as usize) {
+    pub(super) async fn add_users(&mut self, count: u32) {
+        for number in (self.users.len() as u32..).take(count as usize) {
             let account = account(number);
-            self.world.make_account(&account).await;
-            self.world.store.set_credentials(FENCE, &account, &client::credentials()).await.expect("the store works");
-            self.people.push(P::new(number));
+            self.world.create_account(&account).await;
+            self.world.store.set_credentials(TEST_FENCE, &account, &client::credentials()).await.expect("the store works");
+            self.users.push(P::new(number));
         }
-        self.all_is_counted().await;
+        self.wait_until_acked().await;
     }
 
     /// Advances time, then lets every user process its client's events.
-    pub(super) async fn passes(&mut self, time: Duration) {
+    pub(super) async fn advance(&mut self, time: Duration) {
         sleep(time).await;
-        self.leaders.look(&self.world);
-        for person in &mut self.people {
-            while let Some(news) = person.client().news() {
-                person.hears(news);
+        self.leaders.sample(&self.world);
+        for user in &mut self.users {
+            while let Some(event) = user.client().poll_event() {
+                user.handle_event(event);
             }
-            if self.chance.once_in(5) {
-                person.client().is_missed();
+            if self.rng.one_in(5) {
+                user.client().close_abandoned();
             }
         }
     }
 
     /// Connects a disconnected user to a random manager. Returns whether the user can send.
-    pub(super) fn is_up(&mut self, which: usize) -> bool {
-        let client = self.people[which].client();
+    pub(super) fn ensure_connected(&mut self, index: usize) -> bool {
+        let client = self.users[index].client();
         if client.manager().is_none() {
             let running = self.managers.running();
-            let manager = running[self.chance.of(running.len())];
-            client.connects(manager, self.managers.connect(manager));
+            let manager = running[self.rng.below(running.len())];
+            client.connect(manager, self.managers.connect(manager));
         }
-        client.is_up()
+        client.is_ready()
     }
 
     /// Reconnects all users and waits until all their stanzas are acked.
-    pub(super) async fn all_is_counted(&mut self) {
+    pub(super) async fn wait_until_acked(&mut self) {
         let end = Instant::now() + WAIT_TIMEOUT;
         loop {
-            self.passes(LOOK_EVERY).await;
-            let mut open: Vec<_> = (0..self.people.len()).collect();
-            open.retain(|&which| !(self.is_up(which) && self.people[which].client().is_done()));
-            let Some(&first) = open.first() else { return };
-            assert!(Instant::now() < end, "sent stanzas are never acked: {:?}", self.people[first].client());
+            self.advance(POLL_INTERVAL).await;
+            let mut pending: Vec<_> = (0..self.users.len()).collect();
+            pending.retain(|&index| !(self.ensure_connected(index) && self.users[index].client().is_fully_acked()));
+            let Some(&first) = pending.first() else { return };
+            assert!(Instant::now() < end, "sent stanzas are never acked: {:?}", self.users[first].client());
         }
     }
 
     /// Waits until all stanzas are acked, stanzas in flight have had time to arrive, and the routers have settled.
-    pub(super) async fn comes_to_rest(&mut self) {
-        self.all_is_counted().await;
-        self.passes(Duration::from_secs(10)).await;
+    pub(super) async fn settle(&mut self) {
+        self.wait_until_acked().await;
+        self.advance(Duration::from_secs(10)).await;
         let end = Instant::now() + WAIT_TIMEOUT;
         while !self.world.is_settled() {
             assert!(Instant::now() < end, "the routers never settle");
-            self.passes(LOOK_EVERY).await;
+            self.advance(POLL_INTERVAL).await;
         }
-        self.all_is_counted().await;
+        self.wait_until_acked().await;
     }
 
     /// The messages in an archive.
     pub(super) fn archive(&self, of: &BareJid) -> Vec<Row> {
         let row = |entry: MessageEntry| {
             let stanza = Envelope::read_standalone(&entry.stanza).expect("a stanza was stored");
-            Row { id: entry.id.to_string(), line: talker::line(&stanza) }
+            Row { id: entry.id.to_string(), line: chat_user::parse_line(&stanza) }
         };
         self.world.store.stored_messages(of).into_iter().filter(|entry| entry.archived).map(row).collect()
     }
 
     /// Returns the cluster's own rule violations. Call it after the cluster has settled.
-    pub(super) fn broken_by_routers(&self) -> Vec<Breach> {
-        let mut breaches = self.leaders.breaches.clone();
-        breaches.extend(self.world.unsound.lock().iter().map(|what| Breach::new("SoundLog", what)));
-        let away = (0..self.people.len() as u32).map(account).filter(|account| self.is_taken_for_away(account));
-        breaches.extend(away.map(|account| Breach::new("SessionKept", format!("{account} is taken for away"))));
-        breaches
+    pub(super) fn cluster_violations(&self) -> Vec<RuleViolation> {
+        let mut violations = self.leaders.violations.clone();
+        violations.extend(self.world.raft_failures.lock().iter().map(|details| RuleViolation::new("SoundLog", details)));
+        let detached = (0..self.users.len() as u32).map(account).filter(|account| self.has_detached_session(account));
+        violations.extend(detached.map(|account| RuleViolation::new("SessionKept", format!("{account} is taken for away"))));
+        violations
     }
 
     /// Whether an account has a detached session, which would eventually expire (P5).
-    fn is_taken_for_away(&self, account: &BareJid) -> bool {
+    fn has_detached_session(&self, account: &BareJid) -> bool {
         let shard = shard(account);
-        let leading = self.world.leader(shard).and_then(|name| self.world.router(name).leading(shard));
+        let leading = self.world.leader(shard).and_then(|name| self.world.router(name).active_shard_leader(shard));
         leading
             .is_some_and(|leading| leading.state.read(|state| state.records(account).any(|it| it.detached().is_some())))
     }
