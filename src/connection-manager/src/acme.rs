@@ -23,7 +23,7 @@ use crate::tls::certificates::server_name;
 
 /// How long one manager has the sole right to order a certificate. This is also the pause after a failed order: Let's Encrypt allows five
 /// failed validations per name and hour.
-const LEASE: Duration = Duration::from_secs(15 * 60);
+const LEASE_DURATION: Duration = Duration::from_secs(15 * 60);
 const ORDER_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// The check interval while a certificate is missing or due for renewal.
@@ -76,7 +76,7 @@ pub(crate) struct Acme {
 
 /// The response to a pending challenge.
 pub(crate) async fn challenge_response(shared: &Shared, token: &str) -> Result<Option<String>, StanzaError> {
-    SharedState::of(shared).get(&challenge_key(token)).await
+    SharedState::new(shared).get(&challenge_key(token)).await
 }
 
 fn challenge_key(token: &str) -> String {
@@ -98,17 +98,17 @@ impl Acme {
     }
 
     pub(crate) async fn run(self: Arc<Self>) {
-        self.shared.uplink.complete().await;
+        self.shared.uplink.wait_for_all_leaders().await;
         let (mut changes, mut installed) = (self.names.subscribe(), HashMap::new());
         loop {
             let (names, mut due) = (changes.borrow_and_update().clone(), Vec::new());
             installed.retain(|name, _| names.contains(name));
             for name in &names {
                 let installed = installed.entry(name.clone()).or_default();
-                if let Err(error) = self.load(name, installed).await {
+                if let Err(error) = self.load_certificate(name, installed).await {
                     tracing::warn!(name, %error, "cannot load the ACME certificate; retrying");
                 }
-                if installed.as_deref().is_none_or(is_due) {
+                if installed.as_deref().is_none_or(needs_renewal) {
                     due.push(name);
                 }
             }
@@ -124,8 +124,8 @@ impl Acme {
         }
     }
 
-    async fn load(&self, name: &str, installed: &mut Option<String>) -> Result<(), Error> {
-        let stored = SharedState::of(&self.shared).get(&self.config.key("certificate", name)).await?;
+    async fn load_certificate(&self, name: &str, installed: &mut Option<String>) -> Result<(), Error> {
+        let stored = SharedState::new(&self.shared).get(&self.config.key("certificate", name)).await?;
         let Some(stored) = stored.filter(|stored| installed.as_ref() != Some(stored)) else { return Ok(()) };
         let (chain, key) = AcmeConfig::chain_and_key(&stored).ok_or("the stored certificate has no key")?;
         self.shared.certificates.install(name, chain, key)?;
@@ -137,7 +137,7 @@ impl Acme {
     /// Orders a certificate unless another manager does. Returns whether a new one is stored.
     async fn renew(&self, name: &str) -> bool {
         // If the routers are unreachable, `load` has reported that.
-        if SharedState::of(&self.shared).lease(&self.config.key("lease", name), LEASE).await != Ok(true) {
+        if SharedState::new(&self.shared).try_lease(&self.config.key("lease", name), LEASE_DURATION).await != Ok(true) {
             return false;
         }
         tracing::info!(name, directory = self.config.directory, "ordering a certificate by ACME");
@@ -152,7 +152,7 @@ impl Acme {
     }
 
     async fn order(&self, name: &str) -> Result<(), Error> {
-        let state = SharedState::of(&self.shared);
+        let state = SharedState::new(&self.shared);
         let identifiers = [Identifier::Dns(server_name(name))];
         let mut order = self.account().await?.new_order(&NewOrder::new(&identifiers)).await?;
         let mut challenges = Vec::new();
@@ -175,7 +175,7 @@ impl Acme {
             }
             let mut challenge = authorization.challenge(ChallengeType::Http01).ok_or("HTTP-01 is not offered")?;
             let key = challenge_key(&challenge.token);
-            SharedState::of(&self.shared).put(&key, challenge.key_authorization().as_str()).await?;
+            SharedState::new(&self.shared).put(&key, challenge.key_authorization().as_str()).await?;
             published.push(key);
             challenge.set_ready().await?;
         }
@@ -190,7 +190,7 @@ impl Acme {
 
     async fn account(&self) -> Result<Account, Error> {
         let builder = self.config.ca.as_ref().map_or_else(Account::builder, Account::builder_with_root)?;
-        let (state, key) = (SharedState::of(&self.shared), self.config.key("account", ""));
+        let (state, key) = (SharedState::new(&self.shared), self.config.key("account", ""));
         if let Some(credentials) = state.get(&key).await? {
             return Ok(builder.from_credentials(serde_json::from_str(&credentials)?).await?);
         }
@@ -205,7 +205,7 @@ impl Acme {
 }
 
 /// Whether less than a third of the certificate's lifetime is left.
-fn is_due(chain: &str) -> bool {
+fn needs_renewal(chain: &str) -> bool {
     let is_fresh = || {
         let (_, pem) = x509_parser::pem::parse_x509_pem(chain.as_bytes()).ok()?;
         let validity = pem.parse_x509().ok()?.validity().clone();
@@ -221,14 +221,14 @@ mod tests {
 
     #[test]
     fn certificate_is_due_in_the_last_third_of_its_lifetime() {
-        let aged = |days: u64| {
+        let needs_renewal_after = |days: u64| {
             let day = Duration::from_secs(24 * 3600);
             let mut params = rcgen::CertificateParams::new(["example.com".to_owned()]).unwrap();
             params.not_before = x509_parser::time::ASN1Time::now().to_datetime() - day * days as u32;
             params.not_after = params.not_before + day * 90;
-            is_due(&params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().pem())
+            needs_renewal(&params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().pem())
         };
-        assert_eq!([0, 59, 61, 100].map(aged), [false, false, true, true]);
-        assert!(is_due("not a certificate"));
+        assert_eq!([0, 59, 61, 100].map(needs_renewal_after), [false, false, true, true]);
+        assert!(needs_renewal("not a certificate"));
     }
 }

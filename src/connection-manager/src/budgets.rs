@@ -18,7 +18,7 @@ pub(crate) const UPLOADS_PER_ACCOUNT: u64 = 32;
 /// The quota key of a connection before login. An address's HTTP connections have a separate quota, because a browser needs several and a
 /// flood of them must not block the address's logins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Stranger {
+pub(crate) enum AnonymousSource {
     Stream(IpAddr),
     Http(IpAddr),
 }
@@ -26,7 +26,7 @@ pub(crate) enum Stranger {
 #[derive(Debug)]
 pub(crate) struct Budgets {
     /// Connections that have not logged in. `None` without a memory limit.
-    pub(crate) strangers: Option<Pool<Stranger>>,
+    pub(crate) anonymous_connections: Option<Pool<AnonymousSource>>,
     /// Login slots that TLS handshakes may hold while they wait for their clients.
     pub(crate) handshakes: Pool<IpAddr>,
     /// Bytes of incomplete BOSH requests, by address; and those of large requests, by account.
@@ -47,15 +47,15 @@ impl Budgets {
         let memory = memory::limit(limits.memory);
         let part_of_memory = |divisor: u64, min, max| memory.map_or(max, |bytes| (bytes / divisor).clamp(min, max));
         let shared_by = |parties: u64, capacity: u64| Budget { capacity, share: capacity / parties };
-        let connection_bytes = CONNECTION_BYTES + limits.stanza_bytes_before as u64;
-        let large_bytes = 32 * limits.stanza_bytes_after.max(256 << 10) as u64;
+        let connection_bytes = CONNECTION_BYTES + limits.stanza_bytes_before_auth as u64;
+        let large_bytes = 32 * limits.stanza_bytes_after_auth.max(256 << 10) as u64;
         let downloads = part_of_memory(8, 512 * DOWNLOAD_BYTES, 8_192 * DOWNLOAD_BYTES) / DOWNLOAD_BYTES;
         let stream_window = part_of_memory(4_096, 64 << 10, 256 << 10);
         let uploads = part_of_memory(4, 256 * stream_window, 8_192 * stream_window) / stream_window;
         Self {
             stream_window: stream_window as u32,
-            strangers: memory.map(|bytes| Pool::new(shared_by(4, (bytes / 2 / connection_bytes).max(1_024)))),
-            handshakes: Pool::new(shared_by(4, limits.logins_at_once.max(1) as u64)),
+            anonymous_connections: memory.map(|bytes| Pool::new(shared_by(4, (bytes / 2 / connection_bytes).max(1_024)))),
+            handshakes: Pool::new(shared_by(4, limits.concurrent_logins_max.max(1) as u64)),
             small_requests: Pool::new(shared_by(8, part_of_memory(16, 8 * MIB, 128 * MIB))),
             large_requests: Pool::new(Budget {
                 capacity: part_of_memory(8, large_bytes, large_bytes.max(256 * MIB)),

@@ -21,12 +21,12 @@ use vesta_xmpp::bytestreams::{METHOD_REPLY, REQUEST_BYTES, parse_request};
 
 use crate::connection::Shared;
 
-const INTERNAL: &str = "urn:vesta:proxy";
+const INTERNAL_NAMESPACE: &str = "urn:vesta:proxy";
 const CHUNK_BYTES: usize = 64 * 1024;
 /// How long a connection may wait for its activation.
-const PAIRING: Duration = Duration::from_secs(60);
+const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a stream may be idle in both directions.
-const IDLE: Duration = Duration::from_secs(300);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum connections per address (P7).
 const PER_ADDRESS_MAX: usize = 32;
 /// Request kinds. A request is the kind byte, the socket's number and, for a write, the data. Empty data means end of stream. No XML begins
@@ -42,16 +42,16 @@ type Operation = (Bytes, oneshot::Sender<Bytes>);
 pub(crate) struct Bytestreams {
     /// The queues for reads and for writes of each first party's socket.
     sockets: Mutex<HashMap<u64, [mpsc::Sender<Operation>; 2]>>,
-    addresses: Mutex<HashMap<IpAddr, usize>>,
+    connections_per_address: Mutex<HashMap<IpAddr, usize>>,
 }
 
 /// Removes a connection from `sockets` and from its address's count when dropped.
-struct Entry<'a>(&'a Bytestreams, IpAddr, u64);
+struct ConnectionGuard<'a>(&'a Bytestreams, IpAddr, u64);
 
-impl Drop for Entry<'_> {
+impl Drop for ConnectionGuard<'_> {
     fn drop(&mut self) {
         self.0.sockets.lock().remove(&self.2);
-        let mut addresses = self.0.addresses.lock();
+        let mut addresses = self.0.connections_per_address.lock();
         let left = addresses.remove(&self.1).unwrap_or(1) - 1;
         addresses.extend((left > 0).then_some((self.1, left)));
     }
@@ -63,7 +63,7 @@ impl Bytestreams {
         matches!(payload.first(), Some(&(READ | WRITE)))
     }
 
-    pub(crate) async fn perform(&self, mut request: Bytes) -> Bytes {
+    pub(crate) async fn handle_request(&self, mut request: Bytes) -> Bytes {
         let (Ok(kind), Ok(socket)) = (request.try_get_u8(), request.try_get_u64()) else { return Bytes::new() };
         let (sender, response) = oneshot::channel();
         let queue = self.sockets.lock().get(&socket).map(|queues| queues[usize::from(kind == WRITE)].clone());
@@ -75,23 +75,23 @@ impl Bytestreams {
     pub(crate) async fn serve(&self, shared: &Arc<Shared>, mut stream: TcpStream, client: IpAddr) -> Option<()> {
         shared.admission.check_request(client, true, Instant::now()).ok()?;
         let (_slot, number, client) = (shared.admission.reserve()?, crate::random::number(), network_of(client));
-        let count = *self.addresses.lock().entry(client).and_modify(|count| *count += 1).or_insert(1);
-        let _entry = Some(Entry(self, client, number)).filter(|_| count <= PER_ADDRESS_MAX)?;
+        let count = *self.connections_per_address.lock().entry(client).and_modify(|count| *count += 1).or_insert(1);
+        let _entry = Some(ConnectionGuard(self, client, number)).filter(|_| count <= PER_ADDRESS_MAX)?;
         let (address, reply) = timeout(shared.limits.handshake_timeout, handshake(&mut stream)).await.ok()??;
         let ((reads, read_queue), (writes, write_queue), host) =
             (mpsc::channel(1), mpsc::channel(1), shared.offer().hosts[0].clone());
         self.sockets.lock().insert(number, [reads, writes]);
         let call = |request: Element| {
             let entity = (Some(address.as_str()), "proxy", &*host);
-            async move { shared.uplink.call(entity, &request).await.ok() }
+            async move { shared.uplink.call_service(entity, &request).await.ok() }
         };
-        let connect = Element::new(INTERNAL, "connect")
+        let connect = Element::new(INTERNAL_NAMESPACE, "connect")
             .with("manager", shared.uplink.incarnation().to_string())
             .with("socket", number.to_string());
         let is_second = call(connect).await?.is_some();
         stream.write_all(&reply).await.ok()?;
-        let (deadline, (reader, writer)) = (Mutex::new(Instant::now() + PAIRING), stream.split());
-        let touch = || *deadline.lock() = Instant::now() + IDLE;
+        let (deadline, (reader, writer)) = (Mutex::new(Instant::now() + ACTIVATION_TIMEOUT), stream.split());
+        let touch = || *deadline.lock() = Instant::now() + IDLE_TIMEOUT;
         let relay = async {
             if !is_second {
                 return tokio::try_join!(
@@ -105,13 +105,13 @@ impl Bytestreams {
             let first = loop {
                 sleep(pause).await;
                 pause = Duration::from_secs(1).min(pause * 2);
-                if let Some(first) = call(Element::new(INTERNAL, "poll")).await? {
+                if let Some(first) = call(Element::new(INTERNAL_NAMESPACE, "poll")).await? {
                     break first;
                 }
             };
             let [manager, socket] =
                 ["manager", "socket"].map(|name| first.attribute(name).and_then(|it| it.parse().ok()));
-            self.drive(shared, (manager?, socket?), (reader, writer), touch).await
+            self.relay_stream(shared, (manager?, socket?), (reader, writer), touch).await
         };
         let expired = async {
             while let until = { *deadline.lock() }
@@ -126,7 +126,7 @@ impl Bytestreams {
         }
     }
 
-    async fn drive(
+    async fn relay_stream(
         &self,
         shared: &Shared,
         (manager, socket): (u64, u64),
@@ -135,9 +135,9 @@ impl Bytestreams {
     ) -> Option<()> {
         let touch = &touch;
         let header = |kind: u8| BytesMut::from(&[&[kind][..], &socket.to_be_bytes()].concat()[..]);
-        let ask = |request: Bytes| async move {
+        let exchange = |request: Bytes| async move {
             let response = match manager == shared.uplink.incarnation() {
-                true => self.perform(request).await,
+                true => self.handle_request(request).await,
                 false => shared.uplink.relay(manager, request).await.unwrap_or_default(),
             };
             touch();
@@ -149,7 +149,7 @@ impl Bytestreams {
                 request.reserve(CHUNK_BYTES);
                 // Treat a read error as end of stream, so that the other party is notified.
                 let count = reader.read_buf(&mut request).await.unwrap_or(0);
-                ask(request.freeze()).await?;
+                exchange(request.freeze()).await?;
                 if count == 0 {
                     return Ok::<(), ()>(());
                 }
@@ -157,7 +157,7 @@ impl Bytestreams {
         };
         let down = async {
             loop {
-                match ask(header(READ).freeze()).await? {
+                match exchange(header(READ).freeze()).await? {
                     bytes if bytes.is_empty() => return writer.shutdown().await.map_err(drop),
                     bytes => writer.write_all(&bytes).await.map_err(drop)?,
                 }

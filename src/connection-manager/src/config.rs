@@ -61,12 +61,12 @@ pub struct Config {
     pub request_timeout: Duration,
     /// How long the shard of a client's account may have no reachable leader before the client is asked to reconnect elsewhere. It should
     /// be longer than a leader change.
-    pub leader_patience: Duration,
+    pub leader_timeout: Duration,
 }
 
 impl Config {
     /// A configuration with the default ports and limits, TLS data under `data`, and a router in the same process.
-    pub fn new(hosts: Vec<String>, data: PathBuf) -> Self {
+    pub fn new(hosts: Vec<String>, directory: PathBuf) -> Self {
         let any = |port| {
             vec![SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)), SocketAddr::from((Ipv6Addr::UNSPECIFIED, port))]
         };
@@ -82,7 +82,7 @@ impl Config {
             trusted_proxies: Vec::new(),
             backlog: 4096,
             routers: vec!["".into()],
-            tls: TlsConfig { certificates: Vec::new(), data, reload_every: Duration::from_secs(5) },
+            tls: TlsConfig { certificates: Vec::new(), directory, reload_every: Duration::from_secs(5) },
             require_tls: true,
             registration: false,
             host_offers: BTreeMap::new(),
@@ -92,7 +92,7 @@ impl Config {
             liveness: LivenessConfig::default(),
             resumption: Resumption::default(),
             request_timeout: Duration::from_secs(25),
-            leader_patience: Duration::from_secs(15),
+            leader_timeout: Duration::from_secs(15),
         }
     }
 }
@@ -103,7 +103,7 @@ pub struct TlsConfig {
     /// Certificates from files. A host without one gets a self-signed one.
     pub certificates: Vec<HostCertificate>,
     /// The directory for self-signed certificates.
-    pub data: PathBuf,
+    pub directory: PathBuf,
     /// How often the files are checked for changes.
     pub reload_every: Duration,
 }
@@ -124,14 +124,14 @@ pub struct HostCertificate {
 pub struct Resumption {
     /// How long a session stays resumable after its connection is lost. A client may request less. Zero disables resumption. For this
     /// period the router and the manager both keep the session's outbox in memory.
-    pub within: Duration,
+    pub timeout: Duration,
     /// The `host:port` advertised to clients for resumption. They may resume at any manager.
     pub location: Option<String>,
 }
 
 impl Default for Resumption {
     fn default() -> Self {
-        Self { within: Duration::from_secs(300), location: None }
+        Self { timeout: Duration::from_secs(300), location: None }
     }
 }
 
@@ -140,16 +140,16 @@ impl Default for Resumption {
 pub struct LimitsConfig {
     /// Maximum size of a first-level element before authentication, in bytes. The total before authentication is limited to four times
     /// this size.
-    pub stanza_bytes_before: usize,
+    pub stanza_bytes_before_auth: usize,
     /// Maximum stanza size after authentication, in bytes.
-    pub stanza_bytes_after: usize,
+    pub stanza_bytes_after_auth: usize,
     /// Time limit for a client from connecting to binding a resource, regardless of traffic (T10). Time spent waiting for the server does
     /// not count.
     pub authentication_timeout: Duration,
     /// Timeout for the client's part of a TLS handshake, and again for the rest of the handshake (T8).
     pub handshake_timeout: Duration,
     /// Maximum number of concurrent login steps, such as handshakes and router requests (T8). Further steps are queued.
-    pub logins_at_once: usize,
+    pub concurrent_logins_max: usize,
     /// How long a login may be queued. A login that would wait longer is refused immediately.
     pub login_wait: Duration,
     /// Rate limit on new logins. Excess logins wait.
@@ -175,7 +175,7 @@ pub struct LimitsConfig {
     /// failure (T11).
     pub failures_max: u32,
     /// Duration of an address ban.
-    pub ban: Duration,
+    pub ban_duration: Duration,
     /// Accounts that one address may register per hour (XEP-0077). 0: no limit.
     pub registrations_per_hour: u32,
     /// Whether `registrations_per_hour` also applies to loopback addresses.
@@ -192,11 +192,11 @@ pub struct LimitsConfig {
 impl Default for LimitsConfig {
     fn default() -> Self {
         Self {
-            stanza_bytes_before: 10_000,
-            stanza_bytes_after: 256 * 1024,
+            stanza_bytes_before_auth: 10_000,
+            stanza_bytes_after_auth: 256 * 1024,
             authentication_timeout: Duration::from_secs(30),
             handshake_timeout: Duration::from_secs(10),
-            logins_at_once: 256,
+            concurrent_logins_max: 256,
             memory: None,
             login_wait: Duration::from_secs(10),
             login_rate: Rate { per_second: 2_000.0, burst: 20_000.0 },
@@ -208,7 +208,7 @@ impl Default for LimitsConfig {
             byte_rate: Rate { per_second: 1_048_576.0, burst: 2_097_152.0 },
             attempts_max: 5,
             failures_max: 1_000,
-            ban: Duration::from_secs(3600),
+            ban_duration: Duration::from_secs(3600),
             registrations_per_hour: 5,
             limit_loopback_registrations: false,
             outgoing_bytes: 4 * 1024 * 1024,

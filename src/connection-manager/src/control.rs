@@ -40,12 +40,12 @@ impl Control {
 
     /// The banned addresses, with their remaining time.
     pub fn bans(&self) -> HashMap<IpAddr, Duration> {
-        self.shared.admission.watch.bans()
+        self.shared.admission.reputation.bans()
     }
 
     /// Bans an address. A zero duration lifts its ban.
     pub async fn set_ban(&self, network: IpAddr, duration: Duration) {
-        let watch = &self.shared.admission.watch;
-        if duration.is_zero() { watch.lift(network).await } else { watch.ban(network, duration).await }
+        let watch = &self.shared.admission.reputation;
+        if duration.is_zero() { watch.lift_ban(network).await } else { watch.ban(network, duration).await }
     }
 }

@@ -30,90 +30,90 @@ use crate::uplink::session::Session;
 
 /// The timing of a drain.
 #[derive(Clone, Copy, Debug)]
-pub struct Leaving {
+pub struct DrainTiming {
     /// The hard limit on the whole drain.
-    pub within: Duration,
+    pub timeout: Duration,
     /// How long new connections are still accepted, so that the load balancer can notice the drain. At most half of `timeout`.
-    pub settle: Duration,
+    pub delay: Duration,
 }
 
 /// The number of waves in a drain.
 const WAVES: u32 = 50;
 /// The fraction of the time after the delay that the waves span. The rest lets the last clients reconnect elsewhere.
-const SPREAD: f64 = 0.7;
+const WAVES_FRACTION: f64 = 0.7;
 /// The fraction of the total time reserved for closing the remaining streams and the router links.
-const RESERVE: f64 = 0.1;
+const RESERVE_FRACTION: f64 = 0.1;
 /// How often to check whether the sessions have left.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The deadlines of a drain.
 #[derive(Clone, Copy, Debug)]
 struct Schedule {
     /// New connections are accepted until this time.
-    settled: Instant,
+    accept_until: Instant,
     /// The interval between waves.
-    pause: Duration,
+    wave_interval: Duration,
     /// The deadline for sessions to resume elsewhere.
-    enough: Instant,
+    resume_deadline: Instant,
 }
 
 impl Schedule {
-    fn new(leaving: &Leaving, now: Instant) -> Self {
-        let settled = now + leaving.settle.min(leaving.within / 2);
-        let enough = now + leaving.within.mul_f64(1.0 - RESERVE);
-        Self { settled, pause: (enough - settled).mul_f64(SPREAD) / WAVES, enough }
+    fn new(timing: &DrainTiming, now: Instant) -> Self {
+        let accept_until = now + timing.delay.min(timing.timeout / 2);
+        let resume_deadline = now + timing.timeout.mul_f64(1.0 - RESERVE_FRACTION);
+        Self { accept_until, wave_interval: (resume_deadline - accept_until).mul_f64(WAVES_FRACTION) / WAVES, resume_deadline }
     }
 }
 
 /// Ends all streams in waves, and waits until their sessions have resumed elsewhere or ended. [`shutdown`] handles any that remain.
-#[tracing::instrument(skip_all, fields(xmpp.sessions = live(shared).len()))]
-pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, leaving: &Leaving) {
-    let schedule = Schedule::new(leaving, Instant::now());
-    tracing::info!(sessions = live(shared).len(), within = ?leaving.within, "draining: moving clients to other connection managers");
-    sleep_until(schedule.settled).await;
+#[tracing::instrument(skip_all, fields(xmpp.sessions = live_sessions(shared).len()))]
+pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, timing: &DrainTiming) {
+    let schedule = Schedule::new(timing, Instant::now());
+    tracing::info!(sessions = live_sessions(shared).len(), within = ?timing.timeout, "draining: moving clients to other connection managers");
+    sleep_until(schedule.accept_until).await;
     accepting.cancel();
     let mut asked = Vec::new();
     for wave in 0..WAVES {
         let now_s = shared.clock.now_s();
-        let idlest = idlest(live(shared), WAVES - wave, |session| session.silent_s(now_s));
+        let idlest = select_idlest(live_sessions(shared), WAVES - wave, |session| session.idle_seconds(now_s));
         if idlest.is_empty() {
             break;
         }
-        idlest.iter().for_each(|session| end(session));
+        idlest.iter().for_each(|session| end_stream(session));
         asked.extend(idlest);
-        sleep_until(schedule.settled + schedule.pause * (wave + 1)).await;
+        sleep_until(schedule.accept_until + schedule.wave_interval * (wave + 1)).await;
     }
     // End the unbound connections.
     shared.stop.cancel();
     // The manager holds a session's unacked queue until the session resumes elsewhere.
-    let gone = async {
+    let all_moved = async {
         loop {
-            let late = live(shared);
-            late.iter().for_each(|session| end(session));
+            let late = live_sessions(shared);
+            late.iter().for_each(|session| end_stream(session));
             asked.extend(late);
-            if asked.iter().all(|session| session.is_over()) {
+            if asked.iter().all(|session| session.is_finished()) {
                 return;
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
-    let _ = timeout_at(schedule.enough, gone).await;
-    let left = asked.iter().filter(|session| !session.is_over()).count();
+    let _ = timeout_at(schedule.resume_deadline, all_moved).await;
+    let left = asked.iter().filter(|session| !session.is_finished()).count();
     tracing::info!(asked = asked.len(), not_yet_back = left, "drain finished");
 }
 
 /// Ends the streams of the idlest sessions of `shard` that are due in this wave. Returns their number.
-pub(crate) fn ask_idlest(shared: &Shared, shard: ShardId, waves: u32) -> usize {
+pub(crate) fn disconnect_idlest(shared: &Shared, shard: ShardId, waves: u32) -> usize {
     let now_s = shared.clock.now_s();
-    let mut sessions = live(shared);
+    let mut sessions = live_sessions(shared);
     sessions.retain(|session| session.id.shard == shard);
-    let idlest = idlest(sessions, waves, |session| session.silent_s(now_s));
-    idlest.iter().for_each(|session| end(session));
+    let idlest = select_idlest(sessions, waves, |session| session.idle_seconds(now_s));
+    idlest.iter().for_each(|session| end_stream(session));
     idlest.len()
 }
 
 /// Selects the longest-idle sessions for this wave. `waves` is the number of remaining waves, including this one.
-fn idlest<T>(mut sessions: Vec<T>, waves: u32, silent_s: impl Fn(&T) -> u32) -> Vec<T> {
+fn select_idlest<T>(mut sessions: Vec<T>, waves: u32, silent_s: impl Fn(&T) -> u32) -> Vec<T> {
     let share = sessions.len().div_ceil(waves as usize);
     sessions.sort_by_cached_key(|session| std::cmp::Reverse(silent_s(session)));
     sessions.truncate(share);
@@ -121,23 +121,23 @@ fn idlest<T>(mut sessions: Vec<T>, waves: u32, silent_s: impl Fn(&T) -> u32) -> 
 }
 
 /// Ends all streams at once, and waits up to the close timeout for them and the routers.
-#[tracing::instrument(name = "end all streams", skip_all, fields(xmpp.sessions = live(shared).len()))]
+#[tracing::instrument(name = "end all streams", skip_all, fields(xmpp.sessions = live_sessions(shared).len()))]
 pub(crate) async fn shutdown(shared: &Arc<Shared>) {
     shared.stop.cancel();
     shared.connections.close();
     let closed = async {
         while !shared.connections.is_empty() {
             // Repeat, in case a session was bound in the meantime.
-            live(shared).iter().for_each(|session| end(session));
-            let _ = timeout(LOOK_EVERY, shared.connections.wait()).await;
+            live_sessions(shared).iter().for_each(|session| end_stream(session));
+            let _ = timeout(POLL_INTERVAL, shared.connections.wait()).await;
         }
         // Once a session is parked, a router holds all the state that it needs.
-        while !sessions(shared).iter().all(|session| session.is_parked()) {
-            sleep(LOOK_EVERY).await;
+        while !sessions(shared).iter().all(|session| session.is_detach_reported()) {
+            sleep(POLL_INTERVAL).await;
         }
     };
     if timeout(shared.limits.close_timeout, closed).await.is_err() {
-        let open = sessions(shared).iter().filter(|session| !session.is_parked()).count();
+        let open = sessions(shared).iter().filter(|session| !session.is_detach_reported()).count();
         tracing::warn!(sessions = open, "exiting before all streams were closed; their clients will reconnect");
     }
     shared.peers.stop().await;
@@ -151,13 +151,13 @@ fn sessions(shared: &Shared) -> Vec<Arc<Session>> {
 }
 
 /// The sessions whose streams have not been asked to end.
-fn live(shared: &Shared) -> Vec<Arc<Session>> {
+fn live_sessions(shared: &Shared) -> Vec<Arc<Session>> {
     let mut sessions = sessions(shared);
     sessions.retain(|session| session.is_live());
     sessions
 }
 
-fn end(session: &Session) {
+fn end_stream(session: &Session) {
     session.end_with(EndReason::Draining, StreamError::new(StreamCondition::SystemShutdown));
 }
 
@@ -167,11 +167,11 @@ mod tests {
 
     #[test]
     fn drain_batches_are_even_and_close_the_idlest_sessions_first() {
-        let mut silences = vec![5, 0, 70, 3, 900, 1, 20];
+        let mut idle_times = vec![5, 0, 70, 3, 900, 1, 20];
         let mut waves = Vec::new();
         for left in (1..=4).rev() {
-            let wave = idlest(silences.clone(), left, |silent_s| *silent_s);
-            silences.retain(|silent_s| !wave.contains(silent_s));
+            let wave = select_idlest(idle_times.clone(), left, |silent_s| *silent_s);
+            idle_times.retain(|silent_s| !wave.contains(silent_s));
             waves.push(wave);
         }
         assert_eq!(waves, [vec![900, 70], vec![20, 5], vec![3, 1], vec![0]]);
@@ -180,10 +180,10 @@ mod tests {
     #[test]
     fn drain_delay_is_capped_at_half_the_timeout_and_batches_end_before_the_deadline() {
         let now = Instant::now();
-        let (within, settle) = (Duration::from_secs(10), Duration::from_secs(60));
-        let schedule = Schedule::new(&Leaving { within, settle }, now);
-        assert_eq!(schedule.settled, now + within / 2);
-        assert!(schedule.settled + schedule.pause * WAVES < schedule.enough);
-        assert!(schedule.enough < now + within);
+        let (timeout, delay) = (Duration::from_secs(10), Duration::from_secs(60));
+        let schedule = Schedule::new(&DrainTiming { timeout, delay }, now);
+        assert_eq!(schedule.accept_until, now + timeout / 2);
+        assert!(schedule.accept_until + schedule.wave_interval * WAVES < schedule.resume_deadline);
+        assert!(schedule.resume_deadline < now + timeout);
     }
 }

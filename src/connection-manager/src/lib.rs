@@ -31,7 +31,7 @@ pub mod peers;
 mod random;
 pub mod reputation;
 mod shared_state;
-mod stranded;
+mod leaderless;
 mod sweeper;
 #[cfg(test)]
 mod tests;
@@ -42,11 +42,11 @@ pub mod web;
 pub use acme::AcmeConfig;
 pub use config::{Config, HostCertificate, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig};
 pub use control::Control;
-pub use drain::Leaving;
+pub use drain::DrainTiming;
 pub use manager::{Addresses, ConnectionManager, Handle, StartError};
 pub use metrics::{Metrics, register};
 #[cfg(feature = "testing")]
-pub use random::repeat as repeat_chance;
+pub use random::set_source as repeat_chance;
 pub use tls::TlsError;
 pub use tls::certificates::check_certificate;
 pub use tls::client_certificates::ClientCa;

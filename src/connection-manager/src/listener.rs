@@ -25,7 +25,7 @@ pub(crate) enum Protocol {
     Starttls,
     DirectTls,
     Web(web::Scheme),
-    Peer(peers::Listening),
+    Peer(peers::ListenerKind),
     Bytestreams,
 }
 
@@ -71,7 +71,7 @@ impl Listener {
         while let Some(accepted) = stop.run_until_cancelled(self.socket.accept()).await {
             match accepted {
                 Ok((stream, peer)) => self.admit(&web, stream, peer),
-                Err(error) if is_passing(&error) => {}
+                Err(error) if is_transient(&error) => {}
                 Err(error) => {
                     tracing::error!(%error, "cannot accept client connections; check the limit on open files and free memory");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -99,7 +99,7 @@ impl Listener {
                 Ok(Err(error)) => {
                     tracing::debug!(proxy = %peer, %error, "connection closed before its PROXY protocol header")
                 }
-                Err(_) => task.metrics.limit(LimitLabel::Handshake),
+                Err(_) => task.metrics.record_limit(LimitLabel::Handshake),
             }
         }));
     }
@@ -119,7 +119,7 @@ fn serve(web: &Arc<Web>, stream: TcpStream, client: IpAddr, protocol: Protocol) 
 }
 
 /// Whether the error concerns only the connection being accepted, not the listener.
-fn is_passing(error: &io::Error) -> bool {
+fn is_transient(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::ConnectionAborted | io::ErrorKind::ConnectionReset | io::ErrorKind::Interrupted

@@ -14,11 +14,11 @@ use crate::acme::Acme;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::connection::Shared;
-use crate::drain::{self, Leaving};
+use crate::drain::{self, DrainTiming};
 use crate::listener::{Listener, Protocol};
 use crate::metrics::Metrics;
-use crate::reputation::{Reputation, Watch};
-use crate::stranded;
+use crate::reputation::{ReputationStore, ReputationTracker};
+use crate::leaderless;
 use crate::sweeper;
 use crate::tls::{Certificates, TlsError};
 use crate::uplink::Uplink;
@@ -73,7 +73,7 @@ impl ConnectionManager {
     pub fn start(
         config: Config,
         dialer: Arc<dyn AttachDialer>,
-        shared: Option<Arc<dyn Reputation>>,
+        shared_reputation: Option<Arc<dyn ReputationStore>>,
         metrics: Metrics,
     ) -> Result<Handle, StartError> {
         if config.hosts.is_empty() {
@@ -85,15 +85,15 @@ impl ConnectionManager {
         let addresses = addresses(&listeners);
         let clock = Clock::new();
         let uplink = Uplink::start(&config, dialer, metrics.clone(), clock);
-        let watch = Watch::new(shared, metrics.clone());
-        let shared = Shared::new(&config, certificates, uplink, metrics, clock, watch);
+        let reputation = ReputationTracker::new(shared_reputation, metrics.clone());
+        let shared = Shared::new(&config, certificates, uplink, metrics, clock, reputation);
         let accepting = CancellationToken::new();
         let handle = Handle {
             web: Web::new(shared.clone(), config.web.clone(), files, accepting.clone()),
             acme: config.acme.clone().map(|acme| Arc::new(Acme::new(acme, shared.clone()))),
             shared,
             addresses,
-            leaving: CancellationToken::new(),
+            draining: CancellationToken::new(),
             accepting,
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
@@ -127,7 +127,7 @@ fn listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
         match Listener::bind(address, protocol, config.backlog, config.liveness.unacknowledged_max) {
             Ok(listener) => listeners.push(listener),
             // A machine without IPv6 lacks this address family. A wildcard address covers only the available families.
-            Err(error) if address.is_ipv6() && address.ip().is_unspecified() && is_without_ipv6(&error) => {
+            Err(error) if address.is_ipv6() && address.ip().is_unspecified() && is_ipv6_unavailable(&error) => {
                 tracing::info!(%address, %error, "IPv6 is unavailable; skipping this address");
             }
             Err(error) if config.web.optional.contains(&address) => {
@@ -139,22 +139,22 @@ fn listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
     Ok(listeners)
 }
 
-fn is_without_ipv6(error: &io::Error) -> bool {
+fn is_ipv6_unavailable(error: &io::Error) -> bool {
     /// EAFNOSUPPORT, for which the standard library has no kind.
     const ADDRESS_FAMILY_NOT_SUPPORTED: i32 = 97;
     error.kind() == io::ErrorKind::AddrNotAvailable || error.raw_os_error() == Some(ADDRESS_FAMILY_NOT_SUPPORTED)
 }
 
 fn addresses(listeners: &[Listener]) -> Addresses {
-    let of = |wanted| {
+    let addresses_of = |wanted| {
         let wanted = listeners.iter().filter(|listener| listener.protocol == wanted);
         wanted.filter_map(|listener| listener.address().ok()).collect()
     };
     Addresses {
-        starttls: of(Protocol::Starttls),
-        direct_tls: of(Protocol::DirectTls),
-        http: of(Protocol::Web(Scheme::Http)),
-        https: of(Protocol::Web(Scheme::Https)),
+        starttls: addresses_of(Protocol::Starttls),
+        direct_tls: addresses_of(Protocol::DirectTls),
+        http: addresses_of(Protocol::Web(Scheme::Http)),
+        https: addresses_of(Protocol::Web(Scheme::Https)),
     }
 }
 
@@ -166,7 +166,7 @@ pub struct Handle {
     acme: Option<Arc<Acme>>,
     addresses: Addresses,
     /// Cancelled when no new clients should be routed to this manager.
-    leaving: CancellationToken,
+    draining: CancellationToken,
     /// Cancelled when the manager stops accepting connections.
     accepting: CancellationToken,
     stop: CancellationToken,
@@ -183,9 +183,9 @@ impl Handle {
         if let Some(acme) = self.acme.clone() {
             self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(acme.run()));
         }
-        self.tasks.spawn(self.shared.admission.clone().share(self.stop.clone()));
+        self.tasks.spawn(self.shared.admission.clone().sync_limits(self.stop.clone()));
         self.tasks.spawn(sweeper::run(self.shared.clone(), config.liveness, self.stop.clone()));
-        self.tasks.spawn(stranded::run(self.shared.clone(), config.leader_patience, self.stop.clone()));
+        self.tasks.spawn(leaderless::run(self.shared.clone(), config.leader_timeout, self.stop.clone()));
         let certificates = self.shared.certificates.clone();
         self.tasks.spawn(certificates.watch(config.tls.reload_every, self.stop.clone()));
     }
@@ -198,20 +198,20 @@ impl Handle {
     /// Returns the readiness check. The manager is ready if it is not draining and the shard leaders are known and linked. At first this
     /// requires all shards. Later most are enough, because a leaderless shard is equally unavailable from every other manager.
     pub fn readiness(&self) -> impl Fn() -> bool + Send + Sync + 'static {
-        let (shared, leaving, acme) = (self.shared.clone(), self.leaving.clone(), self.acme.clone());
+        let (shared, leaving, acme) = (self.shared.clone(), self.draining.clone(), self.acme.clone());
         let was_complete = AtomicBool::new(false);
         move || {
-            if shared.uplink.is_complete() {
+            if shared.uplink.reaches_all_leaders() {
                 was_complete.store(true, Ordering::Relaxed);
             }
-            let is_linked = was_complete.load(Ordering::Relaxed) && shared.uplink.is_mostly_complete();
+            let is_linked = was_complete.load(Ordering::Relaxed) && shared.uplink.reaches_most_leaders();
             !leaving.is_cancelled() && is_linked && acme.as_ref().is_none_or(|acme| acme.has_loaded())
         }
     }
 
     /// Waits until the leader of every shard is known and linked.
     pub async fn ready(&self) {
-        self.shared.uplink.complete().await;
+        self.shared.uplink.wait_for_all_leaders().await;
     }
 
     /// Returns the interface for changing hosts and bans at run time.
@@ -247,8 +247,8 @@ impl Handle {
 
     /// Visits every session, for tests.
     #[cfg(test)]
-    pub(crate) fn for_each_session(&self, act: impl FnMut(&Arc<crate::uplink::session::Session>)) {
-        self.shared.uplink.for_each_session(act);
+    pub(crate) fn for_each_session(&self, visit: impl FnMut(&Arc<crate::uplink::session::Session>)) {
+        self.shared.uplink.for_each_session(visit);
     }
 
     /// The hosts' certificates, for another listener in this process. The connection manager keeps them current.
@@ -280,23 +280,23 @@ impl Handle {
     }
 
     /// Leaves the cluster: asks clients in waves to reconnect elsewhere, then shuts down.
-    pub async fn leave(self, leaving: Leaving) {
-        self.leaving.cancel();
+    pub async fn drain(self, timing: DrainTiming) {
+        self.draining.cancel();
         self.shared.metrics.draining.set(1);
-        let deadline = Instant::now() + leaving.within;
-        let left = async {
-            drain::drain(&self.shared, &self.accepting, &leaving).await;
-            self.web.finish_transfers(deadline - leaving.within / 10).await;
+        let deadline = Instant::now() + timing.timeout;
+        let drained = async {
+            drain::drain(&self.shared, &self.accepting, &timing).await;
+            self.web.finish_transfers(deadline - timing.timeout / 10).await;
             self.shutdown().await;
         };
-        if timeout_at(deadline, left).await.is_err() {
-            tracing::warn!(within = ?leaving.within, "drain timed out; raise clients.drain_timeout to move all clients gradually");
+        if timeout_at(deadline, drained).await.is_err() {
+            tracing::warn!(within = ?timing.timeout, "drain timed out; raise clients.drain_timeout to move all clients gradually");
         }
     }
 
     /// Ends the remaining streams with `system-shutdown`, then closes the links to the routers.
     pub async fn shutdown(self) {
-        self.leaving.cancel();
+        self.draining.cancel();
         self.accepting.cancel();
         drain::shutdown(&self.shared).await;
         self.web.stop().await;

@@ -24,7 +24,7 @@ pub(crate) static ROUTER_LINK: Queue =
 pub static QUEUES: [&Queue; 4] = [&CLIENT_WINDOW, &CLIENT_OUTPUT, &LOGIN, &ROUTER_LINK];
 
 /// If a message's arrival time is this much earlier than its send time, the nodes' clocks count as skewed.
-const CLOCK_SKEW: Duration = Duration::from_millis(50);
+const CLOCK_SKEW_MAX: Duration = Duration::from_millis(50);
 const STANZA_KINDS: [&str; 3] = ["message", "presence", "iq"];
 
 type Labels<const N: usize> = [(&'static str, &'static str); N];
@@ -199,7 +199,7 @@ pub struct Metrics {
     /// 1 while the manager is draining.
     pub draining: Gauge,
     /// The time until a router accepts a message.
-    pub(crate) ack: Histogram,
+    pub(crate) ack_duration: Histogram,
     /// HTTP requests, by route and status class.
     pub(crate) web_requests: Family<Labels<2>, Counter>,
     /// Bytes of files, by direction.
@@ -208,7 +208,7 @@ pub struct Metrics {
     pub(crate) acme_orders: Family<ByResult, Counter>,
     per_stanza: PerStanza,
     errors: Family<Labels<1>, Counter>,
-    closed: Family<Labels<1>, Counter>,
+    closed_streams: Family<Labels<1>, Counter>,
     logins: Family<Labels<2>, Counter>,
     login_duration: Family<Labels<1>, Histogram>,
     clock_skew: Counter,
@@ -216,9 +216,9 @@ pub struct Metrics {
 
 impl Metrics {
     /// Counts a limit that was hit.
-    pub(crate) fn limit(&self, limit: LimitLabel) {
-        self.limits.get_or_create(&ByLimit { limit }).inc();
-        match limit {
+    pub(crate) fn record_limit(&self, record_limit: LimitLabel) {
+        self.limits.get_or_create(&ByLimit { limit: record_limit }).inc();
+        match record_limit {
             LimitLabel::Outgoing => CLIENT_OUTPUT.record_overflow(),
             LimitLabel::Logins => LOGIN.record_overflow(),
             _ => {}
@@ -245,7 +245,7 @@ impl Metrics {
             return;
         }
         let age = trace.age();
-        if age.is_err_and(|early| early > CLOCK_SKEW) {
+        if age.is_err_and(|early| early > CLOCK_SKEW_MAX) {
             self.clock_skew.inc();
         }
         histogram.observe_trace(age.unwrap_or_default(), trace);
@@ -259,11 +259,11 @@ impl Metrics {
 
     /// Counts the end of a bound stream: `closed`, `lost`, or the condition of the stream error.
     pub(crate) fn stream_closed(&self, reason: &'static str) {
-        self.closed.get_or_create(&[("reason", reason)]).inc();
+        self.closed_streams.get_or_create(&[("reason", reason)]).inc();
     }
 
     /// Records a login and ends its trace. `outcome` is `bound`, `resumed`, or the cause of the failure.
-    pub(crate) fn login(&self, trace: Trace, mechanism: &'static str, outcome: &'static str) {
+    pub(crate) fn record_login(&self, trace: Trace, mechanism: &'static str, outcome: &'static str) {
         self.logins.get_or_create(&[("mechanism", mechanism), ("outcome", outcome)]).inc();
         let is_ok = matches!(outcome, "bound" | "resumed");
         if is_ok {
@@ -300,7 +300,7 @@ impl Metrics {
         for (outcome, reason) in [("bound", "closed"), ("resumed", "lost")] {
             self.logins.get_or_create_owned(&[("mechanism", "SCRAM-SHA-256"), ("outcome", outcome)]);
             self.login_duration.get_or_create_owned(&[("outcome", outcome)]);
-            self.closed.get_or_create_owned(&[("reason", reason)]);
+            self.closed_streams.get_or_create_owned(&[("reason", reason)]);
         }
         self.resumptions_refused.get_or_create_owned(&ByReason { reason: "no_router" });
     }
@@ -312,12 +312,12 @@ impl Metrics {
     }
 
     /// Counts a handshake.
-    pub(crate) fn handshake(&self, result: ResultLabel) {
+    pub(crate) fn record_handshake(&self, result: ResultLabel) {
         self.handshakes.get_or_create(&ByResult { result }).inc();
     }
 
     /// Counts an authentication.
-    pub(crate) fn authentication(&self, result: ResultLabel) {
+    pub(crate) fn record_authentication(&self, result: ResultLabel) {
         self.authentications.get_or_create(&ByResult { result }).inc();
     }
 }
@@ -375,7 +375,7 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
     registry.register(
         "closed_streams",
         "Bound streams that ended: closed by the client, lost, or with a stream error",
-        m.closed,
+        m.closed_streams,
     );
     registry.register("tls_handshakes", "TLS handshakes with clients, by result", m.handshakes);
     registry.register("authentications", "SASL authentications, by result", m.authentications);
@@ -392,5 +392,5 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
     let help = "Time from reading a message to queuing it for a connected recipient, by kind (direct, room)";
     registry.register("delivery_duration_seconds", help, m.per_stanza.delivery);
     let help = "Time from reading a message until it is stored or delivered and can be acknowledged";
-    registry.register("ack_duration_seconds", help, m.ack);
+    registry.register("ack_duration_seconds", help, m.ack_duration);
 }

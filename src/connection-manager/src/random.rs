@@ -25,7 +25,7 @@ pub(crate) fn fraction() -> f64 {
 /// Fills `bytes` from the operating system's generator.
 pub(crate) fn fill(bytes: &mut [u8]) {
     #[cfg(feature = "testing")]
-    if let Some(byte) = REPEATED.get() {
+    if let Some(byte) = SEEDED_SOURCE.get() {
         return bytes.fill_with(byte);
     }
     aws_lc_rs::rand::fill(bytes).expect("the process has a source of randomness");
@@ -33,11 +33,11 @@ pub(crate) fn fill(bytes: &mut [u8]) {
 
 #[cfg(feature = "testing")]
 thread_local! {
-    static REPEATED: std::cell::Cell<Option<fn() -> u8>> = const { std::cell::Cell::new(None) };
+    static SEEDED_SOURCE: std::cell::Cell<Option<fn() -> u8>> = const { std::cell::Cell::new(None) };
 }
 
 /// Makes connection managers on this thread draw all randomness, including secrets, from `byte`, so that a simulation is reproducible.
 #[cfg(feature = "testing")]
-pub fn repeat(byte: fn() -> u8) {
-    REPEATED.set(Some(byte));
+pub fn set_source(byte: fn() -> u8) {
+    SEEDED_SOURCE.set(Some(byte));
 }

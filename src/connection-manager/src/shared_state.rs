@@ -18,7 +18,7 @@ pub(crate) struct SharedState<'a> {
 }
 
 impl<'a> SharedState<'a> {
-    pub(crate) fn of(shared: &'a Shared) -> Self {
+    pub(crate) fn new(shared: &'a Shared) -> Self {
         Self { shared }
     }
 
@@ -32,7 +32,7 @@ impl<'a> SharedState<'a> {
     }
 
     /// Acquires a lease unless one is active. A lease can be neither renewed nor released, so it also limits how often a job is attempted.
-    pub(crate) async fn lease(self, key: &str, duration: Duration) -> Result<bool, StanzaError> {
+    pub(crate) async fn try_lease(self, key: &str, duration: Duration) -> Result<bool, StanzaError> {
         let request = Element::new(NAMESPACE, "lease")
             .with("holder", hex(&crate::random::bytes::<8>()))
             .with("seconds", duration.as_secs().to_string());
@@ -40,7 +40,7 @@ impl<'a> SharedState<'a> {
     }
 
     async fn call(self, key: &str, request: Element) -> Result<Option<Element>, StanzaError> {
-        self.shared.uplink.call((Some(&localpart(key)), SUBDOMAIN, &self.shared.offer().hosts[0]), &request).await
+        self.shared.uplink.call_service((Some(&localpart(key)), SUBDOMAIN, &self.shared.offer().hosts[0]), &request).await
     }
 }
 

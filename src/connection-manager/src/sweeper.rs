@@ -12,7 +12,7 @@ use crate::clock::seconds;
 use crate::config::LivenessConfig;
 use crate::connection::Shared;
 use crate::metrics::{CLIENT_OUTPUT, CLIENT_WINDOW, LimitLabel};
-use crate::uplink::session::{Session, Waiting};
+use crate::uplink::session::{Session, QueueSizes};
 use crate::uplink::window;
 
 /// Sweeps all sessions periodically until `stop`.
@@ -24,46 +24,46 @@ pub(crate) async fn run(shared: Arc<Shared>, config: LivenessConfig, stop: Cance
 }
 
 fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
-    let (mut all, mut windows, mut outputs) = (Waiting::default(), QueueLevel::default(), QueueLevel::default());
+    let (mut total, mut windows, mut outputs) = (QueueSizes::default(), QueueLevel::default(), QueueLevel::default());
     shared.uplink.for_each_session(|session| {
-        let waiting = session.waiting();
+        let waiting = session.queue_sizes();
         windows = windows.merge(QueueLevel::of(waiting.unaccepted, window::STANZAS_MAX));
         let bytes = QueueLevel { items: 0, ..QueueLevel::of(waiting.outgoing_bytes, shared.limits.outgoing_bytes) };
         outputs = outputs.merge(QueueLevel::of(waiting.outgoing_stanzas, shared.limits.outgoing_stanzas)).merge(bytes);
-        all.unaccepted += waiting.unaccepted;
-        all.outgoing_bytes += waiting.outgoing_bytes;
-        all.detached += waiting.detached;
+        total.unaccepted += waiting.unaccepted;
+        total.outgoing_bytes += waiting.outgoing_bytes;
+        total.detached += waiting.detached;
         if waiting.detached > 0 {
             // Drop a session that expired long ago without any router ending it.
-            if session.is_forgotten(now_s) {
+            if session.is_long_expired(now_s) {
                 shared.uplink.forget(session);
             }
             return;
         }
         session.sweep_acks();
-        if look_after(session, config, now_s) {
-            shared.metrics.limit(LimitLabel::Idle);
+        if check_liveness(session, config, now_s) {
+            shared.metrics.record_limit(LimitLabel::Idle);
         }
     });
-    shared.metrics.unaccepted.set(all.unaccepted as i64);
-    shared.metrics.outgoing_bytes.set(all.outgoing_bytes as i64);
-    shared.metrics.detached.set(all.detached as i64);
+    shared.metrics.unaccepted.set(total.unaccepted as i64);
+    shared.metrics.outgoing_bytes.set(total.outgoing_bytes as i64);
+    shared.metrics.detached.set(total.detached as i64);
     CLIENT_WINDOW.report(windows);
     CLIENT_OUTPUT.report(outputs);
     shared.login_queue.report();
-    shared.uplink.report();
+    shared.uplink.report_metrics();
 }
 
 /// Pings an idle session or ends its stream. Returns whether the stream was ended.
-fn look_after(session: &Session, config: &LivenessConfig, now_s: u32) -> bool {
-    let silent = u64::from(session.silent_s(now_s));
-    if config.close_after.is_some_and(|after| silent >= after.as_secs()) {
+fn check_liveness(session: &Session, config: &LivenessConfig, now_s: u32) -> bool {
+    let idle_s = u64::from(session.idle_seconds(now_s));
+    if config.close_after.is_some_and(|after| idle_s >= after.as_secs()) {
         let error =
             StreamError::new(StreamCondition::ConnectionTimeout).with_text("The connection was idle for too long.");
         session.end_with(EndReason::Lost, error);
         return true;
     }
-    if silent >= config.ping_after.as_secs() {
+    if idle_s >= config.ping_after.as_secs() {
         session.ping(now_s, seconds(config.ping_after));
     }
     false

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, TcpListener};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use vesta_connection_manager::reputation::{Failures, OwnReputation, Reputation};
+use vesta_connection_manager::reputation::{Failures, LocalReputation, ReputationStore};
 use vesta_server::compose::RedisReputation;
 use vesta_server::config::secrets::Credentials;
 use vesta_xmpp::BareJid;
@@ -100,28 +100,28 @@ impl Drop for Redis {
     }
 }
 
-async fn counts_failures(memory: &dyn Reputation) {
+async fn counts_failures(memory: &dyn ReputationStore) {
     let (juliet, nurse) = (account("juliet"), account("nurse"));
     assert_eq!(memory.failures(HOME, &juliet).await, Ok(Failures::default()));
     for times in 1..=3 {
-        assert_eq!(memory.failed(HOME, &juliet).await, Ok(Failures { at_account: times, of_address: times }));
+        assert_eq!(memory.record_failure(HOME, &juliet).await, Ok(Failures { per_account: times, per_address: times }));
     }
-    assert_eq!(memory.failures(HOME, &nurse).await, Ok(Failures { at_account: 0, of_address: 3 }));
+    assert_eq!(memory.failures(HOME, &nurse).await, Ok(Failures { per_account: 0, per_address: 3 }));
     assert_eq!(memory.failures(ELSEWHERE, &juliet).await, Ok(Failures::default()));
-    memory.succeeded(HOME, &juliet).await.expect("it answers");
-    assert_eq!(memory.failures(HOME, &juliet).await, Ok(Failures { at_account: 0, of_address: 3 }));
+    memory.record_success(HOME, &juliet).await.expect("it answers");
+    assert_eq!(memory.failures(HOME, &juliet).await, Ok(Failures { per_account: 0, per_address: 3 }));
 }
 
 /// Checks that failed logins expire. `reputation` must have a short expiry time.
-async fn forgets_failures(memory: &dyn Reputation) {
+async fn forgets_failures(memory: &dyn ReputationStore) {
     let juliet = account("juliet");
-    memory.failed(ELSEWHERE, &juliet).await.expect("it answers");
+    memory.record_failure(ELSEWHERE, &juliet).await.expect("it answers");
     while memory.failures(ELSEWHERE, &juliet).await != Ok(Failures::default()) {
         tokio::time::sleep(SHORT / 10).await;
     }
 }
 
-async fn keeps_bans(memory: &dyn Reputation) {
+async fn keeps_bans(memory: &dyn ReputationStore) {
     memory.ban(HOME, HOUR).await.expect("it answers");
     memory.ban(ELSEWHERE, SHORT).await.expect("it answers");
     let bans = async || memory.exchange(&[]).await.expect("it answers").bans;
@@ -129,15 +129,15 @@ async fn keeps_bans(memory: &dyn Reputation) {
     while bans().await.contains_key(&ELSEWHERE) {
         tokio::time::sleep(SHORT / 10).await;
     }
-    memory.lift(HOME).await.expect("it answers");
+    memory.lift_ban(HOME).await.expect("it answers");
     assert!(bans().await.is_empty());
 }
 
 #[tokio::test]
 async fn in_memory_reputation_tracks_failures_and_bans() {
-    counts_failures(&OwnReputation::default()).await;
-    forgets_failures(&OwnReputation::new(SHORT)).await;
-    keeps_bans(&OwnReputation::default()).await;
+    counts_failures(&LocalReputation::default()).await;
+    forgets_failures(&LocalReputation::new(SHORT)).await;
+    keeps_bans(&LocalReputation::default()).await;
 }
 
 #[tokio::test]
@@ -154,8 +154,8 @@ async fn connection_managers_share_reputation_through_redis() {
     let redis = Redis::start();
     let (one, two, three) =
         tokio::join!(redis.memory("cm-1", HOUR), redis.memory("cm-2", HOUR), redis.memory("cm-3", HOUR));
-    one.failed(HOME, &account("juliet")).await.expect("it answers");
-    assert_eq!(two.failed(HOME, &account("juliet")).await.map(|failures| failures.at_account), Ok(2));
+    one.record_failure(HOME, &account("juliet")).await.expect("it answers");
+    assert_eq!(two.record_failure(HOME, &account("juliet")).await.map(|failures| failures.per_account), Ok(2));
 
     one.exchange(&[(HOME, 40), (ELSEWHERE, 1)]).await.expect("it answers");
     two.exchange(&[(HOME, 2)]).await.expect("it answers");

@@ -23,14 +23,14 @@ pub(super) fn write_error(out: &mut Vec<u8>, error: &StreamError) {
 
 /// Sends `final_bytes`, closes our side and waits for the peer to close, all within `timeout`. Closing a socket with unread input would
 /// reset it, and the peer would never read the error.
-pub(super) async fn close(transport: Transport, last: Vec<u8>, timeout: Duration) {
+pub(super) async fn close(transport: Transport, final_bytes: Vec<u8>, timeout: Duration) {
     // The result is irrelevant, because the connection is closed either way.
-    let _ = tokio::time::timeout(timeout, say_and_wait(transport, last)).await;
+    let _ = tokio::time::timeout(timeout, send_and_linger(transport, final_bytes)).await;
 }
 
-async fn say_and_wait(mut transport: Transport, last: Vec<u8>) -> io::Result<()> {
-    transport.write_all(&last).await?;
-    drop(last);
+async fn send_and_linger(mut transport: Transport, final_bytes: Vec<u8>) -> io::Result<()> {
+    transport.write_all(&final_bytes).await?;
+    drop(final_bytes);
     transport.shutdown().await?;
     let mut ignored = 0;
     while ignored < IGNORED_BYTES_MAX {

@@ -10,23 +10,23 @@ use vesta_xmpp::scan::Scanner;
 
 use super::Shared;
 use super::close::{self, END_TAG};
-use super::input::{End, Input};
-use super::limits::Admitted;
+use super::input::{StreamEnd, Input};
+use super::limits::AdmittedConnection;
 use super::output::Output;
 use super::transport::Transport;
 use crate::uplink::BoundHandle;
-use crate::uplink::session::Ending;
+use crate::uplink::session::CloseCause;
 
 /// Maximum reads per poll before yielding to other tasks.
-const READS_AT_ONCE: usize = 16;
+const READS_PER_POLL: usize = 16;
 
 /// The task of a session's connection, as an explicit future. An `async fn` would store the connection twice (once as its argument) and
 /// would reserve space for the closing state for its whole lifetime.
 #[allow(clippy::large_enum_variant, reason = "the large one is what nearly all of them are")]
-pub(super) enum Serving {
+pub(super) enum SessionTask {
     Established(Established),
-    Parting(Pin<Box<dyn Future<Output = ()> + Send>>),
-    Over,
+    Closing(Pin<Box<dyn Future<Output = ()> + Send>>),
+    Finished,
 }
 
 /// The state of a bound session's connection.
@@ -38,7 +38,7 @@ pub(super) struct Established {
     input: Input,
     output: Output,
     /// Counts the connection against the admission limits until dropped.
-    _admitted: Admitted,
+    _admitted: AdmittedConnection,
 }
 
 impl Established {
@@ -48,27 +48,27 @@ impl Established {
         handle: BoundHandle,
         scanner: Scanner,
         leftover: Vec<u8>,
-        admitted: Admitted,
+        admitted: AdmittedConnection,
     ) -> Self {
         let input = Input::new(&shared, scanner, leftover);
-        handle.session().heard(shared.clock.now_s());
+        handle.session().record_contact(shared.clock.now_s());
         Self { shared, transport, handle, input, output: Output::default(), _admitted: admitted }
     }
 
     /// Returns the future that serves the stream until it ends.
-    pub(super) fn run(self) -> Serving {
-        Serving::Established(self)
+    pub(super) fn run(self) -> SessionTask {
+        SessionTask::Established(self)
     }
 
-    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End> {
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<StreamEnd> {
         let session = self.handle.session();
-        session.register(cx);
-        if let Some(ending) = session.ending() {
-            return Poll::Ready(End::Failed(ending));
+        session.register_waker(cx);
+        if let Some(ending) = session.close_cause() {
+            return Poll::Ready(StreamEnd::Failed(ending));
         }
-        for _ in 0..READS_AT_ONCE {
+        for _ in 0..READS_PER_POLL {
             if let Poll::Ready(Err(_)) = self.output.poll(cx, &mut self.transport, session, &self.shared) {
-                return Poll::Ready(End::Lost);
+                return Poll::Ready(StreamEnd::Lost);
             }
             match self.input.poll(cx, &mut self.transport, session, &self.shared) {
                 Poll::Ready(Some(end)) => return Poll::Ready(end),
@@ -80,45 +80,45 @@ impl Established {
         Poll::Pending
     }
 
-    async fn finish(self, end: End) {
+    async fn finish(self, end: StreamEnd) {
         let session = self.handle.session();
         tracing::debug!(jid = %session.jid, ?end, "stream ended");
         self.shared.metrics.stream_closed(match &end {
-            End::Closed => "closed",
-            End::Lost => "lost",
-            End::Failed(ending) => ending.error.condition.name(),
+            StreamEnd::Closed => "closed",
+            StreamEnd::Lost => "lost",
+            StreamEnd::Failed(ending) => ending.error.condition.name(),
         });
-        let mut last = self.output.rest(session);
+        let mut final_bytes = self.output.into_unwritten(session);
         match &end {
-            End::Lost => return self.handle.end(EndReason::Lost),
-            End::Closed => {
-                session.write_last_answer(&mut last);
+            StreamEnd::Lost => return self.handle.end(EndReason::Lost),
+            StreamEnd::Closed => {
+                session.write_final_ack(&mut final_bytes);
                 self.handle.end(EndReason::Closed);
-                last.extend_from_slice(END_TAG);
+                final_bytes.extend_from_slice(END_TAG);
             }
-            End::Failed(Ending { reason, error }) => {
+            StreamEnd::Failed(CloseCause { reason, error }) => {
                 self.handle.end(*reason);
-                close::write_error(&mut last, error);
+                close::write_error(&mut final_bytes, error);
             }
         }
         drop(self.handle);
-        close::close(self.transport, last, self.shared.limits.close_timeout).await;
+        close::close(self.transport, final_bytes, self.shared.limits.close_timeout).await;
     }
 }
 
-impl Future for Serving {
+impl Future for SessionTask {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        if let Serving::Established(established) = &mut *self {
+        if let SessionTask::Established(established) = &mut *self {
             let end = ready!(established.poll(cx));
-            if let Serving::Established(established) = std::mem::replace(&mut *self, Serving::Over) {
-                *self = Serving::Parting(Box::pin(established.finish(end)));
+            if let SessionTask::Established(established) = std::mem::replace(&mut *self, SessionTask::Finished) {
+                *self = SessionTask::Closing(Box::pin(established.finish(end)));
             }
         }
-        if let Serving::Parting(parting) = &mut *self {
-            ready!(parting.as_mut().poll(cx));
-            *self = Serving::Over;
+        if let SessionTask::Closing(closing) = &mut *self {
+            ready!(closing.as_mut().poll(cx));
+            *self = SessionTask::Finished;
         }
         Poll::Ready(())
     }
@@ -131,7 +131,7 @@ mod tests {
     /// Every session holds a `SessionTask` for its whole lifetime.
     #[test]
     fn the_task_of_an_idle_session_stays_small() {
-        let bytes = size_of::<Serving>();
+        let bytes = size_of::<SessionTask>();
         assert!(bytes <= 512, "{bytes} bytes");
     }
 }

@@ -22,7 +22,7 @@ use vesta_xmpp::{Envelope, Jid, StanzaType, StreamError, ns};
 use super::Shared;
 use super::transport::{Transport, framing_error};
 use crate::metrics::LimitLabel;
-use crate::uplink::session::{Ending, Session};
+use crate::uplink::session::{CloseCause, Session};
 
 /// Size of the thread-local read buffer. It is larger than one TLS record.
 const BUFFER_BYTES: usize = 32 * 1024;
@@ -36,29 +36,29 @@ thread_local! {
 pub(crate) fn poll_read<R>(
     transport: &mut (impl AsyncRead + Unpin),
     cx: &mut Context<'_>,
-    take: impl FnOnce(&[u8]) -> R,
+    consume: impl FnOnce(&[u8]) -> R,
 ) -> Poll<io::Result<R>> {
     BUFFER.with_borrow_mut(|buffer| {
         let mut read = ReadBuf::new(buffer);
         ready!(Pin::new(transport).poll_read(cx, &mut read))?;
-        Poll::Ready(Ok(take(read.filled())))
+        Poll::Ready(Ok(consume(read.filled())))
     })
 }
 
 /// Why a connection ends.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum StreamEnd {
     /// The client sent its end tag.
     Closed,
     /// The socket was closed or failed.
     Lost,
     /// The server ends the stream.
-    Failed(Ending),
+    Failed(CloseCause),
 }
 
-impl End {
+impl StreamEnd {
     fn failed(error: impl Into<StreamError>) -> Self {
-        End::Failed(Ending { reason: EndReason::Failed, error: error.into() })
+        StreamEnd::Failed(CloseCause { reason: EndReason::Failed, error: error.into() })
     }
 }
 
@@ -66,8 +66,8 @@ impl End {
 #[derive(Debug)]
 pub(super) struct Input {
     scanner: Scanner,
-    bytes: Bucket,
-    stanzas: Bucket,
+    byte_bucket: Bucket,
+    stanza_bucket: Bucket,
     /// Set only while the client is throttled for exceeding its rate limit.
     pause: Option<Pin<Box<Sleep>>>,
     /// Bytes received after the stanza that filled the window, or after the negotiation. Usually empty.
@@ -80,8 +80,8 @@ impl Input {
         let now = Instant::now();
         Self {
             scanner,
-            bytes: Bucket::new(shared.limits.byte_rate, now),
-            stanzas: Bucket::new(shared.limits.stanza_rate, now),
+            byte_bucket: Bucket::new(shared.limits.byte_rate, now),
+            stanza_bucket: Bucket::new(shared.limits.stanza_rate, now),
             pause: None,
             leftover,
         }
@@ -94,7 +94,7 @@ impl Input {
         transport: &mut Transport,
         session: &Arc<Session>,
         shared: &Shared,
-    ) -> Poll<Option<End>> {
+    ) -> Poll<Option<StreamEnd>> {
         if !session.may_read(shared.limits.outgoing_bytes) {
             return Poll::Pending;
         }
@@ -104,20 +104,20 @@ impl Input {
         }
         if !self.leftover.is_empty() {
             let leftover = std::mem::take(&mut self.leftover);
-            return Poll::Ready(self.take(&leftover, session, shared));
+            return Poll::Ready(self.process(&leftover, session, shared));
         }
-        let taken = ready!(poll_read(transport, cx, |bytes| {
+        let result = ready!(poll_read(transport, cx, |bytes| {
             if bytes.is_empty() {
-                return Some(End::Lost);
+                return Some(StreamEnd::Lost);
             }
-            session.heard(shared.clock.now_s());
+            session.record_contact(shared.clock.now_s());
             shared.metrics.bytes_in.inc_by(bytes.len() as u64);
-            self.take(bytes, session, shared)
+            self.process(bytes, session, shared)
         }));
-        Poll::Ready(taken.unwrap_or_else(|error| Some(framing_error(&error).map_or(End::Lost, End::failed))))
+        Poll::Ready(result.unwrap_or_else(|error| Some(framing_error(&error).map_or(StreamEnd::Lost, StreamEnd::failed))))
     }
 
-    fn take(&mut self, bytes: &[u8], session: &Arc<Session>, shared: &Shared) -> Option<End> {
+    fn process(&mut self, bytes: &[u8], session: &Arc<Session>, shared: &Shared) -> Option<StreamEnd> {
         let mut rest = bytes;
         let mut stanzas = 0;
         loop {
@@ -125,42 +125,42 @@ impl Input {
                 Ok(None) => break,
                 Ok(Some(item)) => {
                     stanzas += 1;
-                    if let Some(end) = handle(item, session, shared) {
+                    if let Some(end) = handle_item(item, session, shared) {
                         return Some(end);
                     }
                 }
-                Err(error) => return Some(End::failed(error)),
+                Err(error) => return Some(StreamEnd::failed(error)),
             }
             if !session.may_read(shared.limits.outgoing_bytes) {
-                shared.metrics.limit(LimitLabel::Window);
+                shared.metrics.record_limit(LimitLabel::Window);
                 self.leftover = rest.to_vec();
                 break;
             }
         }
-        self.pace(bytes.len() - self.leftover.len(), stanzas, shared);
+        self.rate_limit(bytes.len() - self.leftover.len(), stanzas, shared);
         None
     }
 
     /// Charges the input to the rate limits, and pauses reading if one is exceeded.
-    fn pace(&mut self, bytes: usize, stanzas: u32, shared: &Shared) {
+    fn rate_limit(&mut self, bytes: usize, stanzas: u32, shared: &Shared) {
         let now = Instant::now();
-        let wait = self.bytes.take(shared.limits.byte_rate, bytes as f64, now);
-        let wait = wait.max(self.stanzas.take(shared.limits.stanza_rate, f64::from(stanzas), now));
+        let wait = self.byte_bucket.take(shared.limits.byte_rate, bytes as f64, now);
+        let wait = wait.max(self.stanza_bucket.take(shared.limits.stanza_rate, f64::from(stanzas), now));
         if !wait.is_zero() {
-            shared.metrics.limit(LimitLabel::Rate);
+            shared.metrics.record_limit(LimitLabel::Rate);
             self.pause = Some(Box::pin(tokio::time::sleep(wait)));
         }
     }
 }
 
-fn handle(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<End> {
+fn handle_item(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<StreamEnd> {
     match item {
         Item::Stanza(mut stanza) => {
             shared.metrics.stanza_read(stanza.kind);
             // A client may add a delay stamp in its own name (XEP-0045 §7.9).
-            let is_ours = |entity: &Jid| shared.is_ours(entity) && *entity != *session.jid;
+            let is_ours = |entity: &Jid| shared.is_local_entity(entity) && *entity != *session.jid;
             if let Err(error) = stanza.strip_server_asserted(is_ours) {
-                return Some(End::failed(error));
+                return Some(StreamEnd::failed(error));
             }
             // RFC 6120 §8.1.2.1: overwrite any `from` that the client set (T21).
             stanza.from = Some(session.jid.clone().into());
@@ -169,25 +169,25 @@ fn handle(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<End> {
             None
         }
         Item::Rejected(rejected) => {
-            session.submit(Inbound::Rejected(answer(rejected, &session.jid).map(Arc::new)));
+            session.submit(Inbound::Rejected(error_reply(rejected, &session.jid).map(Arc::new)));
             None
         }
-        Item::Close => Some(End::Closed),
+        Item::Close => Some(StreamEnd::Closed),
         // RFC 6120 §4.9.1.1: the client has ended the stream. A stream error is not answered with another one.
-        Item::Element(error) if error.is(ns::STREAM, "error") => Some(End::Closed),
+        Item::Element(error) if error.is(ns::STREAM, "error") => Some(StreamEnd::Closed),
         Item::Element(element) if element.namespace() == ns::CLIENT_STATE => match ClientState::read(&element) {
             Some(state) => {
                 session.set_client_state(state);
                 None
             }
-            None => Some(End::failed(StreamCondition::UnsupportedStanzaType)),
+            None => Some(StreamEnd::failed(StreamCondition::UnsupportedStanzaType)),
         },
         Item::Element(element) => match Command::read(&element) {
-            Ok(Some(command)) => session.manage(&command, &shared.resumption).err().map(End::failed),
-            Ok(None) => Some(End::failed(StreamCondition::UnsupportedStanzaType)),
-            Err(condition) => Some(End::failed(condition)),
+            Ok(Some(command)) => session.handle_management_command(&command, &shared.resumption).err().map(StreamEnd::failed),
+            Ok(None) => Some(StreamEnd::failed(StreamCondition::UnsupportedStanzaType)),
+            Err(condition) => Some(StreamEnd::failed(condition)),
         },
-        Item::Open(_) => Some(End::failed(StreamCondition::UnsupportedStanzaType)),
+        Item::Open(_) => Some(StreamEnd::failed(StreamCondition::UnsupportedStanzaType)),
     }
 }
 
@@ -201,7 +201,7 @@ fn begin_trace(stanza: &Envelope, sender: &Jid) -> Trace {
 }
 
 /// Builds the error reply to a stanza that was rejected for an invalid address or attribute. Errors and results get no reply.
-fn answer(rejected: Rejected, client: &Jid) -> Option<Envelope> {
+fn error_reply(rejected: Rejected, client: &Jid) -> Option<Envelope> {
     let mut stanza = Envelope::new(rejected.kind);
     stanza.id = rejected.id;
     stanza.to = rejected.to;

@@ -13,10 +13,10 @@ use vesta_common::pool::Permit;
 use vesta_xmpp::BareJid;
 
 use super::registrations::Registrations;
-use crate::budgets::{Budgets, Stranger};
+use crate::budgets::{Budgets, AnonymousSource};
 use crate::config::LimitsConfig;
 use crate::metrics::{ByTransport, LimitLabel, Metrics, TransportLabel};
-use crate::reputation::{Failures, Watch, network_of};
+use crate::reputation::{Failures, ReputationTracker, network_of};
 
 /// Admits connections and counts them per address. [`ReputationTracker`] supplies the counts of the other connection managers.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(crate) struct Admission {
     metrics: Metrics,
     table: Mutex<Table>,
     registrations: Mutex<Registrations>,
-    pub(crate) watch: Watch,
+    pub(crate) reputation: ReputationTracker,
     pub(crate) budgets: Budgets,
 }
 
@@ -36,65 +36,65 @@ struct Table {
 }
 
 /// An address is reported to the other connection managers once it uses 1/`BUSY_DIVISOR` of its connection limit.
-const BUSY_PART: u32 = 32;
+const BUSY_DIVISOR: u32 = 32;
 /// Maximum number of addresses to report. The busiest are chosen.
-const BUSY_MAX: usize = 1024;
+const BUSY_ADDRESSES_MAX: usize = 1024;
 
 impl Admission {
-    pub(crate) fn new(limits: LimitsConfig, metrics: Metrics, watch: Watch) -> Arc<Self> {
+    pub(crate) fn new(limits: LimitsConfig, metrics: Metrics, reputation: ReputationTracker) -> Arc<Self> {
         let table = Table { connections: 0, addresses: PerAddress::new(limits.connection_rate) };
         let registrations = Mutex::new(Registrations::new(limits.registrations_per_hour));
         let budgets = Budgets::new(&limits);
-        Arc::new(Self { limits, metrics, table: Mutex::new(table), registrations, watch, budgets })
+        Arc::new(Self { limits, metrics, table: Mutex::new(table), registrations, reputation, budgets })
     }
 
     /// The key of an address's quota in a pool: its network. `None` for an exempt address, which has no quota.
-    pub(crate) fn party(&self, ip: IpAddr) -> Option<IpAddr> {
+    pub(crate) fn share_key(&self, ip: IpAddr) -> Option<IpAddr> {
         (!is_in(&self.limits.exempt, ip)).then(|| network_of(ip))
     }
 
     /// Synchronizes the shared limits with the other connection managers until `stop`.
-    pub(crate) async fn share(self: Arc<Self>, stop: CancellationToken) {
-        self.watch.run(|| self.busy(), stop).await;
+    pub(crate) async fn sync_limits(self: Arc<Self>, stop: CancellationToken) {
+        self.reputation.run(|| self.busiest_addresses(), stop).await;
     }
 
     /// The addresses with the most connections, with their counts.
-    fn busy(&self) -> Vec<(IpAddr, u32)> {
-        let least = (self.limits.connections_per_address / BUSY_PART).max(1);
+    fn busiest_addresses(&self) -> Vec<(IpAddr, u32)> {
+        let threshold = (self.limits.connections_per_address / BUSY_DIVISOR).max(1);
         let table = self.table.lock();
         let addresses = table.addresses.connections();
-        let mut busy: Vec<_> = addresses.filter(|(_, connections)| *connections >= least).collect();
+        let mut busy: Vec<_> = addresses.filter(|(_, connections)| *connections >= threshold).collect();
         drop(table);
         busy.sort_by_key(|(_, connections)| std::cmp::Reverse(*connections));
-        busy.truncate(BUSY_MAX);
+        busy.truncate(BUSY_ADDRESSES_MAX);
         busy
     }
 
     /// Admits a connection. Returns `None` if a limit is exceeded, and the caller then closes the connection silently.
-    pub(crate) fn admit(self: &Arc<Self>, ip: IpAddr, transport: TransportLabel, now: Instant) -> Option<Admitted> {
+    pub(crate) fn admit(self: &Arc<Self>, ip: IpAddr, transport: TransportLabel, now: Instant) -> Option<AdmittedConnection> {
         let (ip, network) = (ip.to_canonical(), network_of(ip));
         let is_exempt = is_in(&self.limits.exempt, ip);
-        let stranger =
-            if transport == TransportLabel::Http { Stranger::Http(network) } else { Stranger::Stream(network) };
-        let permit = self.budgets.strangers.as_ref().map(|pool| pool.try_take((!is_exempt).then_some(stranger), 1));
+        let source =
+            if transport == TransportLabel::Http { AnonymousSource::Http(network) } else { AnonymousSource::Stream(network) };
+        let permit = self.budgets.anonymous_connections.as_ref().map(|pool| pool.try_take((!is_exempt).then_some(source), 1));
         let admitted = if matches!(permit, Some(None)) {
             Err(LimitLabel::Memory)
         } else if is_exempt {
             self.table.lock().take_slot(&self.limits)
-        } else if self.watch.is_banned(network, now) {
+        } else if self.reputation.is_banned(network, now) {
             Err(LimitLabel::Banned)
         } else {
-            self.table.lock().admit(&self.limits, network, self.watch.elsewhere(network), now)
+            self.table.lock().admit(&self.limits, network, self.reputation.remote_connections(network), now)
         };
         if let Err(limit) = admitted {
-            self.metrics.limit(limit);
+            self.metrics.record_limit(limit);
             return None;
         }
         let by = ByTransport { transport };
         self.metrics.accepted.get_or_create(&by).inc();
         self.metrics.connections.get_or_create(&by).inc();
         let before_login = Some(Box::new(BeforeLogin { _permit: permit.flatten(), account: Arc::default() }));
-        Some(Admitted {
+        Some(AdmittedConnection {
             admission: self.clone(),
             before_login,
             network,
@@ -109,21 +109,21 @@ impl Admission {
         let network = network_of(ip);
         let limit = if is_in(&self.limits.exempt, ip) {
             return Ok(());
-        } else if self.watch.is_banned(network, now) {
+        } else if self.reputation.is_banned(network, now) {
             LimitLabel::Banned
         } else if is_costly && !self.table.lock().addresses.try_take(network, now) {
             LimitLabel::RequestRate
         } else {
             return Ok(());
         };
-        self.metrics.limit(limit);
+        self.metrics.record_limit(limit);
         Err(limit)
     }
 
     /// Counts a connection whose client address is not known yet. `None` if the process is at its connection limit.
     pub(crate) fn reserve(self: &Arc<Self>) -> Option<Reservation> {
         let taken = self.table.lock().take_slot(&self.limits);
-        taken.inspect_err(|limit| self.metrics.limit(*limit)).ok().map(|()| Reservation(self.clone()))
+        taken.inspect_err(|limit| self.metrics.record_limit(*limit)).ok().map(|()| Reservation(self.clone()))
     }
 }
 
@@ -150,13 +150,13 @@ impl Table {
         &mut self,
         limits: &LimitsConfig,
         network: IpAddr,
-        elsewhere: u32,
+        remote_connections: u32,
         now: Instant,
     ) -> Result<(), LimitLabel> {
         if self.connections >= limits.connections_max {
             return Err(LimitLabel::Connections);
         }
-        let connections_max = limits.connections_per_address.saturating_sub(elsewhere);
+        let connections_max = limits.connections_per_address.saturating_sub(remote_connections);
         self.addresses.admit(network, connections_max, Duration::ZERO, now).map_err(|refusal| match refusal {
             Refusal::Connections => LimitLabel::ConnectionsPerAddress,
             Refusal::Rate => LimitLabel::ConnectionRate,
@@ -168,7 +168,7 @@ impl Table {
 
 /// An admitted connection. Dropping it releases its slot.
 #[derive(Debug)]
-pub(crate) struct Admitted {
+pub(crate) struct AdmittedConnection {
     admission: Arc<Admission>,
     before_login: Option<Box<BeforeLogin>>,
     network: IpAddr,
@@ -180,23 +180,23 @@ pub(crate) struct Admitted {
 
 #[derive(Debug)]
 struct BeforeLogin {
-    _permit: Option<Permit<Stranger>>,
+    _permit: Option<Permit<AnonymousSource>>,
     account: Arc<OnceLock<BareJid>>,
 }
 
-impl Admitted {
+impl AdmittedConnection {
     /// The key of this connection's quota in a pool, as in [`Admission::share_key`].
-    pub(crate) fn party(&self) -> Option<IpAddr> {
+    pub(crate) fn share_key(&self) -> Option<IpAddr> {
         (!self.is_exempt).then_some(self.network)
     }
 
     /// The cell that receives the connection's account at login.
-    pub(crate) fn future_account(&self) -> Arc<OnceLock<BareJid>> {
+    pub(crate) fn account_cell(&self) -> Arc<OnceLock<BareJid>> {
         self.before_login.as_ref().map(|it| it.account.clone()).unwrap_or_default()
     }
 
     /// Records the login and releases the connection's pre-login quota. `account` is a client's account, or the address of a peer's queue.
-    pub(crate) fn logged_in(&mut self, account: &BareJid) {
+    pub(crate) fn mark_logged_in(&mut self, account: &BareJid) {
         if let Some(before) = self.before_login.take() {
             before.account.get_or_init(|| account.clone());
         }
@@ -213,19 +213,19 @@ impl Admitted {
     }
 
     /// How long to delay the result of a login attempt for `account` (T11).
-    pub(crate) async fn delay(&self, account: &BareJid) -> Duration {
-        let failures = self.admission.watch.failures(self.network, account).await;
+    pub(crate) async fn login_delay(&self, account: &BareJid) -> Duration {
+        let failures = self.admission.reputation.failures(self.network, account).await;
         // Password guessing at one account is slowed even from an exempt address.
-        if self.is_exempt { Failures { of_address: 0, ..failures } } else { failures }.delay()
+        if self.is_exempt { Failures { per_address: 0, ..failures } } else { failures }.delay()
     }
 
     /// Records a failed login for `account`. Repeated failures ban the address temporarily.
-    pub(crate) async fn failed(&self, account: &BareJid) {
-        let Admission { limits, watch, .. } = &*self.admission;
-        let Failures { of_address, .. } = watch.failed(self.network, account).await;
-        if !self.is_exempt && of_address >= limits.failures_max && !watch.is_banned(self.network, Instant::now()) {
-            tracing::warn!(address = %self.network, failures = of_address, lasts = ?limits.ban, "address banned after repeated login failures; lift the ban with `vesta ctl ban` if it is a shared address");
-            watch.ban(self.network, limits.ban).await;
+    pub(crate) async fn record_login_failure(&self, account: &BareJid) {
+        let Admission { limits, reputation, .. } = &*self.admission;
+        let Failures { per_address, .. } = reputation.record_failure(self.network, account).await;
+        if !self.is_exempt && per_address >= limits.failures_max && !reputation.is_banned(self.network, Instant::now()) {
+            tracing::warn!(address = %self.network, failures = per_address, lasts = ?limits.ban_duration, "address banned after repeated login failures; lift the ban with `vesta ctl ban` if it is a shared address");
+            reputation.ban(self.network, limits.ban_duration).await;
         }
     }
 
@@ -234,13 +234,13 @@ impl Admitted {
         let Admission { registrations, metrics, .. } = &*self.admission;
         let is_allowed = !self.has_registration_limit() || registrations.lock().try_take(self.network, now);
         if !is_allowed {
-            metrics.limit(LimitLabel::Registrations);
+            metrics.record_limit(LimitLabel::Registrations);
         }
         is_allowed
     }
 
     /// Returns a registration to the address's quota, because it created no account.
-    pub(crate) fn registration_failed(&self, now: Instant) {
+    pub(crate) fn refund_registration(&self, now: Instant) {
         if self.has_registration_limit() {
             self.admission.registrations.lock().refund(self.network, now);
         }
@@ -254,12 +254,12 @@ impl Admitted {
     }
 
     /// Records a successful login for `account`.
-    pub(crate) async fn succeeded(&self, account: &BareJid) {
-        self.admission.watch.succeeded(self.network, account).await;
+    pub(crate) async fn record_login_success(&self, account: &BareJid) {
+        self.admission.reputation.record_success(self.network, account).await;
     }
 }
 
-impl Drop for Admitted {
+impl Drop for AdmittedConnection {
     fn drop(&mut self) {
         let mut table = self.admission.table.lock();
         table.connections -= 1;
@@ -276,16 +276,16 @@ mod tests {
     use super::*;
     use crate::config::Rate;
 
-    const BALCONY: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 7));
+    const CLIENT_IP: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 7));
 
     fn admission(change: impl FnOnce(&mut LimitsConfig)) -> Arc<Admission> {
         let mut limits = LimitsConfig::default();
         change(&mut limits);
         let metrics = Metrics::default();
-        Admission::new(limits, metrics.clone(), Watch::new(None, metrics))
+        Admission::new(limits, metrics.clone(), ReputationTracker::new(None, metrics))
     }
 
-    fn admit(admission: &Arc<Admission>, ip: IpAddr, now: Instant) -> Option<Admitted> {
+    fn admit(admission: &Arc<Admission>, ip: IpAddr, now: Instant) -> Option<AdmittedConnection> {
         admission.admit(ip, TransportLabel::Starttls, now)
     }
 
@@ -293,18 +293,18 @@ mod tests {
     fn per_address_connection_limit_is_enforced_and_closing_frees_a_slot() {
         let admission = admission(|limits| limits.connections_per_address = 2);
         let now = Instant::now();
-        let first = admit(&admission, BALCONY, now).expect("room for one");
-        let _second = admit(&admission, BALCONY, now).expect("room for two");
-        assert!(admit(&admission, BALCONY, now).is_none());
+        let first = admit(&admission, CLIENT_IP, now).expect("room for one");
+        let _second = admit(&admission, CLIENT_IP, now).expect("room for two");
+        assert!(admit(&admission, CLIENT_IP, now).is_none());
         drop(first);
-        assert!(admit(&admission, BALCONY, now).is_some());
+        assert!(admit(&admission, CLIENT_IP, now).is_some());
     }
 
     #[test]
     fn total_connection_limit_applies_across_addresses() {
         let admission = admission(|limits| limits.connections_max = 1);
         let now = Instant::now();
-        let _one = admit(&admission, BALCONY, now).expect("room");
+        let _one = admit(&admission, CLIENT_IP, now).expect("room");
         assert!(admit(&admission, "192.0.2.8".parse().expect("an address"), now).is_none());
     }
 
@@ -312,10 +312,10 @@ mod tests {
     fn new_connections_are_rate_limited() {
         let admission = admission(|limits| limits.connection_rate = Rate { per_second: 1.0, burst: 2.0 });
         let now = Instant::now();
-        assert!(admit(&admission, BALCONY, now).is_some());
-        assert!(admit(&admission, BALCONY, now).is_some());
-        assert!(admit(&admission, BALCONY, now).is_none());
-        assert!(admit(&admission, BALCONY, now + Duration::from_secs(1)).is_some());
+        assert!(admit(&admission, CLIENT_IP, now).is_some());
+        assert!(admit(&admission, CLIENT_IP, now).is_some());
+        assert!(admit(&admission, CLIENT_IP, now).is_none());
+        assert!(admit(&admission, CLIENT_IP, now + Duration::from_secs(1)).is_some());
     }
 
     /// All addresses in one /64 share a failure count. Another /64 has its own.
@@ -325,27 +325,27 @@ mod tests {
         let now = Instant::now();
         let from = |text: &str| admit(&admission, text.parse().expect("an address"), now).expect("room");
         let juliet = BareJid::parse("juliet@capulet.example").expect("a JID");
-        let (phone, laptop, stranger) = (from("2001:db8:1:2::1"), from("2001:db8:1:2::9"), from("2001:db8:1:3::1"));
+        let (phone, laptop, source) = (from("2001:db8:1:2::1"), from("2001:db8:1:2::9"), from("2001:db8:1:3::1"));
         for _ in 0..4 {
-            phone.failed(&juliet).await;
+            phone.record_login_failure(&juliet).await;
         }
-        assert!(!laptop.delay(&juliet).await.is_zero());
-        assert!(stranger.delay(&juliet).await.is_zero());
-        laptop.succeeded(&juliet).await;
-        assert!(phone.delay(&juliet).await.is_zero());
+        assert!(!laptop.login_delay(&juliet).await.is_zero());
+        assert!(source.login_delay(&juliet).await.is_zero());
+        laptop.record_login_success(&juliet).await;
+        assert!(phone.login_delay(&juliet).await.is_zero());
     }
 
     #[tokio::test(start_paused = true)]
     async fn t11_repeated_login_failures_ban_the_address_temporarily() {
-        let admission = admission(|limits| (limits.failures_max, limits.ban) = (5, Duration::from_secs(60)));
-        let guesser = admit(&admission, BALCONY, Instant::now()).expect("room");
+        let admission = admission(|limits| (limits.failures_max, limits.ban_duration) = (5, Duration::from_secs(60)));
+        let guesser = admit(&admission, CLIENT_IP, Instant::now()).expect("room");
         for number in 0..5 {
-            assert!(admit(&admission, BALCONY, Instant::now()).is_some());
-            guesser.failed(&BareJid::parse(&format!("guest{number}@capulet.example")).expect("a JID")).await;
+            assert!(admit(&admission, CLIENT_IP, Instant::now()).is_some());
+            guesser.record_login_failure(&BareJid::parse(&format!("guest{number}@capulet.example")).expect("a JID")).await;
         }
-        assert!(admit(&admission, BALCONY, Instant::now()).is_none());
+        assert!(admit(&admission, CLIENT_IP, Instant::now()).is_none());
         assert!(admit(&admission, "192.0.2.8".parse().expect("an address"), Instant::now()).is_some());
-        assert!(admit(&admission, BALCONY, Instant::now() + Duration::from_secs(60)).is_some());
+        assert!(admit(&admission, CLIENT_IP, Instant::now() + Duration::from_secs(60)).is_some());
     }
 
     #[test]
@@ -367,9 +367,9 @@ mod tests {
             limits.exempt = vec!["192.0.2.0/24".parse().unwrap()];
             (limits.connections_per_address, limits.connections_max, limits.failures_max) = (1, 3, 1);
         });
-        let admit = || admission.admit(BALCONY, TransportLabel::Starttls, Instant::now());
+        let admit = || admission.admit(CLIENT_IP, TransportLabel::Starttls, Instant::now());
         let first = admit().unwrap();
-        first.failed(&BareJid::parse("juliet@capulet.example").unwrap()).await;
+        first.record_login_failure(&BareJid::parse("juliet@capulet.example").unwrap()).await;
         let (second, pending) = (admit(), admission.reserve());
         assert!(second.is_some() && pending.is_some());
         assert!(admit().is_none() && admission.reserve().is_none());

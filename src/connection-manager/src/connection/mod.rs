@@ -40,11 +40,11 @@ use vesta_xmpp::{Jid, scan};
 use crate::clock::{Clock, seconds};
 use crate::config::{Config, LimitsConfig};
 use crate::metrics::Metrics;
-use crate::reputation::Watch;
+use crate::reputation::ReputationTracker;
 use crate::tls::Certificates;
 use crate::uplink::Uplink;
 use crate::uplink::session::ResumptionConfig;
-use limits::{Admission, Admitted};
+use limits::{Admission, AdmittedConnection};
 use login_queue::{LoginQueue, Step};
 use negotiate::Negotiation;
 pub(crate) use transport::{Encryption, Transport};
@@ -81,7 +81,7 @@ impl Shared {
         uplink: Arc<Uplink>,
         metrics: Metrics,
         clock: Clock,
-        watch: Watch,
+        reputation: ReputationTracker,
     ) -> Arc<Self> {
         let limits = config.limits.clone();
         Arc::new(Self {
@@ -93,13 +93,13 @@ impl Shared {
             certificates,
             uplink,
             peers: crate::peers::Peers::new(config),
-            admission: Admission::new(limits.clone(), metrics.clone(), watch),
+            admission: Admission::new(limits.clone(), metrics.clone(), reputation),
             login_queue: LoginQueue::new(limits.clone(), metrics.clone()),
             metrics,
             limits,
             clock,
             resumption: ResumptionConfig {
-                seconds: seconds(config.resumption.within),
+                seconds: seconds(config.resumption.timeout),
                 location: config.resumption.location.clone(),
             },
             connections: TaskTracker::new(),
@@ -122,7 +122,7 @@ impl Shared {
     }
 
     /// Spawns the task that serves an admitted connection.
-    pub(crate) fn serve(self: &Arc<Self>, transport: Transport, admitted: Admitted, encryption: Encryption) {
+    pub(crate) fn serve(self: &Arc<Self>, transport: Transport, admitted: AdmittedConnection, encryption: Encryption) {
         let shared = self.clone();
         self.connections.spawn(async move {
             let negotiation = Negotiation::new(shared.clone(), transport, admitted);
@@ -136,10 +136,10 @@ impl Shared {
     /// Runs a TLS handshake once a login slot is free.
     pub(crate) async fn handshake<T>(
         &self,
-        party: Option<std::net::IpAddr>,
+        share_key: Option<std::net::IpAddr>,
         work: impl Future<Output = T>,
     ) -> Result<T, login_queue::Overloaded> {
-        self.login_queue.work_if(Step::Handshake, || self.admission.budgets.handshakes.try_take(party, 1), work).await
+        self.login_queue.run_with_permit(Step::Handshake, || self.admission.budgets.handshakes.try_take(share_key, 1), work).await
     }
 
     pub(crate) fn is_trusted_proxy(&self, address: std::net::IpAddr) -> bool {
@@ -148,19 +148,19 @@ impl Shared {
 
     /// Whether `entity` belongs to a virtual host or to a service on a subdomain of one. Only the server may assert data in such an
     /// entity's name (T25).
-    fn is_ours(&self, entity: &Jid) -> bool {
+    fn is_local_entity(&self, entity: &Jid) -> bool {
         let domain = entity.domain();
         self.offer.load().hosts.iter().any(|host| {
             domain.strip_suffix(host.as_str()).is_some_and(|service| service.is_empty() || service.ends_with('.'))
         })
     }
 
-    fn limits_before(&self) -> scan::Limits {
-        scan::Limits { stanza_bytes: self.limits.stanza_bytes_before, ..scan::Limits::BEFORE_AUTHENTICATION }
+    fn limits_before_auth(&self) -> scan::Limits {
+        scan::Limits { stanza_bytes: self.limits.stanza_bytes_before_auth, ..scan::Limits::BEFORE_AUTHENTICATION }
     }
 
-    fn limits_after(&self) -> scan::Limits {
-        scan::Limits { stanza_bytes: self.limits.stanza_bytes_after, ..scan::Limits::AUTHENTICATED }
+    fn limits_after_auth(&self) -> scan::Limits {
+        scan::Limits { stanza_bytes: self.limits.stanza_bytes_after_auth, ..scan::Limits::AUTHENTICATED }
     }
 }
 
@@ -170,7 +170,7 @@ fn offer(config: &Config) -> Offer {
         starttls: !config.starttls.is_empty(),
         require_tls: config.require_tls,
         registration: config.registration,
-        stanza_bytes: (config.limits.stanza_bytes_before, config.limits.stanza_bytes_after),
+        stanza_bytes: (config.limits.stanza_bytes_before_auth, config.limits.stanza_bytes_after_auth),
         idle_seconds: config.liveness.close_after.map(seconds),
         attempts_max: config.limits.attempts_max,
         features: Default::default(),

@@ -46,14 +46,14 @@ impl Output {
                 continue;
             }
             ready!(Pin::new(&mut *transport).poll_flush(cx))?;
-            session.written(batch.last);
+            session.mark_written(batch.last);
             self.batch = None;
             self.written = 0;
         }
     }
 
     /// Returns the unwritten output, in order, to be sent on close.
-    pub(super) fn rest(self, session: &Session) -> Vec<u8> {
+    pub(super) fn into_unwritten(self, session: &Session) -> Vec<u8> {
         let mut rest = self.batch.map(|batch| batch.bytes[self.written..].to_vec()).unwrap_or_default();
         if let Some(batch) = session.take_outgoing() {
             rest.extend_from_slice(&batch.bytes);

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 const CHUNK_BYTES: usize = 64;
 
 /// The number of XML whitespace bytes at the start of `bytes`.
-pub(super) fn leading(bytes: &[u8]) -> usize {
+pub(super) fn count_leading(bytes: &[u8]) -> usize {
     bytes.iter().take_while(|byte| matches!(byte, b' ' | b'\t' | b'\r' | b'\n')).count()
 }
 
@@ -23,7 +23,7 @@ pub(super) fn discard_received(stream: &TcpStream, limit: usize) -> io::Result<b
     while total <= limit {
         match (&*socket).read(&mut chunk) {
             Ok(0) => return Ok(true),
-            Ok(count) if leading(&chunk[..count]) < count => return Ok(false),
+            Ok(count) if count_leading(&chunk[..count]) < count => return Ok(false),
             Ok(count) => total += count,
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(true),
             Err(error) => return Err(error),
@@ -37,7 +37,7 @@ pub(super) async fn skip(stream: &mut TcpStream, limit: usize) -> io::Result<()>
     let (mut chunk, mut total) = ([0; CHUNK_BYTES], 0);
     while total <= limit {
         let peeked = stream.peek(&mut chunk).await?;
-        let count = leading(&chunk[..peeked]);
+        let count = count_leading(&chunk[..peeked]);
         if count == 0 {
             return Ok(());
         }

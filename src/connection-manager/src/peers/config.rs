@@ -12,7 +12,7 @@ use crate::Rate;
 
 /// The kind of peer that a listener accepts, and how TLS starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Listening {
+pub enum ListenerKind {
     /// Servers, with STARTTLS.
     Starttls,
     /// Servers, with direct TLS (XEP-0368).
@@ -24,9 +24,9 @@ pub enum Listening {
 }
 
 /// Tells local domains from remote ones, and supplies the federation policy for each.
-pub trait Domains: std::fmt::Debug + Send + Sync {
+pub trait DomainPolicy: std::fmt::Debug + Send + Sync {
     /// Whether `domain` is a virtual host, a service or a component of this server.
-    fn is_ours(&self, domain: &str) -> bool;
+    fn is_local(&self, domain: &str) -> bool;
 
     /// Whether `domain` belongs to another server with which federation is allowed.
     fn is_remote(&self, domain: &str) -> bool;
@@ -53,11 +53,11 @@ pub struct Route {
 #[derive(Clone, Debug)]
 pub struct PeersConfig {
     /// The listen addresses.
-    pub listeners: Vec<(Listening, SocketAddr)>,
+    pub listeners: Vec<(ListenerKind, SocketAddr)>,
     /// The local domains and the federation policy.
-    pub domains: Arc<dyn Domains>,
+    pub domains: Arc<dyn DomainPolicy>,
     /// The CAs that other servers' certificates must chain to.
-    pub trust: super::Trust,
+    pub trust: super::TrustStore,
     /// Static routes, each of which replaces DNS for a domain and its subdomains.
     pub routes: BTreeMap<String, Route>,
     /// Private address ranges that may be contacted when DNS resolves to them.

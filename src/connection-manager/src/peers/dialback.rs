@@ -4,13 +4,13 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Element, Secret, escape_into};
 
 use super::tls::Chain;
-use super::xml::{Broken, Xml};
-use super::{Env, domain, outgoing, queue_of};
+use super::xml::{CloseCause, XmlStream};
+use super::{PeerContext, parse_domain, outgoing, queue_address};
 
 pub(super) const NAMESPACE: &str = "jabber:server:dialback";
 
 /// Writes a dialback element with the prefix `db`, because many servers recognise no other form.
-fn write(xml: &mut Xml, name: &str, (from, to): (&str, &str), id: Option<&str>, verdict: Option<bool>, key: &str) {
+fn write(xml: &mut XmlStream, name: &str, (from, to): (&str, &str), id: Option<&str>, verdict: Option<bool>, key: &str) {
     xml.write(&format!("<db:{name}"));
     let verdict = verdict.map(|is_valid| if is_valid { "valid" } else { "invalid" });
     xml.write_attributes(&[("from", Some(from)), ("to", Some(to)), ("id", id), ("type", verdict)]);
@@ -20,18 +20,18 @@ fn write(xml: &mut Xml, name: &str, (from, to): (&str, &str), id: Option<&str>, 
 }
 
 /// Sends a request, and returns whether the peer's answer says "valid".
-async fn ask(
-    xml: &mut Xml,
+async fn request_verdict(
+    xml: &mut XmlStream,
     name: &str,
     (local, remote): (&str, &str),
     id: Option<&str>,
     key: &str,
-) -> Result<bool, Broken> {
+) -> Result<bool, CloseCause> {
     write(xml, name, (local, remote), id, None, key);
     loop {
-        let answer = xml.element().await?;
-        let is_between = domain(answer.attribute("from")).as_deref() == Some(remote)
-            && domain(answer.attribute("to")).as_deref() == Some(local);
+        let answer = xml.read_element().await?;
+        let is_between = parse_domain(answer.attribute("from")).as_deref() == Some(remote)
+            && parse_domain(answer.attribute("to")).as_deref() == Some(local);
         if answer.is(NAMESPACE, name) && is_between && id.is_none_or(|id| answer.attribute("id") == Some(id)) {
             return Ok(answer.attribute("type") == Some("valid"));
         }
@@ -39,10 +39,10 @@ async fn ask(
 }
 
 /// Proves this side's domain on an outgoing stream.
-pub(super) async fn prove(xml: &mut Xml, local: &str, remote: &str, key: &str) -> Result<(), Broken> {
-    match ask(xml, "result", (local, remote), None, key).await? {
+pub(super) async fn prove_domain(xml: &mut XmlStream, local: &str, remote: &str, key: &str) -> Result<(), CloseCause> {
+    match request_verdict(xml, "result", (local, remote), None, key).await? {
         true => Ok(()),
-        false => Err(Broken::Lost(format!(
+        false => Err(CloseCause::Lost(format!(
             "the peer has refused dialback; check the certificate and the DNS records of {local}"
         ))),
     }
@@ -60,17 +60,17 @@ pub(super) struct Request {
 }
 
 impl Request {
-    pub(super) fn read(env: &Env, element: &Element, chain: &Chain) -> Result<Self, Broken> {
+    pub(super) fn read(env: &PeerContext, element: &Element, chain: &Chain) -> Result<Self, CloseCause> {
         let domains = &env.config.domains;
         let local =
-            domain(element.attribute("to")).filter(|it| domains.is_ours(it)).ok_or(StreamCondition::HostUnknown)?;
+            parse_domain(element.attribute("to")).filter(|it| domains.is_local(it)).ok_or(StreamCondition::HostUnknown)?;
         let remote =
-            domain(element.attribute("from")).filter(|it| domains.is_remote(it)).ok_or(StreamCondition::InvalidFrom)?;
+            parse_domain(element.attribute("from")).filter(|it| domains.is_remote(it)).ok_or(StreamCondition::InvalidFrom)?;
         let verified_id = match (element.name(), element.attribute("type")) {
             ("result", None) => None,
             ("verify", None) => Some(element.attribute("id").unwrap_or_default().to_owned()),
             _ => {
-                return Err(Broken::refused(
+                return Err(CloseCause::refused(
                     StreamCondition::UnsupportedStanzaType,
                     "a dialback answer came without a request",
                 ));
@@ -85,7 +85,7 @@ impl Request {
                 cause,
                 "refused a server without a valid certificate; federation.dialback can allow it"
             );
-            return Err(Broken::refused(
+            return Err(CloseCause::refused(
                 StreamCondition::NotAuthorized,
                 format!("your certificate is not valid for {remote}: {cause}"),
             ));
@@ -93,36 +93,36 @@ impl Request {
         Ok(Self { local, remote, verified_id, key: element.text().trim().to_owned(), is_certified: verdict.is_ok() })
     }
 
-    pub(super) fn authenticates(&self) -> bool {
+    pub(super) fn is_authentication(&self) -> bool {
         self.verified_id.is_none()
     }
 
     /// Returns the request and whether its key is valid. `stream_id` and `share_key` identify the requesting stream and its address.
-    pub(super) async fn check(self, env: Env, stream_id: String, party: Option<std::net::IpAddr>) -> (Self, bool) {
+    pub(super) async fn check(self, env: PeerContext, stream_id: String, share_key: Option<std::net::IpAddr>) -> (Self, bool) {
         let check = async {
             match &self.verified_id {
                 Some(id) => {
-                    let expected = env.key(&queue_of(&self.local, &self.remote)?, id).await?;
+                    let expected = env.expected_key(&queue_address(&self.local, &self.remote)?, id).await?;
                     Ok(!expected.is_empty() && Secret::from(expected.as_str()).matches(self.key.as_bytes()))
                 }
                 None if self.is_certified => Ok(true),
                 None => {
-                    let _permit = env.shared.admission.budgets.dialbacks.take(party, 1).await;
+                    let _permit = env.shared.admission.budgets.dialbacks.take(share_key, 1).await;
                     let mut xml = outgoing::open(&env, &self.local, &self.remote, &mut Vec::new()).await?.xml;
                     let is_valid =
-                        ask(&mut xml, "verify", (&self.local, &self.remote), Some(&stream_id), &self.key).await?;
-                    xml.close(&Broken::Closed).await;
+                        request_verdict(&mut xml, "verify", (&self.local, &self.remote), Some(&stream_id), &self.key).await?;
+                    xml.close(&CloseCause::Closed).await;
                     Ok(is_valid)
                 }
             }
         };
-        let failed = |error: &Broken| tracing::info!(domain = self.remote, %error, "cannot verify a dialback key");
+        let failed = |error: &CloseCause| tracing::info!(domain = self.remote, %error, "cannot verify a dialback key");
         let is_valid = env.negotiate(check).await.inspect_err(failed).unwrap_or(false);
         (self, is_valid)
     }
 
-    pub(super) fn answer(&self, xml: &mut Xml, is_valid: bool) {
-        let name = if self.authenticates() { "result" } else { "verify" };
+    pub(super) fn write_answer(&self, xml: &mut XmlStream, is_valid: bool) {
+        let name = if self.is_authentication() { "result" } else { "verify" };
         write(xml, name, (&self.local, &self.remote), self.verified_id.as_deref(), Some(is_valid), "");
     }
 }

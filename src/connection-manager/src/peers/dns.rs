@@ -13,19 +13,19 @@ use tokio::net::TcpStream;
 use vesta_common::address::is_public;
 
 use super::Route;
-use super::xml::Broken;
+use super::xml::CloseCause;
 
 const RECORDS_MAX: usize = 8;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 /// The delay between attempts at one host's addresses.
-const STAGGER: Duration = Duration::from_millis(250);
+const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
 /// The system's DNS resolver, with a cache.
 #[derive(Debug)]
 pub struct Resolver(TokioResolver);
 
 /// Converts a domain to the ASCII form that DNS and certificates use.
-pub fn ascii(domain: &str) -> String {
+pub fn domain_to_ascii(domain: &str) -> String {
     let bare = domain.trim_start_matches('[').trim_end_matches(']');
     idna::domain_to_ascii(bare).unwrap_or_else(|_| bare.to_owned())
 }
@@ -50,8 +50,8 @@ impl Resolver {
     ///
     /// # Errors
     /// DNS does not answer.
-    pub async fn services(&self, service: &str, domain: &str) -> Result<Vec<(u16, u16, Route)>, String> {
-        let name = format!("_{service}._tcp.{}.", ascii(domain));
+    pub async fn srv_records(&self, service: &str, domain: &str) -> Result<Vec<(u16, u16, Route)>, String> {
+        let name = format!("_{service}._tcp.{}.", domain_to_ascii(domain));
         let answer = match self.0.srv_lookup(name.as_str()).await {
             Ok(answer) => answer,
             Err(error) if error.is_no_records_found() => return Ok(Vec::new()),
@@ -85,16 +85,16 @@ impl Resolver {
     }
 
     /// The endpoints to try for a domain, in the order of RFC 2782.
-    pub(super) async fn routes(&self, domain: &str, steps: &mut Vec<String>) -> Result<Vec<Route>, Broken> {
-        let fallback = vec![Route { host: format!("{}.", ascii(domain)), port: 5269, is_direct_tls: false }];
-        if ascii(domain).parse::<IpAddr>().is_ok() {
+    pub(super) async fn routes(&self, domain: &str, steps: &mut Vec<String>) -> Result<Vec<Route>, CloseCause> {
+        let fallback = vec![Route { host: format!("{}.", domain_to_ascii(domain)), port: 5269, is_direct_tls: false }];
+        if domain_to_ascii(domain).parse::<IpAddr>().is_ok() {
             return Ok(fallback);
         }
         let (direct, starttls) =
-            tokio::join!(self.services("xmpps-server", domain), self.services("xmpp-server", domain));
+            tokio::join!(self.srv_records("xmpps-server", domain), self.srv_records("xmpp-server", domain));
         let (direct, starttls) = match (direct, starttls) {
             (Ok(direct), Err(_)) if !direct.is_empty() => (direct, None),
-            (direct, starttls) => (direct.unwrap_or_default(), Some(starttls.map_err(Broken::Lost)?)),
+            (direct, starttls) => (direct.unwrap_or_default(), Some(starttls.map_err(CloseCause::Lost)?)),
         };
         let needs_fallback = starttls.as_ref().is_some_and(Vec::is_empty);
         let mut records = [direct, starttls.unwrap_or_default()].concat();
@@ -104,7 +104,7 @@ impl Resolver {
             return if needs_fallback {
                 Ok(fallback)
             } else {
-                Err(Broken::NoServer(format!("{domain} says in DNS that it does not federate")))
+                Err(CloseCause::NoServer(format!("{domain} says in DNS that it does not federate")))
             };
         }
         // Weighted shuffle: with exponentially distributed keys, a record comes first with a probability proportional to its weight.
@@ -120,28 +120,28 @@ pub(super) async fn connect(
     route: &Route,
     mut addresses: Vec<IpAddr>,
     allowed: Option<&[IpNet]>,
-) -> Result<(TcpStream, SocketAddr), Broken> {
+) -> Result<(TcpStream, SocketAddr), CloseCause> {
     let host = route.host.trim_end_matches('.');
     if addresses.is_empty() {
-        return Err(Broken::NoServer(format!("{host} has no address in DNS")));
+        return Err(CloseCause::NoServer(format!("{host} has no address in DNS")));
     }
     addresses.retain(|it| {
         is_public(*it) || allowed.is_none_or(|ranges| ranges.iter().any(|range| range.contains(&it.to_canonical())))
     });
-    let mut error = Broken::NoServer(format!(
+    let mut error = CloseCause::NoServer(format!(
         "{host} has only private addresses; federation.private_ranges or a route can allow them"
     ));
     let (v6, v4): (Vec<_>, Vec<_>) = addresses.into_iter().partition(IpAddr::is_ipv6);
     let alternating = (0..RECORDS_MAX / 2).flat_map(|at| [v6.get(at), v4.get(at)]).flatten();
-    let attempt = async |(turn, address): (u32, SocketAddr)| {
-        tokio::time::sleep(STAGGER * turn).await;
+    let attempt = async |(index, address): (u32, SocketAddr)| {
+        tokio::time::sleep(ATTEMPT_DELAY * index).await;
         let socket = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
         (socket.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into())), address)
     };
-    let turns: Vec<_> = (0..).zip(alternating.map(|address| SocketAddr::new(*address, route.port))).collect();
+    let candidates: Vec<_> = (0..).zip(alternating.map(|address| SocketAddr::new(*address, route.port))).collect();
     let mut attempts = FuturesUnordered::new();
-    for turn in turns {
-        attempts.push(attempt(turn));
+    for candidate in candidates {
+        attempts.push(attempt(candidate));
     }
     while let Some((outcome, address)) = attempts.next().await {
         match outcome {
@@ -150,7 +150,7 @@ pub(super) async fn connect(
                 socket2::SockRef::from(&socket).set_tcp_user_timeout(Some(Duration::from_secs(60)))?;
                 return Ok((socket, address));
             }
-            Err(cause) => error = Broken::Lost(format!("cannot connect to {host} at {address}: {cause}")),
+            Err(cause) => error = CloseCause::Lost(format!("cannot connect to {host} at {address}: {cause}")),
         }
     }
     Err(error)

@@ -34,9 +34,9 @@ use tokio_util::task::TaskTracker;
 use vesta_wire::peers::PeerCall;
 use vesta_xmpp::{BareJid, Jid};
 
-pub use self::config::{Domains, Listening, PeersConfig, Route};
-pub use self::tls::Trust;
-use self::xml::{Broken, Xml};
+pub use self::config::{DomainPolicy, ListenerKind, PeersConfig, Route};
+pub use self::tls::TrustStore;
+use self::xml::{CloseCause, XmlStream};
 use crate::Config;
 use crate::connection::Shared;
 use crate::metrics::TransportLabel;
@@ -86,58 +86,58 @@ impl Peers {
 
 /// The shared state and the configuration snapshot that a peer stream uses.
 #[derive(Clone)]
-struct Env {
+struct PeerContext {
     shared: Arc<Shared>,
     config: Arc<PeersConfig>,
 }
 
-impl Env {
-    fn of(shared: &Arc<Shared>) -> Option<Self> {
+impl PeerContext {
+    fn new(shared: &Arc<Shared>) -> Option<Self> {
         Some(Self { shared: shared.clone(), config: shared.peers.config.load_full()? })
     }
 
     /// Asks a router for the dialback key or the component's handshake value for a stream id.
-    async fn key(&self, queue: &BareJid, stream_id: &str) -> Result<String, Broken> {
+    async fn expected_key(&self, queue: &BareJid, stream_id: &str) -> Result<String, CloseCause> {
         let reply =
             self.shared.uplink.call_queue(queue, NEGOTIATION_TIMEOUT / 2, |_| PeerCall::Key(stream_id.into())).await;
-        reply.map(|reply| reply.key).ok_or_else(Broken::no_router)
+        reply.map(|reply| reply.key).ok_or_else(CloseCause::no_router)
     }
 
     /// Runs a negotiation, unless it takes too long or the manager stops.
-    async fn negotiate<T>(&self, steps: impl Future<Output = Result<T, Broken>>) -> Result<T, Broken> {
+    async fn negotiate<T>(&self, steps: impl Future<Output = Result<T, CloseCause>>) -> Result<T, CloseCause> {
         match self.shared.peers.stop.run_until_cancelled(timeout(NEGOTIATION_TIMEOUT, Box::pin(steps))).await {
-            Some(outcome) => outcome.unwrap_or_else(|_| Err(Broken::Lost("the negotiation timed out".into()))),
-            None => Err(Broken::Lost("this connection manager is stopping".into())),
+            Some(outcome) => outcome.unwrap_or_else(|_| Err(CloseCause::Lost("the negotiation timed out".into()))),
+            None => Err(CloseCause::Lost("this connection manager is stopping".into())),
         }
     }
 }
 
 /// Parses and normalizes a domain. `None` if the text is not a domain-only JID.
-fn domain(text: Option<&str>) -> Option<String> {
+fn parse_domain(text: Option<&str>) -> Option<String> {
     Jid::parse(text?).ok().filter(Jid::is_domain).map(|jid| jid.domain().to_owned())
 }
 
-fn queue_of(local: &str, remote: &str) -> Result<BareJid, Broken> {
+fn queue_address(local: &str, remote: &str) -> Result<BareJid, CloseCause> {
     let address = Jid::from_parts(Some(local), remote, None).ok().and_then(|jid| jid.as_bare());
     address.ok_or_else(|| vesta_xmpp::stream_error::StreamCondition::HostUnknown.into())
 }
 
-pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, kind: Listening) {
-    let is_component = matches!(kind, Listening::Component | Listening::ComponentTls);
+pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, kind: ListenerKind) {
+    let is_component = matches!(kind, ListenerKind::Component | ListenerKind::ComponentTls);
     let label = if is_component { TransportLabel::Component } else { TransportLabel::Federation };
-    let Some((env, admitted)) = Env::of(shared).zip(shared.admission.admit(address, label, Instant::now())) else {
+    let Some((env, admitted)) = PeerContext::new(shared).zip(shared.admission.admit(address, label, Instant::now())) else {
         return;
     };
     shared.peers.tasks.spawn(async move {
-        let mut xml = Xml::new(socket);
+        let mut xml = XmlStream::new(socket);
         let negotiation = async {
             match is_component {
-                true => component::accept(&env, &mut xml, &admitted, kind == Listening::ComponentTls).await,
-                false => incoming::accept(&env, &mut xml, kind == Listening::DirectTls).await,
+                true => component::accept(&env, &mut xml, &admitted, kind == ListenerKind::ComponentTls).await,
+                false => incoming::accept(&env, &mut xml, kind == ListenerKind::DirectTls).await,
             }
         };
         match env.negotiate(negotiation).await {
-            Ok(terms) => Box::pin(session::run(env, xml, terms, Some(admitted))).await,
+            Ok(negotiated) => Box::pin(session::run(env, xml, negotiated, Some(admitted))).await,
             Err(error) => {
                 tracing::debug!(%address, %error, "refused a peer's stream");
                 xml.close(&error).await;
@@ -153,16 +153,16 @@ pub(crate) async fn serve_dials(shared: Arc<Shared>) {
         let shared = shared.clone();
         shared.clone().peers.tasks.spawn(async move {
             let mut steps = vec![];
-            let outcome = match Env::of(&shared) {
+            let outcome = match PeerContext::new(&shared) {
                 Some(env) => {
                     env.negotiate(outgoing::connect(&env, &queue, &mut steps)).await.map(|stream| (env, stream))
                 }
-                None => Err(Broken::Lost("federation is not configured at this connection manager".into())),
+                None => Err(CloseCause::Lost("federation is not configured at this connection manager".into())),
             };
             match outcome {
-                Ok((env, (xml, terms))) => {
+                Ok((env, (xml, negotiated))) => {
                     drop(steps);
-                    Box::pin(session::run(env, xml, terms, None)).await
+                    Box::pin(session::run(env, xml, negotiated, None)).await
                 }
                 Err(error) => {
                     steps.push(format!("failed: {error}"));

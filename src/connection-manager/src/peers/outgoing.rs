@@ -4,44 +4,44 @@ use base64::Engine as _;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, ns};
 
-use super::session::{BIDI, BIDI_FEATURE, IDS, Terms};
-use super::xml::{Broken, Xml};
-use super::{Env, Route, dialback, dns, tls};
+use super::session::{BIDI, BIDI_FEATURE, MESSAGE_IDS, Negotiated};
+use super::xml::{CloseCause, XmlStream};
+use super::{PeerContext, Route, dialback, dns, tls};
 
 /// An encrypted stream on which this side has not authenticated yet.
-pub(super) struct Opened {
-    pub(super) xml: Xml,
+pub(super) struct EncryptedStream {
+    pub(super) xml: XmlStream,
     id: String,
     features: Element,
     has_valid_certificate: bool,
 }
 
-async fn begin(xml: &mut Xml, local: &str, remote: &str) -> Result<(String, Element), Broken> {
+async fn exchange_headers(xml: &mut XmlStream, local: &str, remote: &str) -> Result<(String, Element), CloseCause> {
     xml.restart();
     xml.write_header(ns::SERVER, &[("from", Some(local)), ("to", Some(remote))]);
-    let header = xml.header(ns::SERVER).await?;
+    let header = xml.read_header(ns::SERVER).await?;
     if header.version.is_none() {
         // A server that refuses the domain may answer with a bare header, and then its error.
-        xml.element().await?;
-        return Err(Broken::refused(StreamCondition::UnsupportedVersion, "the peer predates XMPP 1.0"));
+        xml.read_element().await?;
+        return Err(CloseCause::refused(StreamCondition::UnsupportedVersion, "the peer predates XMPP 1.0"));
     }
-    Ok((header.id.unwrap_or_default(), xml.element().await?))
+    Ok((header.id.unwrap_or_default(), xml.read_element().await?))
 }
 
-async fn secure(
-    env: &Env,
-    mut xml: Xml,
+async fn negotiate_tls(
+    env: &PeerContext,
+    mut xml: XmlStream,
     (local, remote): (&str, &str),
     is_direct: bool,
     steps: &mut Vec<String>,
-) -> Result<Opened, Broken> {
+) -> Result<EncryptedStream, CloseCause> {
     if !is_direct {
-        if begin(&mut xml, local, remote).await?.1.child(ns::TLS, "starttls").is_none() {
-            return Err(Broken::Lost("the peer does not offer TLS".into()));
+        if exchange_headers(&mut xml, local, remote).await?.1.child(ns::TLS, "starttls").is_none() {
+            return Err(CloseCause::Lost("the peer does not offer TLS".into()));
         }
         xml.send(&Element::new(ns::TLS, "starttls"));
-        if !xml.element().await?.is(ns::TLS, "proceed") {
-            return Err(Broken::Lost("the peer has refused STARTTLS".into()));
+        if !xml.read_element().await?.is(ns::TLS, "proceed") {
+            return Err(CloseCause::Lost("the peer has refused STARTTLS".into()));
         }
     }
     let chain = tls::connect(env, &mut xml, local, remote, is_direct).await?;
@@ -51,19 +51,19 @@ async fn secure(
         Err(cause) if env.config.domains.allows_dialback(remote) => {
             steps.push(format!("TLS is up; the policy accepts an invalid certificate: {cause}"))
         }
-        Err(cause) => return Err(Broken::Lost(format!("the certificate is not valid for {remote}: {cause}"))),
+        Err(cause) => return Err(CloseCause::Lost(format!("the certificate is not valid for {remote}: {cause}"))),
     }
-    let (id, features) = begin(&mut xml, local, remote).await?;
-    Ok(Opened { xml, id, features, has_valid_certificate: verdict.is_ok() })
+    let (id, features) = exchange_headers(&mut xml, local, remote).await?;
+    Ok(EncryptedStream { xml, id, features, has_valid_certificate: verdict.is_ok() })
 }
 
-pub(super) async fn open(env: &Env, local: &str, remote: &str, steps: &mut Vec<String>) -> Result<Opened, Broken> {
+pub(super) async fn open(env: &PeerContext, local: &str, remote: &str, steps: &mut Vec<String>) -> Result<EncryptedStream, CloseCause> {
     if !env.config.domains.is_remote(remote) {
-        return Err(Broken::NoServer(format!("the federation policy does not allow {remote}")));
+        return Err(CloseCause::NoServer(format!("the federation policy does not allow {remote}")));
     }
     let peers = &env.shared.peers;
     let _permit = peers.dials.acquire().await;
-    let resolver = async || peers.resolver.get_or_try_init(async || dns::Resolver::new()).await.map_err(Broken::Lost);
+    let resolver = async || peers.resolver.get_or_try_init(async || dns::Resolver::new()).await.map_err(CloseCause::Lost);
     let mut parents = std::iter::successors(Some(remote), |name| Some(name.split_once('.')?.1));
     let (routes, allowed): (Vec<Route>, _) = match parents.find_map(|name| env.config.routes.get(name)) {
         Some(route) => {
@@ -72,13 +72,13 @@ pub(super) async fn open(env: &Env, local: &str, remote: &str, steps: &mut Vec<S
         }
         None => (resolver().await?.routes(remote, steps).await?, Some(&env.config.private_ranges[..])),
     };
-    let mut errors: Vec<Broken> = Vec::new();
+    let mut errors: Vec<CloseCause> = Vec::new();
     for route in routes {
         steps.extend(errors.last().map(|error| format!("trying the next record, because {error}")));
         let attempt = async {
             let addresses = match route.host.parse() {
                 Ok(address) => vec![address],
-                Err(_) => resolver().await?.addresses(&route.host).await.map_err(Broken::Lost)?,
+                Err(_) => resolver().await?.addresses(&route.host).await.map_err(CloseCause::Lost)?,
             };
             let (socket, address) = dns::connect(&route, addresses, allowed).await?;
             steps.push(format!(
@@ -87,9 +87,9 @@ pub(super) async fn open(env: &Env, local: &str, remote: &str, steps: &mut Vec<S
             ));
             let secured = tokio::time::timeout(
                 super::NEGOTIATION_TIMEOUT / 4,
-                secure(env, Xml::new(socket), (local, remote), route.is_direct_tls, steps),
+                negotiate_tls(env, XmlStream::new(socket), (local, remote), route.is_direct_tls, steps),
             );
-            secured.await.unwrap_or_else(|_| Err(Broken::Lost(format!("{address} does not answer"))))
+            secured.await.unwrap_or_else(|_| Err(CloseCause::Lost(format!("{address} does not answer"))))
         };
         match Box::pin(attempt).await {
             Ok(opened) => return Ok(opened),
@@ -97,12 +97,12 @@ pub(super) async fn open(env: &Env, local: &str, remote: &str, steps: &mut Vec<S
         }
     }
     // The failure is permanent only if every route failed permanently.
-    Err(errors.into_iter().max_by_key(|error| !error.is_permanent()).unwrap_or(Broken::Closed))
+    Err(errors.into_iter().max_by_key(|error| !error.is_permanent()).unwrap_or(CloseCause::Closed))
 }
 
-pub(super) async fn connect(env: &Env, queue: &BareJid, steps: &mut Vec<String>) -> Result<(Xml, Terms), Broken> {
+pub(super) async fn connect(env: &PeerContext, queue: &BareJid, steps: &mut Vec<String>) -> Result<(XmlStream, Negotiated), CloseCause> {
     let (local, remote) = (queue.local().unwrap_or_default(), queue.domain());
-    let Opened { mut xml, id, mut features, has_valid_certificate } = open(env, local, remote, steps).await?;
+    let EncryptedStream { mut xml, id, mut features, has_valid_certificate } = open(env, local, remote, steps).await?;
     // With an invalid certificate, only DNS authenticates the peer. It must then send its own stanzas on a stream verified by dialback.
     let is_bidi = has_valid_certificate && features.child(BIDI_FEATURE, "bidi").is_some();
     if is_bidi {
@@ -113,35 +113,35 @@ pub(super) async fn connect(env: &Env, queue: &BareJid, steps: &mut Vec<String>)
     if is_authenticated {
         let identity = base64::engine::general_purpose::STANDARD.encode(local);
         xml.send(&Element::new(ns::SASL, "auth").with("mechanism", "EXTERNAL").with_text(identity));
-        is_authenticated = xml.element().await?.is(ns::SASL, "success");
+        is_authenticated = xml.read_element().await?.is(ns::SASL, "success");
     }
     if is_authenticated {
         steps.push(format!("the peer has accepted the certificate of {local}"));
-        features = begin(&mut xml, local, remote).await?.1;
+        features = exchange_headers(&mut xml, local, remote).await?.1;
     } else {
         steps.push(format!("the peer has not accepted the certificate of {local}; trying dialback"));
-        dialback::prove(&mut xml, local, remote, &env.key(queue, &id).await?).await?;
+        dialback::prove_domain(&mut xml, local, remote, &env.expected_key(queue, &id).await?).await?;
         steps.push("dialback has succeeded".into());
     }
     let limit = features.child(ns::STREAM_LIMITS, "limits").and_then(|it| it.child(ns::STREAM_LIMITS, "max-bytes"));
-    let mut terms = Terms::new(queue.clone(), if has_valid_certificate { "certificate" } else { "dialback" });
-    (terms.sends, terms.peer_stanza_bytes) = (true, limit.and_then(|it| it.text().trim().parse().ok()));
-    terms.senders.extend(is_bidi.then(|| remote.to_owned()));
-    if features.child(IDS, "ids").is_some() {
-        xml.send(&Element::new(IDS, "ids"));
-        terms.has_ids = true;
+    let mut negotiated = Negotiated::new(queue.clone(), if has_valid_certificate { "certificate" } else { "dialback" });
+    (negotiated.is_sending, negotiated.peer_stanza_bytes) = (true, limit.and_then(|it| it.text().trim().parse().ok()));
+    negotiated.senders.extend(is_bidi.then(|| remote.to_owned()));
+    if features.child(MESSAGE_IDS, "ids").is_some() {
+        xml.send(&Element::new(MESSAGE_IDS, "ids"));
+        negotiated.has_ids = true;
     }
     if features.child(ns::STREAM_MANAGEMENT, "sm").is_some() {
         xml.send(&Element::new(ns::STREAM_MANAGEMENT, "enable"));
-        terms.awaits_management = true;
+        negotiated.awaits_management = true;
     }
     let options =
-        [(is_bidi, "bidirectional"), (terms.awaits_management, "stream management"), (terms.has_ids, "deduplication")];
+        [(is_bidi, "bidirectional"), (negotiated.awaits_management, "stream management"), (negotiated.has_ids, "deduplication")];
     let options: Vec<_> = options.into_iter().filter(|(is_on, _)| *is_on).map(|(_, name)| name).collect();
     steps.push(format!(
         "the stream is ready; options: {}",
         if options.is_empty() { "none".into() } else { options.join(", ") }
     ));
-    terms.steps = steps.join("\n").into();
-    Ok((xml, terms))
+    negotiated.steps = steps.join("\n").into();
+    Ok((xml, negotiated))
 }

@@ -10,65 +10,65 @@ use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, Flags, Jid, StanzaType};
 
-use super::session::Terms;
-use super::xml::Broken;
-use super::{Env, NEGOTIATION_TIMEOUT};
+use super::session::Negotiated;
+use super::xml::CloseCause;
+use super::{PeerContext, NEGOTIATION_TIMEOUT};
 
 /// Reading pauses while this many stanzas or bytes await submission to a router (P7).
-const WAITING_MAX: (usize, usize) = (512, 1 << 20);
+const PENDING_MAX: (usize, usize) = (512, 1 << 20);
 
 pub(super) struct Receiver {
     stream: u64,
     sequence: u64,
     /// The id that the peer has announced for its next message.
     pub(super) next_id: Option<String>,
-    waiting: Vec<(IngressId, Arc<Envelope>)>,
+    pending: Vec<(IngressId, Arc<Envelope>)>,
     bytes: usize,
     /// The number of stanzas read from the peer. `accepted` counts those that are stored or delivered.
     pub(super) read: u64,
     pub(super) accepted: u64,
     /// The value of `read` when stream management began.
-    uncounted: u64,
+    count_offset: u64,
 }
 
 impl Receiver {
     pub(super) fn new(stream: u64) -> Self {
-        Self { stream, sequence: 0, next_id: None, waiting: Vec::new(), bytes: 0, read: 0, accepted: 0, uncounted: 0 }
+        Self { stream, sequence: 0, next_id: None, pending: Vec::new(), bytes: 0, read: 0, accepted: 0, count_offset: 0 }
     }
 
     pub(super) fn begin_counting(&mut self) {
-        self.uncounted = self.read;
+        self.count_offset = self.read;
     }
 
     /// The number of handled stanzas to report in an ack (`h` in XEP-0198).
     pub(super) fn handled(&self) -> u32 {
-        self.accepted.saturating_sub(self.uncounted) as u32
+        self.accepted.saturating_sub(self.count_offset) as u32
     }
 
-    pub(super) fn has_room(&self) -> bool {
-        self.waiting.len() < WAITING_MAX.0 && self.bytes < WAITING_MAX.1
+    pub(super) fn has_capacity(&self) -> bool {
+        self.pending.len() < PENDING_MAX.0 && self.bytes < PENDING_MAX.1
     }
 
-    pub(super) fn receive(&mut self, env: &Env, terms: &Terms, mut stanza: Envelope) -> Result<(), Broken> {
+    pub(super) fn receive(&mut self, env: &PeerContext, negotiated: &Negotiated, mut stanza: Envelope) -> Result<(), CloseCause> {
         let domains = &env.config.domains;
-        if terms.senders.is_empty() {
-            return Err(Broken::refused(StreamCondition::NotAuthorized, "this stream is not authenticated"));
+        if negotiated.senders.is_empty() {
+            return Err(CloseCause::refused(StreamCondition::NotAuthorized, "this stream is not authenticated"));
         }
-        if terms.is_component() {
-            stanza.from.get_or_insert_with(|| terms.queue.clone().into());
+        if negotiated.is_component() {
+            stanza.from.get_or_insert_with(|| negotiated.queue.clone().into());
         }
         let (Some(from), Some(to)) = (stanza.from.clone(), &stanza.to) else {
             return Err(StreamCondition::ImproperAddressing.into());
         };
-        if !terms.senders.iter().any(|domain| domain == from.domain()) {
-            tracing::warn!(peer = terms.queue.domain(), %from, "closing a stream that has sent a stanza from another domain");
+        if !negotiated.senders.iter().any(|domain| domain == from.domain()) {
+            tracing::warn!(peer = negotiated.queue.domain(), %from, "closing a stream that has sent a stanza from another domain");
             return Err(StreamCondition::InvalidFrom.into());
         }
-        if !terms.is_component() && !domains.is_ours(to.domain()) {
+        if !negotiated.is_component() && !domains.is_local(to.domain()) {
             return Err(StreamCondition::HostUnknown.into());
         }
-        let is_ours = |entity: &Jid| entity.domain() != from.domain() && domains.is_ours(entity.domain());
-        stanza.strip_impersonations(is_ours).map_err(|error| Broken::Refused(error.into()))?;
+        let is_ours = |entity: &Jid| entity.domain() != from.domain() && domains.is_local(entity.domain());
+        stanza.strip_impersonations(is_ours).map_err(|error| CloseCause::Refused(error.into()))?;
         self.read += 1;
         // The domain is part of the key, so that no peer can suppress another's messages.
         let id = self.next_id.take().filter(|_| matches!(stanza.kind, StanzaType::Message(_)));
@@ -79,17 +79,17 @@ impl Receiver {
     pub(super) fn push(&mut self, key: Option<u64>, stanza: Envelope) {
         self.sequence += 1;
         self.bytes += stanza.weight();
-        self.waiting.push((key.map_or(peer_ingress_id(self.stream, self.sequence), |key| peer_ingress_id(key, 1)), Arc::new(stanza)));
+        self.pending.push((key.map_or(peer_ingress_id(self.stream, self.sequence), |key| peer_ingress_id(key, 1)), Arc::new(stanza)));
     }
 
     /// Submits the pending stanzas to a router. The future yields the new value of `accepted`, or `None` if no router took the batch.
-    pub(super) fn submit(&mut self, env: &Env, terms: &Terms) -> Option<BoxFuture<'static, Option<u64>>> {
-        if self.waiting.is_empty() {
+    pub(super) fn submit(&mut self, env: &PeerContext, negotiated: &Negotiated) -> Option<BoxFuture<'static, Option<u64>>> {
+        if self.pending.is_empty() {
             self.accepted = self.read;
             return None;
         }
-        let (stanzas, read, uplink) = (std::mem::take(&mut self.waiting), self.read, env.shared.uplink.clone());
-        let (queue, authentication) = (terms.queue.clone(), terms.authentication.clone());
+        let (stanzas, read, uplink) = (std::mem::take(&mut self.pending), self.read, env.shared.uplink.clone());
+        let (queue, authentication) = (negotiated.queue.clone(), negotiated.authentication.clone());
         self.bytes = 0;
         let call = move |is_repeated: bool| {
             let mut stanzas = stanzas.clone();

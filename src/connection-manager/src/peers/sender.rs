@@ -8,7 +8,7 @@ use vesta_wire::peers::{PeerReply, Poll};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, management};
 
-use super::session::{IDS, Terms};
+use super::session::{MESSAGE_IDS, Negotiated};
 
 /// No further batch is fetched while this many stanzas are unacknowledged.
 const UNACKNOWLEDGED_MAX: u64 = 1_024;
@@ -33,7 +33,7 @@ impl Sender {
         self.sent - self.acknowledged
     }
 
-    pub(super) fn has_room(&self) -> bool {
+    pub(super) fn has_capacity(&self) -> bool {
         self.unacknowledged() < UNACKNOWLEDGED_MAX
     }
 
@@ -41,7 +41,7 @@ impl Sender {
     pub(super) fn write(
         &mut self,
         reply: PeerReply,
-        terms: &Terms,
+        negotiated: &Negotiated,
         is_managed: bool,
         out: &mut Vec<u8>,
     ) -> Vec<Arc<Envelope>> {
@@ -53,16 +53,16 @@ impl Sender {
         let (mut too_large, is_empty) = (Vec::new(), reply.stanzas.is_empty());
         for queued in reply.stanzas {
             // One instance of a component may get older messages when another one is lost.
-            if !terms.is_component() && (1..=self.position).contains(&queued.position) {
+            if !negotiated.is_component() && (1..=self.position).contains(&queued.position) {
                 continue;
             }
             self.position = self.position.max(queued.position);
             let start = out.len();
-            if let Some(id) = queued.id.filter(|_| terms.has_ids) {
-                write!(out, "<id xmlns='{IDS}' value='{id:x}'/>").expect("writing to a vector cannot fail");
+            if let Some(id) = queued.id.filter(|_| negotiated.has_ids) {
+                write!(out, "<id xmlns='{MESSAGE_IDS}' value='{id:x}'/>").expect("writing to a vector cannot fail");
             }
             queued.stanza.write(out, None);
-            if terms.peer_stanza_bytes.is_some_and(|limit| out.len() - start > limit) {
+            if negotiated.peer_stanza_bytes.is_some_and(|limit| out.len() - start > limit) {
                 out.truncate(start);
                 too_large.push(queued.stanza);
             } else {
@@ -80,13 +80,13 @@ impl Sender {
     }
 
     /// Marks all written stanzas as acknowledged. Without stream management, a stanza counts as delivered once the socket has it.
-    pub(super) fn flushed(&mut self) {
+    pub(super) fn mark_flushed(&mut self) {
         self.advance(self.sent);
     }
 
     /// Resets the counts when stream management begins. Stanzas that were written earlier do not count.
     pub(super) fn begin_counting(&mut self) {
-        self.flushed();
+        self.mark_flushed();
         (self.sent, self.acknowledged) = (0, 0);
     }
 
@@ -118,7 +118,7 @@ mod tests {
     #[test]
     fn a_new_leaders_retransmission_is_not_written_again_and_waits_for_the_first_copy() {
         let (mut sender, mut out) = (Sender::new(Poll::default()), Vec::new());
-        let terms = Terms::new(BareJid::parse("a.example@b.example").unwrap(), "certificate");
+        let negotiated = Negotiated::new(BareJid::parse("a.example@b.example").unwrap(), "certificate");
         let queued = |position| QueuedStanza {
             id: None,
             position,
@@ -126,7 +126,7 @@ mod tests {
         };
         for (lease, positions) in [(7, &[1, 2][..]), (9, &[1, 2, 3])] {
             let stanzas = positions.iter().copied().map(queued).collect();
-            sender.write(PeerReply { lease, batch: 1, stanzas, key: String::new() }, &terms, true, &mut out);
+            sender.write(PeerReply { lease, batch: 1, stanzas, key: String::new() }, &negotiated, true, &mut out);
         }
         assert_eq!(String::from_utf8(out).unwrap().matches("<message").count(), 3);
         sender.acknowledge(2).unwrap();

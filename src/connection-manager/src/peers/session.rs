@@ -20,18 +20,18 @@ use super::dialback::{self, Request};
 use super::receiver::Receiver;
 use super::sender::Sender;
 use super::tls::Chain;
-use super::xml::{Broken, Xml};
-use super::{Env, NEGOTIATION_TIMEOUT, queue_of};
-use crate::connection::limits::Admitted;
+use super::xml::{CloseCause, XmlStream};
+use super::{PeerContext, NEGOTIATION_TIMEOUT, queue_address};
+use crate::connection::limits::AdmittedConnection;
 use crate::metrics::LimitLabel;
 
 /// The namespace of bidirectional streams (XEP-0288).
 pub(super) const BIDI: &str = "urn:xmpp:bidi";
 pub(super) const BIDI_FEATURE: &str = "urn:xmpp:features:bidi";
 /// The namespace of Vesta's extension in which `<id/>` precedes a message, so that the receiver can deduplicate it across streams.
-pub(super) const IDS: &str = "urn:vesta:federation";
+pub(super) const MESSAGE_IDS: &str = "urn:vesta:federation";
 
-const TICK: Duration = Duration::from_secs(20);
+const TIMEOUT_CHECK_INTERVAL: Duration = Duration::from_secs(20);
 const KEEPALIVE: Duration = Duration::from_secs(120);
 /// How long the peer may take to read or to acknowledge.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
@@ -45,7 +45,7 @@ const OUTPUT_MAX: usize = 8 << 20;
 const ANONYMOUS_OUTPUT_MAX: usize = 8 << 10;
 
 /// The outcome of a negotiation.
-pub(super) struct Terms {
+pub(super) struct Negotiated {
     pub(super) queue: BareJid,
     pub(super) authentication: Arc<str>,
     pub(super) steps: Arc<str>,
@@ -53,9 +53,9 @@ pub(super) struct Terms {
     /// The domains that the peer may send from.
     pub(super) senders: Vec<String>,
     /// Whether the stream sends the queue's stanzas to the peer.
-    pub(super) sends: bool,
+    pub(super) is_sending: bool,
     /// Whether the stream will start sending once it is known whether the peer enables stream management.
-    pub(super) may_send: bool,
+    pub(super) will_send: bool,
     /// Whether this side has sent `<enable/>` and awaits the answer.
     pub(super) awaits_management: bool,
     pub(super) has_ids: bool,
@@ -63,15 +63,15 @@ pub(super) struct Terms {
     /// The stream's id and the peer's certificates, for dialback requests.
     pub(super) dialback: Option<(String, Chain)>,
     /// An element that the negotiation has read and left to the session.
-    pub(super) first: Option<Element>,
+    pub(super) first_element: Option<Element>,
     /// The stanzas to write after a component's `<handshake/>`.
     pub(super) greeting: Option<Vec<Envelope>>,
 }
 
-impl Terms {
+impl Negotiated {
     pub(super) fn new(queue: BareJid, authentication: &str) -> Self {
-        let (steps, senders, peer_stanza_bytes, dialback, first, greeting) = Default::default();
-        let [is_incoming, sends, may_send, awaits_management, has_ids] = [false; 5];
+        let (steps, senders, peer_stanza_bytes, dialback, first_element, greeting) = Default::default();
+        let [is_incoming, is_sending, will_send, awaits_management, has_ids] = [false; 5];
         let authentication = authentication.into();
         Self {
             queue,
@@ -79,13 +79,13 @@ impl Terms {
             steps,
             is_incoming,
             senders,
-            sends,
-            may_send,
+            is_sending,
+            will_send,
             awaits_management,
             has_ids,
             peer_stanza_bytes,
             dialback,
-            first,
+            first_element,
             greeting,
         }
     }
@@ -96,15 +96,15 @@ impl Terms {
 }
 
 struct Session {
-    env: Env,
-    admitted: Option<Admitted>,
-    xml: Xml,
-    terms: Terms,
+    env: PeerContext,
+    admitted: Option<AdmittedConnection>,
+    xml: XmlStream,
+    negotiated: Negotiated,
     sender: Sender,
     receiver: Receiver,
     is_managed: bool,
     /// The number of stanzas read at the peer's last `<r/>`. Cleared once all of them are acknowledged.
-    requested: Option<u64>,
+    ack_requested_at: Option<u64>,
     submitting: Option<BoxFuture<'static, Option<u64>>>,
     polling: Option<BoxFuture<'static, Option<PeerReply>>>,
     dialbacks: FuturesUnordered<BoxFuture<'static, (Request, bool)>>,
@@ -119,23 +119,23 @@ struct Session {
 }
 
 /// Serves a negotiated stream until it ends. `admitted` is `None` for a connection that this side has opened.
-pub(super) async fn run(env: Env, xml: Xml, mut terms: Terms, admitted: Option<Admitted>) {
+pub(super) async fn run(env: PeerContext, xml: XmlStream, mut negotiated: Negotiated, admitted: Option<AdmittedConnection>) {
     let (stream, now) = (crate::random::number(), Instant::now());
-    if terms.is_incoming {
-        terms.steps = "the peer has opened a bidirectional stream, with a valid certificate".into();
+    if negotiated.is_incoming {
+        negotiated.steps = "the peer has opened a bidirectional stream, with a valid certificate".into();
     }
     let poll =
-        Poll { stream, authentication: terms.authentication.clone(), steps: terms.steps.clone(), ..Poll::default() };
+        Poll { stream, authentication: negotiated.authentication.clone(), steps: negotiated.steps.clone(), ..Poll::default() };
     let mut session = Session {
         rates: [Bucket::new(env.config.stanza_rate, now), Bucket::new(env.config.byte_rate, now)],
         env,
         admitted,
         xml,
-        terms,
+        negotiated,
         sender: Sender::new(poll),
         receiver: Receiver::new(stream),
         is_managed: false,
-        requested: None,
+        ack_requested_at: None,
         submitting: None,
         polling: None,
         dialbacks: FuturesUnordered::new(),
@@ -150,22 +150,22 @@ pub(super) async fn run(env: Env, xml: Xml, mut terms: Terms, admitted: Option<A
 }
 
 impl Session {
-    async fn serve(&mut self) -> Result<std::convert::Infallible, Broken> {
-        if !self.terms.senders.is_empty() {
-            self.authenticated();
+    async fn serve(&mut self) -> Result<std::convert::Infallible, CloseCause> {
+        if !self.negotiated.senders.is_empty() {
+            self.mark_authenticated();
         }
-        self.terms.first.take().map_or(Ok(()), |element| self.element(&element))?;
-        let (stop, mut tick) = (self.env.shared.peers.stop.clone(), Instant::now() + TICK);
+        self.negotiated.first_element.take().map_or(Ok(()), |element| self.handle_element(&element))?;
+        let (stop, mut tick) = (self.env.shared.peers.stop.clone(), Instant::now() + TIMEOUT_CHECK_INTERVAL);
         loop {
             let mut may_read = false;
             // Do not read a component's stanzas until the reply to its handshake has been written.
             while !may_read
-                && self.receiver.has_room()
+                && self.receiver.has_capacity()
                 && self.xml.output.len() < if self.is_anonymous() { ANONYMOUS_OUTPUT_MAX } else { OUTPUT_MAX }
-                && self.terms.greeting.is_none()
+                && self.negotiated.greeting.is_none()
             {
                 match self.xml.scan()? {
-                    Some(item) => self.item(item)?,
+                    Some(item) => self.handle_item(item)?,
                     None => may_read = true,
                 }
             }
@@ -177,79 +177,79 @@ impl Session {
                 .min()
                 .unwrap_or(tick);
             tokio::select! {
-                bytes = self.xml.transfer(may_read && !is_paused) => self.charge(0, bytes?),
+                bytes = self.xml.transfer(may_read && !is_paused) => self.rate_limit(0, bytes?),
                 Some(accepted) = OptionFuture::from(self.submitting.as_mut()) => {
                     // After a failure, `finish` must not acknowledge later stanzas.
                     self.submitting = accepted.is_none().then(|| Box::pin(async { None }) as _);
-                    self.receiver.accepted = accepted.ok_or_else(Broken::no_router)?;
+                    self.receiver.accepted = accepted.ok_or_else(CloseCause::no_router)?;
                     self.answer_request();
                 }
                 Some(reply) = OptionFuture::from(self.polling.as_mut()) => {
                     self.polling = None;
-                    self.polled(reply.ok_or_else(Broken::no_router)?)?;
+                    self.handle_poll_reply(reply.ok_or_else(CloseCause::no_router)?)?;
                 }
-                Some((request, is_valid)) = self.dialbacks.next() => self.checked(request, is_valid)?,
+                Some((request, is_valid)) = self.dialbacks.next() => self.handle_dialback_result(request, is_valid)?,
                 () = stop.cancelled(), if self.closes_at.is_none() => self.begin_closing(),
                 () = sleep_until(wake_at) => {
-                    tick = Instant::now() + TICK;
+                    tick = Instant::now() + TIMEOUT_CHECK_INTERVAL;
                     self.check_timeouts()?;
                 }
             }
         }
     }
 
-    fn authenticated(&mut self) {
+    fn mark_authenticated(&mut self) {
         self.xml.set_stanza_limit(self.env.config.stanza_bytes);
-        self.admitted.iter_mut().for_each(|admitted| admitted.logged_in(&self.terms.queue));
+        self.admitted.iter_mut().for_each(|admitted| admitted.mark_logged_in(&self.negotiated.queue));
     }
 
     fn is_anonymous(&self) -> bool {
-        self.terms.is_incoming && self.terms.senders.is_empty()
+        self.negotiated.is_incoming && self.negotiated.senders.is_empty()
     }
 
     fn start_calls(&mut self) {
         if self.submitting.is_none() {
-            self.submitting = self.receiver.submit(&self.env, &self.terms);
+            self.submitting = self.receiver.submit(&self.env, &self.negotiated);
             if self.submitting.is_none() {
                 self.answer_request();
             }
         }
         if self.xml.output.is_empty() && !self.is_managed {
-            self.sender.flushed();
+            self.sender.mark_flushed();
         }
-        if self.xml.output.is_empty() && self.sender.unacknowledged() == 0 && !self.terms.awaits_management {
+        if self.xml.output.is_empty() && self.sender.unacknowledged() == 0 && !self.negotiated.awaits_management {
             self.progressed_at = Instant::now();
         }
-        let is_ready = self.terms.sends && !self.terms.awaits_management && self.closes_at.is_none();
-        if is_ready && self.polling.is_none() && self.xml.output.is_empty() && self.sender.has_room() {
+        let is_ready = self.negotiated.is_sending && !self.negotiated.awaits_management && self.closes_at.is_none();
+        if is_ready && self.polling.is_none() && self.xml.output.is_empty() && self.sender.has_capacity() {
             let (uplink, queue, poll) =
-                (self.env.shared.uplink.clone(), self.terms.queue.clone(), self.sender.poll.clone());
+                (self.env.shared.uplink.clone(), self.negotiated.queue.clone(), self.sender.poll.clone());
             self.polling = Some(Box::pin(async move {
                 uplink.call_queue(&queue, NEGOTIATION_TIMEOUT, |_| PeerCall::Poll(poll.clone())).await
             }));
         }
     }
 
-    fn polled(&mut self, reply: PeerReply) -> Result<(), Broken> {
+    fn handle_poll_reply(&mut self, reply: PeerReply) -> Result<(), CloseCause> {
         if reply.lease == 0 {
-            self.terms.sends = false;
+            self.negotiated.is_sending = false;
             // A bidirectional stream stays open, because the peer may be sending on it.
-            match self.terms.is_component() {
-                true => return Err(Broken::refused(StreamCondition::Conflict, "the component has too many instances")),
-                false if self.terms.senders.is_empty() => self.begin_closing(),
+            match self.negotiated.is_component() {
+                true => return Err(CloseCause::refused(StreamCondition::Conflict, "the component has too many instances")),
+                false if self.negotiated.senders.is_empty() => self.begin_closing(),
                 false => {}
             }
             return Ok(());
         }
         // Confirm a component's handshake only now that it holds a lease, so that stanzas can reach it.
-        if let Some(greeting) = self.terms.greeting.take() {
+        if let Some(greeting) = self.negotiated.greeting.take() {
             self.xml.write("<handshake/>");
             greeting.iter().for_each(|stanza| stanza.write(&mut self.xml.output, None));
         }
         if !reply.stanzas.is_empty() {
             self.used_at = Instant::now();
         }
-        for stanza in self.sender.write(reply, &self.terms, self.is_managed, &mut self.xml.output) {
+        for stanza in self.sender.write(reply, &self.negotiated, self.is_managed, &mut self.xml.output) {
             let error =
                 StanzaError::new(Condition::PolicyViolation).with_text("That server refuses a stanza of this size.");
             stanza.error(&error).into_iter().for_each(|error| self.receiver.push(None, error));
@@ -257,58 +257,58 @@ impl Session {
         Ok(())
     }
 
-    fn item(&mut self, item: Item) -> Result<(), Broken> {
+    fn handle_item(&mut self, handle_item: Item) -> Result<(), CloseCause> {
         // Non-stanza elements count only against the byte rate.
-        self.charge(usize::from(!matches!(item, Item::Element(_))), 0);
-        match item {
-            Item::Stanza(stanza) => self.receiver.receive(&self.env, &self.terms, stanza)?,
+        self.rate_limit(usize::from(!matches!(handle_item, Item::Element(_))), 0);
+        match handle_item {
+            Item::Stanza(stanza) => self.receiver.receive(&self.env, &self.negotiated, stanza)?,
             // Drop the stanza without an error reply, because the sender's address may be the malformed part.
-            Item::Rejected(rejected) if !self.terms.senders.is_empty() => {
-                tracing::debug!(peer = self.terms.queue.domain(), error = %rejected.error, "dropped a malformed stanza");
+            Item::Rejected(rejected) if !self.negotiated.senders.is_empty() => {
+                tracing::debug!(peer = self.negotiated.queue.domain(), error = %rejected.error, "dropped a malformed stanza");
                 (self.receiver.read, self.receiver.next_id) = (self.receiver.read + 1, None);
             }
-            Item::Element(element) => return self.element(&element),
+            Item::Element(element) => return self.handle_element(&element),
             _ => return Err(StreamCondition::NotAuthorized.into()),
         }
         self.used_at = Instant::now();
-        self.terms.sends |= std::mem::take(&mut self.terms.may_send);
+        self.negotiated.is_sending |= std::mem::take(&mut self.negotiated.will_send);
         Ok(())
     }
 
-    fn element(&mut self, element: &Element) -> Result<(), Broken> {
-        let is_authenticated = !self.terms.senders.is_empty();
-        match (element.namespace(), element.name()) {
-            (IDS, "id") => self.receiver.next_id = element.attribute("value").map(str::to_owned),
-            (IDS, "ids") => self.terms.has_ids = true,
-            (ns::STREAM_MANAGEMENT, name @ ("enabled" | "failed")) if self.terms.awaits_management => {
-                (self.terms.awaits_management, self.is_managed) = (false, name == "enabled");
+    fn handle_element(&mut self, handle_element: &Element) -> Result<(), CloseCause> {
+        let is_authenticated = !self.negotiated.senders.is_empty();
+        match (handle_element.namespace(), handle_element.name()) {
+            (MESSAGE_IDS, "id") => self.receiver.next_id = handle_element.attribute("value").map(str::to_owned),
+            (MESSAGE_IDS, "ids") => self.negotiated.has_ids = true,
+            (ns::STREAM_MANAGEMENT, name @ ("enabled" | "failed")) if self.negotiated.awaits_management => {
+                (self.negotiated.awaits_management, self.is_managed) = (false, name == "enabled");
                 self.receiver.begin_counting();
             }
             (dialback::NAMESPACE, _)
-                if self.dialbacks.len() < DIALBACKS_MAX && self.terms.senders.len() < SENDERS_MAX =>
+                if self.dialbacks.len() < DIALBACKS_MAX && self.negotiated.senders.len() < SENDERS_MAX =>
             {
-                let (id, chain) = self.terms.dialback.clone().unwrap_or_default();
-                let request = Request::read(&self.env, element, &chain)?;
-                if request.authenticates() && !self.terms.is_incoming {
+                let (id, chain) = self.negotiated.dialback.clone().unwrap_or_default();
+                let request = Request::read(&self.env, handle_element, &chain)?;
+                if request.is_authentication() && !self.negotiated.is_incoming {
                     return Err(StreamCondition::UnsupportedStanzaType.into());
                 }
                 self.dialbacks.push(Box::pin(request.check(
                     self.env.clone(),
                     id,
-                    self.admitted.as_ref().and_then(Admitted::party),
+                    self.admitted.as_ref().and_then(AdmittedConnection::share_key),
                 )));
             }
-            _ if self.closes_at.is_some() && element.name() != "a" => {}
-            _ => match Command::read(element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
+            _ if self.closes_at.is_some() && handle_element.name() != "a" => {}
+            _ => match Command::read(handle_element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
                 // Prosody sends `<enable/>` after its first stanzas.
-                Command::Enable { .. } if is_authenticated && !self.is_managed && self.terms.is_incoming => {
+                Command::Enable { .. } if is_authenticated && !self.is_managed && self.negotiated.is_incoming => {
                     management::write_enabled(&mut self.xml.output, None);
                     self.receiver.begin_counting();
                     self.sender.begin_counting();
-                    self.terms.sends |= std::mem::take(&mut self.terms.may_send);
+                    self.negotiated.is_sending |= std::mem::take(&mut self.negotiated.will_send);
                     self.is_managed = true;
                 }
-                Command::Request if self.is_managed => self.requested = Some(self.receiver.read),
+                Command::Request if self.is_managed => self.ack_requested_at = Some(self.receiver.read),
                 Command::Answer { handled } if self.is_managed => {
                     self.sender.acknowledge(handled)?;
                     self.progressed_at = Instant::now();
@@ -321,59 +321,59 @@ impl Session {
 
     /// Answers a pending `<r/>` with the current count. The request stays pending until all stanzas before it are accepted.
     fn answer_request(&mut self) {
-        if self.requested.is_some() && self.closes_at.is_none() {
+        if self.ack_requested_at.is_some() && self.closes_at.is_none() {
             management::write_answer(&mut self.xml.output, self.receiver.handled());
-            self.requested.take_if(|count| *count <= self.receiver.accepted);
+            self.ack_requested_at.take_if(|count| *count <= self.receiver.accepted);
         }
     }
 
-    fn checked(&mut self, request: Request, is_valid: bool) -> Result<(), Broken> {
+    fn handle_dialback_result(&mut self, request: Request, is_valid: bool) -> Result<(), CloseCause> {
         if self.closes_at.is_some() {
             return Ok(());
         }
-        request.answer(&mut self.xml, is_valid);
-        if !request.authenticates() {
+        request.write_answer(&mut self.xml, is_valid);
+        if !request.is_authentication() {
             return Ok(());
         }
         if !is_valid {
-            return if self.terms.senders.is_empty() { Err(Broken::Closed) } else { Ok(()) };
+            return if self.negotiated.senders.is_empty() { Err(CloseCause::Closed) } else { Ok(()) };
         }
-        if self.terms.senders.is_empty() {
-            let queue = queue_of(&request.local, &request.remote)?;
+        if self.negotiated.senders.is_empty() {
+            let queue = queue_address(&request.local, &request.remote)?;
             // The certificate that allows sending was checked for the header's domains.
-            self.terms.may_send &= queue == self.terms.queue;
-            (self.terms.queue, self.terms.authentication) =
+            self.negotiated.will_send &= queue == self.negotiated.queue;
+            (self.negotiated.queue, self.negotiated.authentication) =
                 (queue, if request.is_certified { "certificate" } else { "dialback" }.into());
-            self.authenticated();
+            self.mark_authenticated();
         }
-        self.terms.senders.push(request.remote);
+        self.negotiated.senders.push(request.remote);
         Ok(())
     }
 
     /// Charges input to the rate limits, and pauses reading if one is exceeded. Components are trusted and never paused.
-    fn charge(&mut self, stanzas: usize, bytes: usize) {
+    fn rate_limit(&mut self, stanzas: usize, bytes: usize) {
         let (now, [stanza_bucket, byte_bucket]) = (Instant::now(), &mut self.rates);
         let wait = stanza_bucket.take(self.env.config.stanza_rate, stanzas as f64, now);
         let wait = wait.max(byte_bucket.take(self.env.config.byte_rate, bytes as f64, now));
-        if !wait.is_zero() && !self.terms.is_component() {
-            self.env.shared.metrics.limit(LimitLabel::Rate);
+        if !wait.is_zero() && !self.negotiated.is_component() {
+            self.env.shared.metrics.record_limit(LimitLabel::Rate);
             self.paused_until = now + wait;
         }
     }
 
-    fn check_timeouts(&mut self) -> Result<(), Broken> {
+    fn check_timeouts(&mut self) -> Result<(), CloseCause> {
         let now = Instant::now();
-        self.env = Env::of(&self.env.shared).ok_or(StreamCondition::HostGone)?;
+        self.env = PeerContext::new(&self.env.shared).ok_or(StreamCondition::HostGone)?;
         let is_anonymous = self.is_anonymous();
         let idle_timeout = if is_anonymous { 2 * NEGOTIATION_TIMEOUT } else { self.env.config.idle_timeout };
-        let is_denied = !is_anonymous && !self.env.config.domains.is_remote(self.terms.queue.domain());
+        let is_denied = !is_anonymous && !self.env.config.domains.is_remote(self.negotiated.queue.domain());
         match self.closes_at {
-            Some(deadline) if now >= deadline => return Err(Broken::Closed),
+            Some(deadline) if now >= deadline => return Err(CloseCause::Closed),
             Some(_) => {}
             None if now > self.progressed_at + PROGRESS_TIMEOUT => {
                 return Err(StreamCondition::ConnectionTimeout.into());
             }
-            None if !self.terms.is_component() && (is_denied || now > self.used_at + idle_timeout) => {
+            None if !self.negotiated.is_component() && (is_denied || now > self.used_at + idle_timeout) => {
                 self.begin_closing()
             }
             None if self.is_managed && self.sender.unacknowledged() > 0 => {
@@ -393,33 +393,33 @@ impl Session {
         if self.is_managed {
             management::write_answer(&mut self.xml.output, self.receiver.handled());
         }
-        self.xml.write_end(&Broken::Closed);
+        self.xml.write_end(&CloseCause::Closed);
         (self.closes_at, self.polling) = (Some(Instant::now() + CLOSE_TIMEOUT), None);
     }
 
-    async fn finish(mut self, cause: Broken) {
-        match self.terms.is_component() {
-            true => tracing::info!(component = %self.terms.queue, %cause, "a component has disconnected"),
-            false => tracing::debug!(queue = %self.terms.queue, %cause, "a stream with another server has ended"),
+    async fn finish(mut self, cause: CloseCause) {
+        match self.negotiated.is_component() {
+            true => tracing::info!(component = %self.negotiated.queue, %cause, "a component has disconnected"),
+            false => tracing::debug!(queue = %self.negotiated.queue, %cause, "a stream with another server has ended"),
         }
         self.polling = None;
-        if self.terms.sends {
+        if self.negotiated.is_sending {
             let is_rejected =
-                matches!(&cause, Broken::Peer(error) if error.condition == StreamCondition::PolicyViolation);
+                matches!(&cause, CloseCause::PeerError(error) if error.condition == StreamCondition::PolicyViolation);
             let call = match self.sender.poll.lease {
-                0 if !self.terms.is_incoming && !self.terms.is_component() => PeerCall::Failed {
-                    steps: format!("{}\nfailed: {cause}", self.terms.steps).into(),
+                0 if !self.negotiated.is_incoming && !self.negotiated.is_component() => PeerCall::Failed {
+                    steps: format!("{}\nfailed: {cause}", self.negotiated.steps).into(),
                     is_permanent: false,
                 },
                 _ => PeerCall::Poll(Poll { is_closed: true, is_rejected, ..self.sender.poll.clone() }),
             };
             // Ignore the result: if the call is lost, the router times the stream out.
-            self.env.shared.uplink.call_queue(&self.terms.queue, CLOSE_TIMEOUT, |_| call.clone()).await;
+            self.env.shared.uplink.call_queue(&self.negotiated.queue, CLOSE_TIMEOUT, |_| call.clone()).await;
         }
         // Submit the remaining stanzas, because a peer without stream management will not resend them.
-        while let Some(batch) = self.submitting.take().or_else(|| self.receiver.submit(&self.env, &self.terms)) {
+        while let Some(batch) = self.submitting.take().or_else(|| self.receiver.submit(&self.env, &self.negotiated)) {
             let Some(accepted) = batch.await else {
-                return tracing::warn!(queue = %self.terms.queue, "no router has taken a peer's last stanzas; they may be lost");
+                return tracing::warn!(queue = %self.negotiated.queue, "no router has taken a peer's last stanzas; they may be lost");
             };
             self.receiver.accepted = accepted;
         }

@@ -14,11 +14,11 @@ use rustls::sign::SingleCertAndKey;
 use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
 
-use super::Env;
-use super::dns::ascii;
-use super::xml::{Broken, Xml};
+use super::PeerContext;
+use super::dns::domain_to_ascii;
+use super::xml::{CloseCause, XmlStream};
 use crate::TlsError;
-use crate::tls::deferred::Deferred;
+use crate::tls::deferred::DeferredVerifier;
 
 const ALPN: &[u8] = b"xmpp-server";
 
@@ -26,12 +26,12 @@ pub(super) type Chain = Vec<CertificateDer<'static>>;
 
 /// The trusted CAs.
 #[derive(Clone, Debug)]
-pub struct Trust {
+pub struct TrustStore {
     verifier: Option<Arc<WebPkiServerVerifier>>,
     provider: Arc<CryptoProvider>,
 }
 
-impl Trust {
+impl TrustStore {
     /// Loads the system's CAs and those in these PEM files.
     ///
     /// # Errors
@@ -55,10 +55,10 @@ impl Trust {
 
     /// Verifies a chain as a server certificate, even if the peer was the TLS client, because public CAs issue no client certificates.
     pub(super) fn verify(&self, chain: &Chain, domain: &str) -> Result<(), String> {
-        let (own, intermediates) = chain.split_first().ok_or("there is none")?;
+        let (leaf, intermediates) = chain.split_first().ok_or("there is none")?;
         let verifier = self.verifier.as_ref().ok_or("this system trusts no CA; set federation.ca")?;
-        let name = ServerName::try_from(ascii(domain)).map_err(|error| error.to_string())?;
-        match verifier.verify_server_cert(own, intermediates, &name, &[], UnixTime::now()) {
+        let name = ServerName::try_from(domain_to_ascii(domain)).map_err(|error| error.to_string())?;
+        match verifier.verify_server_cert(leaf, intermediates, &name, &[], UnixTime::now()) {
             Ok(_) => Ok(()),
             Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
                 Err("it is self-signed, or its CA is not trusted".into())
@@ -68,54 +68,54 @@ impl Trust {
     }
 }
 
-fn failed(error: impl std::fmt::Display) -> Broken {
-    Broken::Lost(format!("the TLS handshake has failed: {error}"))
+fn handshake_error(error: impl std::fmt::Display) -> CloseCause {
+    CloseCause::Lost(format!("the TLS handshake has failed: {error}"))
 }
 
 /// Runs the handshake as the TLS server. Without `local`, the peer's SNI chooses the certificate.
-pub(super) async fn accept(env: &Env, xml: &mut Xml, local: Option<&str>) -> Result<Chain, Broken> {
-    let started = LazyConfigAcceptor::new(Acceptor::default(), xml.take_io().await?).await.map_err(failed)?;
+pub(super) async fn accept(env: &PeerContext, xml: &mut XmlStream, local: Option<&str>) -> Result<Chain, CloseCause> {
+    let started = LazyConfigAcceptor::new(Acceptor::default(), xml.take_io().await?).await.map_err(handshake_error)?;
     let (hello, provider) = (started.client_hello(), &env.config.trust.provider);
     let identity =
         env.shared.certificates.for_domain(local.or(hello.server_name()).unwrap_or_default()).identity.clone();
     let mut config = ServerConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
-        .map_err(failed)?
-        .with_client_cert_verifier(Arc::new(Deferred(provider.clone())))
+        .map_err(handshake_error)?
+        .with_client_cert_verifier(Arc::new(DeferredVerifier(provider.clone())))
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
     (config.session_storage, config.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
     config
         .alpn_protocols
         .extend(hello.alpn().into_iter().flatten().find(|protocol| *protocol == ALPN).map(<[u8]>::to_vec));
-    let stream = started.into_stream(Arc::new(config)).await.map_err(failed)?;
+    let stream = started.into_stream(Arc::new(config)).await.map_err(handshake_error)?;
     let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
-    *xml = Xml::new(stream);
+    *xml = XmlStream::new(stream);
     Ok(chain)
 }
 
 /// Runs the handshake as the TLS client, with the certificate of `local`.
 pub(super) async fn connect(
-    env: &Env,
-    xml: &mut Xml,
+    env: &PeerContext,
+    xml: &mut XmlStream,
     local: &str,
     remote: &str,
     is_direct: bool,
-) -> Result<Chain, Broken> {
+) -> Result<Chain, CloseCause> {
     let provider = &env.config.trust.provider;
     let mut config = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
-        .map_err(failed)?
+        .map_err(handshake_error)?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Deferred(provider.clone())))
+        .with_custom_certificate_verifier(Arc::new(DeferredVerifier(provider.clone())))
         .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(
             env.shared.certificates.for_domain(local).identity.clone(),
         )));
     config.resumption = Resumption::disabled();
     config.alpn_protocols.extend(is_direct.then(|| ALPN.to_vec()));
     let name =
-        ServerName::try_from(ascii(remote)).map_err(|_| Broken::NoServer(format!("{remote} is not a DNS name")))?;
-    let stream = TlsConnector::from(Arc::new(config)).connect(name, xml.take_io().await?).await.map_err(failed)?;
+        ServerName::try_from(domain_to_ascii(remote)).map_err(|_| CloseCause::NoServer(format!("{remote} is not a DNS name")))?;
+    let stream = TlsConnector::from(Arc::new(config)).connect(name, xml.take_io().await?).await.map_err(handshake_error)?;
     let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
-    *xml = Xml::new(stream);
+    *xml = XmlStream::new(stream);
     Ok(chain)
 }

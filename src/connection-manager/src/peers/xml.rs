@@ -20,11 +20,11 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync> Io for T {}
 
 /// Why a stream has ended or could not be opened.
 #[derive(Debug)]
-pub(super) enum Broken {
+pub(super) enum CloseCause {
     /// The peer has sent its end tag.
     Closed,
     /// The peer has sent this error.
-    Peer(StreamError),
+    PeerError(StreamError),
     /// This side sends this error.
     Refused(StreamError),
     /// The connection failed or was lost, for this reason.
@@ -33,9 +33,9 @@ pub(super) enum Broken {
     NoServer(String),
 }
 
-impl Broken {
+impl CloseCause {
     pub(super) fn refused(condition: StreamCondition, text: impl Into<String>) -> Self {
-        Broken::Refused(StreamError::new(condition).with_text(text))
+        CloseCause::Refused(StreamError::new(condition).with_text(text))
     }
 
     pub(super) fn no_router() -> Self {
@@ -44,39 +44,39 @@ impl Broken {
 
     pub(super) fn is_permanent(&self) -> bool {
         match self {
-            Broken::Peer(error) => matches!(error.condition, StreamCondition::HostUnknown | StreamCondition::HostGone),
-            other => matches!(other, Broken::NoServer(_)),
+            CloseCause::PeerError(error) => matches!(error.condition, StreamCondition::HostUnknown | StreamCondition::HostGone),
+            other => matches!(other, CloseCause::NoServer(_)),
         }
     }
 }
 
-impl From<StreamCondition> for Broken {
+impl From<StreamCondition> for CloseCause {
     fn from(condition: StreamCondition) -> Self {
-        Broken::Refused(condition.into())
+        CloseCause::Refused(condition.into())
     }
 }
 
-impl From<std::io::Error> for Broken {
+impl From<std::io::Error> for CloseCause {
     fn from(error: std::io::Error) -> Self {
-        Broken::Lost(error.to_string())
+        CloseCause::Lost(error.to_string())
     }
 }
 
-impl fmt::Display for Broken {
+impl fmt::Display for CloseCause {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = |error: &StreamError| {
             error.text.iter().flat_map(|text| text.chars()).filter(|it| !it.is_control()).take(300).collect::<String>()
         };
         match self {
-            Broken::Closed => formatter.write_str("the peer has closed the stream"),
-            Broken::Peer(error) => write!(formatter, "the peer has sent <{}/> {}", error.condition.name(), text(error)),
-            Broken::Refused(error) => write!(formatter, "{} ({})", text(error), error.condition.name()),
-            Broken::Lost(cause) | Broken::NoServer(cause) => formatter.write_str(cause),
+            CloseCause::Closed => formatter.write_str("the peer has closed the stream"),
+            CloseCause::PeerError(error) => write!(formatter, "the peer has sent <{}/> {}", error.condition.name(), text(error)),
+            CloseCause::Refused(error) => write!(formatter, "{} ({})", text(error), error.condition.name()),
+            CloseCause::Lost(cause) | CloseCause::NoServer(cause) => formatter.write_str(cause),
         }
     }
 }
 
-pub(super) struct Xml {
+pub(super) struct XmlStream {
     io: Box<dyn Io>,
     scanner: Scanner,
     /// Bytes that were read, and how many of them are scanned.
@@ -87,7 +87,7 @@ pub(super) struct Xml {
     has_header: bool,
 }
 
-impl Xml {
+impl XmlStream {
     pub(super) fn new(io: impl Io + 'static) -> Self {
         let scanner = Scanner::new(Limits::BEFORE_AUTHENTICATION);
         Self { io: Box::new(io), scanner, input: Default::default(), output: Vec::new(), written: 0, has_header: false }
@@ -99,10 +99,10 @@ impl Xml {
     }
 
     /// Takes the connection out for a TLS handshake. Data that came before the handshake must not count as protected (T6).
-    pub(super) async fn take_io(&mut self) -> Result<Box<dyn Io>, Broken> {
+    pub(super) async fn take_io(&mut self) -> Result<Box<dyn Io>, CloseCause> {
         self.flush().await?;
         if !self.input.0[self.input.1..].trim_ascii().is_empty() {
-            return Err(Broken::Lost("the peer has sent data before the TLS handshake".into()));
+            return Err(CloseCause::Lost("the peer has sent data before the TLS handshake".into()));
         }
         Ok(std::mem::replace(self, Self::new(tokio::io::empty())).io)
     }
@@ -137,7 +137,7 @@ impl Xml {
         element.write(&mut self.output, ns::SERVER);
     }
 
-    fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Broken>> {
+    fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), CloseCause>> {
         while self.written < self.output.len() {
             match ready!(Pin::new(&mut self.io).poll_write(cx, &self.output[self.written..]))? {
                 0 => return Poll::Ready(Err(std::io::Error::from(std::io::ErrorKind::WriteZero).into())),
@@ -149,13 +149,13 @@ impl Xml {
         Poll::Ready(Ok(()))
     }
 
-    async fn flush(&mut self) -> Result<(), Broken> {
+    async fn flush(&mut self) -> Result<(), CloseCause> {
         std::future::poll_fn(|cx| self.poll_flush(cx)).await
     }
 
     /// Writes and reads concurrently, until the output is flushed or, with `may_read`, there is input to [scan](XmlStream::scan). Returns
     /// the number of bytes read. This method is cancel safe.
-    pub(super) async fn transfer(&mut self, may_read: bool) -> Result<usize, Broken> {
+    pub(super) async fn transfer(&mut self, may_read: bool) -> Result<usize, CloseCause> {
         std::future::poll_fn(|cx| {
             if !self.output.is_empty() && self.poll_flush(cx)?.is_ready() {
                 return Poll::Ready(Ok(0));
@@ -168,21 +168,21 @@ impl Xml {
             Poll::Ready(
                 Some(self.input.0.len())
                     .filter(|count| *count > 0)
-                    .ok_or_else(|| Broken::Lost("the peer has closed the connection".into())),
+                    .ok_or_else(|| CloseCause::Lost("the peer has closed the connection".into())),
             )
         })
         .await
     }
 
     /// Parses the next item from the buffered input. Call it until it returns `None` before reading more.
-    pub(super) fn scan(&mut self) -> Result<Option<Item>, Broken> {
+    pub(super) fn scan(&mut self) -> Result<Option<Item>, CloseCause> {
         let mut rest = &self.input.0[self.input.1..];
-        let item = self.scanner.next(&mut rest).map_err(|error| Broken::Refused(error.into()))?;
+        let item = self.scanner.next(&mut rest).map_err(|error| CloseCause::Refused(error.into()))?;
         self.input.1 = self.input.0.len() - rest.len();
         match item {
-            Some(Item::Close) => Err(Broken::Closed),
+            Some(Item::Close) => Err(CloseCause::Closed),
             Some(Item::Element(error)) if error.is(ns::STREAM, "error") => {
-                Err(Broken::Peer(StreamError::from_element(&error)))
+                Err(CloseCause::PeerError(StreamError::from_element(&error)))
             }
             None => {
                 self.input = Default::default();
@@ -192,7 +192,7 @@ impl Xml {
         }
     }
 
-    pub(super) async fn next(&mut self) -> Result<Item, Broken> {
+    pub(super) async fn read_item(&mut self) -> Result<Item, CloseCause> {
         loop {
             if let Some(item) = self.scan()? {
                 return Ok(item);
@@ -201,34 +201,34 @@ impl Xml {
         }
     }
 
-    pub(super) async fn header(&mut self, namespace: &str) -> Result<StreamHeader, Broken> {
-        match self.next().await? {
+    pub(super) async fn read_header(&mut self, namespace: &str) -> Result<StreamHeader, CloseCause> {
+        match self.read_item().await? {
             Item::Open(header) if header.content_namespace == namespace => Ok(header),
             _ => Err(StreamCondition::InvalidNamespace.into()),
         }
     }
 
     /// The next element of a negotiation.
-    pub(super) async fn element(&mut self) -> Result<Element, Broken> {
-        match self.next().await? {
+    pub(super) async fn read_element(&mut self) -> Result<Element, CloseCause> {
+        match self.read_item().await? {
             Item::Element(element) => Ok(element),
-            _ => Err(Broken::refused(StreamCondition::NotAuthorized, "a stanza came before authentication")),
+            _ => Err(CloseCause::refused(StreamCondition::NotAuthorized, "a stanza came before authentication")),
         }
     }
 
     /// Writes this side's error, if that is the cause, and the end tag.
-    pub(super) fn write_end(&mut self, cause: &Broken) {
+    pub(super) fn write_end(&mut self, cause: &CloseCause) {
         if !self.has_header {
             self.write_header(ns::SERVER, &[]);
         }
-        if let Broken::Refused(error) = cause {
+        if let CloseCause::Refused(error) = cause {
             error.write(&mut self.output);
         }
         self.output.extend_from_slice(END_TAG);
     }
 
-    pub(super) async fn close(&mut self, cause: &Broken) {
-        if !matches!(cause, Broken::Lost(_)) {
+    pub(super) async fn close(&mut self, cause: &CloseCause) {
+        if !matches!(cause, CloseCause::Lost(_)) {
             self.write_end(cause);
             self.shut_down().await;
         }
@@ -236,15 +236,15 @@ impl Xml {
 
     /// Shuts down the write side and briefly discards input. A socket closed with unread input is reset, and the peer would miss the error.
     pub(super) async fn shut_down(&mut self) {
-        let farewell = async {
+        let linger = async {
             self.flush().await?;
             self.io.shutdown().await?;
             for _ in 0..32 {
                 self.transfer(true).await?;
             }
-            Ok::<_, Broken>(())
+            Ok::<_, CloseCause>(())
         };
         // The result is irrelevant, because the connection is closed either way.
-        let _ = tokio::time::timeout(Duration::from_secs(2), farewell).await;
+        let _ = tokio::time::timeout(Duration::from_secs(2), linger).await;
     }
 }

@@ -10,9 +10,9 @@
 //! blocks on it. Connections are admitted from the most recently exchanged data, and a login falls back to the local store when the shared
 //! one is slow.
 
-mod guesses;
-mod own;
-mod watch;
+mod failed_logins;
+mod local;
+mod tracker;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -22,33 +22,33 @@ use std::time::Duration;
 use async_trait::async_trait;
 use vesta_xmpp::BareJid;
 
-pub use own::OwnReputation;
+pub use local::LocalReputation;
 pub use vesta_common::client_address::network_of;
-pub(crate) use watch::Watch;
+pub(crate) use tracker::ReputationTracker;
 
 /// Failed logins expire together, this long after the first one.
-pub const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
+pub const FAILURES_TTL: Duration = Duration::from_secs(600);
 
 /// A store of per-address reputation. Addresses are normalized by [`network_of`].
 #[async_trait]
-pub trait Reputation: fmt::Debug + Send + Sync {
+pub trait ReputationStore: fmt::Debug + Send + Sync {
     /// Returns the failure counts of an address, in total and at an account.
     async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable>;
 
     /// Records a failed login and returns the new counts.
-    async fn failed(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable>;
+    async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable>;
 
     /// Clears the failures of this address at this account after a successful login.
-    async fn succeeded(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable>;
+    async fn record_success(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable>;
 
     /// Publishes this manager's per-address connection counts, and returns the other managers' recent reports.
-    async fn exchange(&self, here: &[(IpAddr, u32)]) -> Result<News, Unavailable>;
+    async fn exchange(&self, local_connections: &[(IpAddr, u32)]) -> Result<ClusterReport, Unavailable>;
 
     /// Bans an address for `duration`. An existing ban is reset to last that long from now.
-    async fn ban(&self, address: IpAddr, lasts: Duration) -> Result<(), Unavailable>;
+    async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), Unavailable>;
 
     /// Ends a ban.
-    async fn lift(&self, address: IpAddr) -> Result<(), Unavailable>;
+    async fn lift_ban(&self, address: IpAddr) -> Result<(), Unavailable>;
 }
 
 /// The store is unreachable or timed out.
@@ -60,14 +60,14 @@ pub struct Unavailable(pub String);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Failures {
     /// Failures of one address at one account.
-    pub at_account: u32,
+    pub per_account: u32,
     /// Failures of one address across all accounts.
-    pub of_address: u32,
+    pub per_address: u32,
 }
 
 /// The data that connection managers exchange.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct News {
+pub struct ClusterReport {
     /// Connections per address at the other managers.
     pub connections: HashMap<IpAddr, u32>,
     /// The banned addresses, with their remaining time.

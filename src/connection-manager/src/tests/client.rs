@@ -21,7 +21,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 pub(super) struct Client<S = Box<dyn Io>> {
     io: S,
     /// Input that was read but not yet consumed by the test.
-    read: String,
+    unread: String,
 }
 
 /// A TLS configuration that trusts only the certificates that the manager generated for its hosts.
@@ -71,11 +71,11 @@ pub(super) const STARTTLS: &str = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-
 
 impl Client {
     pub(super) async fn tcp(address: SocketAddr) -> Self {
-        Self::over(TcpStream::connect(address).await.expect("a connection"))
+        Self::from_io(TcpStream::connect(address).await.expect("a connection"))
     }
 
-    pub(super) fn over(io: impl Io + 'static) -> Self {
-        Self { io: Box::new(io), read: String::new() }
+    pub(super) fn from_io(io: impl Io + 'static) -> Self {
+        Self { io: Box::new(io), unread: String::new() }
     }
 
     /// Splits the connection into halves that can read and write concurrently.
@@ -84,22 +84,22 @@ impl Client {
     }
 
     pub(super) async fn direct_tls(world: &World, host: &str) -> Self {
-        let tcp = TcpStream::connect(world.direct_tls()).await.expect("a connection");
-        Self::over(handshake(tcp, tls_config(world), host).await.expect("a handshake"))
+        let tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
+        Self::from_io(handshake(tcp, tls_config(world), host).await.expect("a handshake"))
     }
 }
 
 /// A plaintext client that can upgrade to TLS.
-pub(super) type Clear = Client<TcpStream>;
+pub(super) type PlaintextClient = Client<TcpStream>;
 
-impl Clear {
+impl PlaintextClient {
     pub(super) async fn connect(address: SocketAddr) -> Self {
-        Self { io: TcpStream::connect(address).await.expect("a connection"), read: String::new() }
+        Self { io: TcpStream::connect(address).await.expect("a connection"), unread: String::new() }
     }
 
     /// Returns the socket, and asserts that no input is left unread.
     pub(super) fn into_inner(self) -> TcpStream {
-        assert_eq!(self.read, "");
+        assert_eq!(self.unread, "");
         self.io
     }
 }
@@ -123,26 +123,26 @@ impl<S: Io> Client<S> {
     /// Reads up to and including `until`.
     pub(super) async fn expect(&mut self, until: &str) -> String {
         loop {
-            if let Some(at) = self.read.find(until) {
-                let rest = self.read.split_off(at + until.len());
-                return std::mem::replace(&mut self.read, rest);
+            if let Some(at) = self.unread.find(until) {
+                let rest = self.unread.split_off(at + until.len());
+                return std::mem::replace(&mut self.unread, rest);
             }
-            assert!(self.more().await, "the stream ended before {until:?}: {:?}", self.read);
+            assert!(self.read_more().await, "the stream ended before {until:?}: {:?}", self.unread);
         }
     }
 
     /// Reads to the end of the connection.
-    pub(super) async fn rest(&mut self) -> String {
-        while self.more().await {}
-        std::mem::take(&mut self.read)
+    pub(super) async fn read_to_end(&mut self) -> String {
+        while self.read_more().await {}
+        std::mem::take(&mut self.unread)
     }
 
-    async fn more(&mut self) -> bool {
+    async fn read_more(&mut self) -> bool {
         let mut bytes = vec![0; 65536];
         match self.io.read(&mut bytes).await {
             Ok(0) | Err(_) => false,
             Ok(count) => {
-                self.read.push_str(&String::from_utf8_lossy(&bytes[..count]));
+                self.unread.push_str(&String::from_utf8_lossy(&bytes[..count]));
                 true
             }
         }

@@ -6,16 +6,16 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use vesta_wire::attach::Inbound;
 
-use super::client::{Clear, STARTTLS, header};
+use super::client::{PlaintextClient, STARTTLS, header};
 use super::{Client, HOSTS, World, run};
 use crate::metrics::{ByLimit, LimitLabel};
 
-fn hits(world: &World, limit: LimitLabel) -> u64 {
+fn limit_hits(world: &World, limit: LimitLabel) -> u64 {
     world.metrics.limits.get_or_create(&ByLimit { limit }).get()
 }
 
 /// Input that RFC 6120 §11.1 or XML itself forbids. `@` stands for a valid stream header.
-const T1: [(&[u8], &str); 34] = [
+const FORBIDDEN_XML: [(&[u8], &str); 34] = [
     (b"<!DOCTYPE stream [<!ENTITY lol 'lol'>]><stream:stream>", "restricted-xml"),
     (b"<?xml version='1.0'?><!DOCTYPE s SYSTEM 'file:///etc/passwd'>", "restricted-xml"),
     (b"@<!DOCTYPE a>", "restricted-xml"),
@@ -53,29 +53,29 @@ const T1: [(&[u8], &str); 34] = [
 ];
 
 /// Whether the stream ended with exactly one error, of this condition or an acceptable alternative.
-fn is_told(all: &str, condition: &str) -> bool {
+fn ended_with_error(output: &str, condition: &str) -> bool {
     let alternatives: &[&str] = match condition {
         "not-well-formed" => &["not-well-formed", "bad-format", "bad-namespace-prefix"],
         "restricted-xml" => &["restricted-xml", "not-well-formed"],
         _ => &["unsupported-encoding", "not-well-formed"],
     };
-    let told = |condition: &&str| all.contains(&format!("<{condition} xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>"));
-    alternatives.iter().any(told) && all.matches("<stream:error>").count() == 1 && all.ends_with("</stream:stream>")
+    let has_condition = |condition: &&str| output.contains(&format!("<{condition} xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>"));
+    alternatives.iter().any(has_condition) && output.matches("<stream:error>").count() == 1 && output.ends_with("</stream:stream>")
 }
 
 #[test]
 fn t1_hostile_xml_ends_one_stream_with_one_error() {
     run(async {
         let world = World::start();
-        for (input, condition) in T1 {
-            let mut client = Client::tcp(world.starttls()).await;
+        for (input, condition) in FORBIDDEN_XML {
+            let mut client = Client::tcp(world.starttls_address()).await;
             let bytes = match input.split_first() {
                 Some((b'@', rest)) => [header(HOSTS[0]).as_bytes(), rest].concat(),
                 _ => input.to_vec(),
             };
             client.try_send(&bytes).await;
-            let all = client.rest().await;
-            assert!(is_told(&all, condition), "{}: {all}", String::from_utf8_lossy(input));
+            let output = client.read_to_end().await;
+            assert!(ended_with_error(&output, condition), "{}: {output}", String::from_utf8_lossy(input));
         }
     });
 }
@@ -84,8 +84,8 @@ fn t1_hostile_xml_ends_one_stream_with_one_error() {
 fn t1_hostile_xml_gets_the_same_error_when_sent_byte_by_byte() {
     run(async {
         let world = World::start();
-        for (input, condition) in T1.into_iter().step_by(7) {
-            let mut client = Client::tcp(world.starttls()).await;
+        for (input, condition) in FORBIDDEN_XML.into_iter().step_by(7) {
+            let mut client = Client::tcp(world.starttls_address()).await;
             let bytes = match input.split_first() {
                 Some((b'@', rest)) => [header(HOSTS[0]).as_bytes(), rest].concat(),
                 _ => input.to_vec(),
@@ -93,8 +93,8 @@ fn t1_hostile_xml_gets_the_same_error_when_sent_byte_by_byte() {
             for byte in bytes {
                 client.try_send(&[byte]).await;
             }
-            let all = client.rest().await;
-            assert!(is_told(&all, condition), "{}: {all}", String::from_utf8_lossy(input));
+            let output = client.read_to_end().await;
+            assert!(ended_with_error(&output, condition), "{}: {output}", String::from_utf8_lossy(input));
         }
     });
 }
@@ -109,10 +109,10 @@ fn t2_depth_attributes_names_and_declarations_are_bounded_before_login() {
         let inputs =
             ["<a>".repeat(100), format!("<a{attributes}/>"), format!("<a{declarations}/>"), format!("<{name}/>")];
         for input in inputs {
-            let mut client = Client::tcp(world.starttls()).await;
+            let mut client = Client::tcp(world.starttls_address()).await;
             client.try_send((header(HOSTS[0]) + "<message>" + &input).as_bytes()).await;
-            let all = client.rest().await;
-            assert!(all.contains("<policy-violation "), "{all}");
+            let output = client.read_to_end().await;
+            assert!(output.contains("<policy-violation "), "{output}");
         }
     });
 }
@@ -124,8 +124,8 @@ fn t2_total_bytes_before_login_are_limited() {
         let mut client = Client::direct_tls(&world, HOSTS[0]).await;
         client.open(HOSTS[0]).await;
         client.try_send(" ".repeat(50_000).as_bytes()).await;
-        assert!(client.rest().await.contains("<policy-violation "));
-        assert_eq!(hits(&world, LimitLabel::Authentication), 1);
+        assert!(client.read_to_end().await.contains("<policy-violation "));
+        assert_eq!(limit_hits(&world, LimitLabel::Authentication), 1);
     });
 }
 
@@ -137,14 +137,14 @@ fn t5_an_oversized_stanza_ends_the_stream_before_and_after_login() {
         let mut before = Client::direct_tls(&world, HOSTS[0]).await;
         before.open(HOSTS[0]).await;
         before.try_send(format!("<message><body>{}", "a".repeat(10_000)).as_bytes()).await;
-        assert!(before.rest().await.contains("<policy-violation "));
+        assert!(before.read_to_end().await.contains("<policy-violation "));
 
         let mut after = world.juliet(&mut router).await;
         after.send(&format!("<message><body>{}</body></message>", "a".repeat(200_000))).await;
-        assert_eq!(router.stanza(7).await.1.content.len(), 200_000 + "<body></body>".len());
+        assert_eq!(router.expect_stanza(7).await.1.content.len(), 200_000 + "<body></body>".len());
         after.try_send(format!("<message><body>{}", "a".repeat(256 * 1024)).as_bytes()).await;
-        assert!(after.rest().await.contains("<policy-violation "));
-        assert!(matches!(router.inbound(7).await, (2, vesta_wire::attach::Inbound::Ended(_))));
+        assert!(after.read_to_end().await.contains("<policy-violation "));
+        assert!(matches!(router.expect_inbound(7).await, (2, vesta_wire::attach::Inbound::Ended(_))));
     });
 }
 
@@ -153,13 +153,13 @@ fn a_stanza_nested_5000_deep_ends_its_stream_and_no_other() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.bound(&mut router, 7, "balcony").await;
-        let mut nurse = world.bound(&mut router, 8, "chamber").await;
+        let mut juliet = world.bound_client(&mut router, 7, "balcony").await;
+        let mut nurse = world.bound_client(&mut router, 8, "chamber").await;
         nurse.try_send(format!("<message>{}{}</message>", "<a>".repeat(5000), "</a>".repeat(5000)).as_bytes()).await;
-        assert!(nurse.rest().await.contains("<policy-violation "));
-        assert!(matches!(router.inbound(8).await, (1, vesta_wire::attach::Inbound::Ended(_))));
+        assert!(nurse.read_to_end().await.contains("<policy-violation "));
+        assert!(matches!(router.expect_inbound(8).await, (1, vesta_wire::attach::Inbound::Ended(_))));
         juliet.send("<presence/>").await;
-        assert_eq!(router.stanza(7).await.0, 1);
+        assert_eq!(router.expect_stanza(7).await.0, 1);
     });
 }
 
@@ -170,14 +170,14 @@ fn t6_plaintext_after_starttls_closes_the_connection() {
         let world = World::start();
         let header = header(HOSTS[0]);
         let half = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mech";
-        let far_behind = format!("{}<", "\n".repeat(5_000));
-        for behind in [super::client::PLAIN, &header, half, "\nx", "\0", "\u{c}", "\u{a0}", &far_behind] {
-            let mut clear = Clear::connect(world.starttls()).await;
-            clear.open(HOSTS[0]).await;
-            clear.send(&format!("{STARTTLS}{behind}")).await;
-            let all = clear.rest().await;
-            assert!(all.contains("<policy-violation "), "{behind}: {all}");
-            assert!(!all.contains("<proceed"), "{behind}: {all}");
+        let after_long_whitespace = format!("{}<", "\n".repeat(5_000));
+        for injected in [super::client::PLAIN, &header, half, "\nx", "\0", "\u{c}", "\u{a0}", &after_long_whitespace] {
+            let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
+            plaintext.open(HOSTS[0]).await;
+            plaintext.send(&format!("{STARTTLS}{injected}")).await;
+            let output = plaintext.read_to_end().await;
+            assert!(output.contains("<policy-violation "), "{injected}: {output}");
+            assert!(!output.contains("<proceed"), "{injected}: {output}");
         }
     });
 }
@@ -186,22 +186,22 @@ fn t6_plaintext_after_starttls_closes_the_connection() {
 fn t8_stalled_handshakes_are_bounded_and_time_out() {
     run(async {
         let world = World::start_with_limits(|limits| {
-            limits.logins_at_once = 4;
+            limits.concurrent_logins_max = 4;
             limits.handshake_timeout = Duration::from_millis(300);
         });
         // The first bytes of a ClientHello, and never the rest.
-        let mut half = Vec::new();
+        let mut stalled = Vec::new();
         for _ in 0..40 {
-            let mut tcp = TcpStream::connect(world.direct_tls()).await.expect("a connection");
+            let mut tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
             tcp.write_all(&[22, 3, 1, 2, 0, 1, 0]).await.expect("sent");
-            half.push(tcp);
+            stalled.push(tcp);
         }
-        for tcp in &mut half {
+        for tcp in &mut stalled {
             // Either a close or a reset is acceptable.
             let _ = tcp.read_to_end(&mut Vec::new()).await;
         }
         // The metric counts each connection just after it is closed.
-        while hits(&world, LimitLabel::Handshake) < 40 {
+        while limit_hits(&world, LimitLabel::Handshake) < 40 {
             tokio::task::yield_now().await;
         }
         Client::direct_tls(&world, HOSTS[0]).await.open(HOSTS[0]).await;
@@ -212,23 +212,23 @@ fn t8_stalled_handshakes_are_bounded_and_time_out() {
 fn t8_stalled_handshake_does_not_block_other_logins() {
     run(async {
         let world = World::start_with_limits(|limits| {
-            limits.logins_at_once = 4;
+            limits.concurrent_logins_max = 4;
             limits.handshake_timeout = Duration::from_secs(50);
         });
-        let mut half = Vec::new();
+        let mut stalled = Vec::new();
         for _ in 0..40 {
-            let mut tcp = TcpStream::connect(world.direct_tls()).await.expect("a connection");
+            let mut tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
             tcp.write_all(&[22, 3, 1, 2, 0, 1, 0]).await.expect("sent");
-            half.push(tcp);
+            stalled.push(tcp);
         }
         for _ in 0..4 {
-            let mut clear = Clear::connect(world.starttls()).await;
-            clear.open(HOSTS[0]).await;
-            clear.send(STARTTLS).await;
-            half.push(clear.into_inner());
+            let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
+            plaintext.open(HOSTS[0]).await;
+            plaintext.send(STARTTLS).await;
+            stalled.push(plaintext.into_inner());
         }
         Client::direct_tls(&world, HOSTS[0]).await.open(HOSTS[0]).await;
-        assert_eq!(hits(&world, LimitLabel::Handshake), 0, "they are still there");
+        assert_eq!(limit_hits(&world, LimitLabel::Handshake), 0, "they are still there");
     });
 }
 
@@ -236,17 +236,17 @@ fn t8_stalled_handshake_does_not_block_other_logins() {
 fn t10_trickled_bytes_do_not_extend_the_authentication_timeout() {
     run(async {
         let world = World::start_with_limits(|limits| limits.authentication_timeout = Duration::from_millis(300));
-        let mut silent = Client::tcp(world.starttls()).await;
-        let mut dripping = Client::tcp(world.starttls()).await;
+        let mut silent = Client::tcp(world.starttls_address()).await;
+        let mut dripping = Client::tcp(world.starttls_address()).await;
         dripping.open(HOSTS[0]).await;
         let drip = async {
             for _ in 0..10_000 {
                 dripping.try_send(b" ").await;
                 tokio::task::yield_now().await;
             }
-            dripping.rest().await
+            dripping.read_to_end().await
         };
-        let (dripped, silence) = tokio::join!(drip, silent.rest());
+        let (dripped, silence) = tokio::join!(drip, silent.read_to_end());
         assert!(silence.contains("<connection-timeout "), "{silence}");
         assert!(dripped.contains("<connection-timeout "), "{dripped}");
     });
@@ -260,9 +260,9 @@ fn t10_connection_churn_does_not_leak_resources() {
             limits.connection_rate = crate::config::Rate { per_second: 1e6, burst: 1e6 };
         });
         for _ in 0..500 {
-            let mut client = Client::tcp(world.starttls()).await;
+            let mut client = Client::tcp(world.starttls_address()).await;
             client.send("</stream:stream>").await;
-            client.rest().await;
+            client.read_to_end().await;
         }
         while world.manager.connections() > 0 {
             tokio::task::yield_now().await;
@@ -276,12 +276,12 @@ fn t10_connection_churn_does_not_leak_resources() {
 fn connection_over_the_per_address_limit_is_closed_silently() {
     run(async {
         let world = World::start_with_limits(|limits| limits.connections_per_address = 1);
-        let mut first = Client::tcp(world.starttls()).await;
+        let mut first = Client::tcp(world.starttls_address()).await;
         first.open(HOSTS[0]).await;
-        assert_eq!(Client::tcp(world.starttls()).await.rest().await, "");
-        assert_eq!(hits(&world, LimitLabel::ConnectionsPerAddress), 1);
+        assert_eq!(Client::tcp(world.starttls_address()).await.read_to_end().await, "");
+        assert_eq!(limit_hits(&world, LimitLabel::ConnectionsPerAddress), 1);
         first.send("</stream:stream>").await;
-        assert_eq!(first.rest().await, "</stream:stream>");
+        assert_eq!(first.read_to_end().await, "</stream:stream>");
     });
 }
 
@@ -302,7 +302,7 @@ fn t21_from_attribute_is_overwritten_with_the_session_jid() {
         ];
         for (at, stanza) in forged.iter().enumerate() {
             juliet.send(stanza).await;
-            let (sequence, stanza) = router.stanza(7).await;
+            let (sequence, stanza) = router.expect_stanza(7).await;
             assert_eq!(sequence, at as u64 + 1);
             let mut xml = Vec::new();
             stanza.write(&mut xml, None);
@@ -326,7 +326,7 @@ fn t25_server_only_elements_are_stripped_from_client_stanzas() {
                  <s:stanza-id xmlns:s='urn:xmpp:sid:0' id='2' by='rooms.capulet.example'/></message>",
             )
             .await;
-        assert_eq!(router.stanza(7).await.1.content, "<body>Hie</body>");
+        assert_eq!(router.expect_stanza(7).await.1.content, "<body>Hie</body>");
     });
 }
 
@@ -341,7 +341,7 @@ fn t25_client_may_add_a_delay_element_only_from_its_own_jid() {
         let (own, others) = (delay("juliet@capulet.example/balcony"), ["capulet.example", "juliet@capulet.example"]);
         let others = others.map(delay).concat();
         juliet.send(&format!("<message to='coven@rooms.capulet.example'>{own}{others}</message>")).await;
-        assert_eq!(router.stanza(7).await.1.content, own);
+        assert_eq!(router.expect_stanza(7).await.1.content, own);
     });
 }
 
@@ -353,11 +353,11 @@ fn stanza_to_a_malformed_jid_gets_an_error_and_the_stream_stays_open() {
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
         juliet.send("<message id='m1' to='@@'><body>Hist</body></message><presence id='p'/>").await;
-        let (1, Inbound::Rejected(Some(answer))) = router.inbound(7).await else { panic!("no rejected stanza") };
+        let (1, Inbound::Rejected(Some(answer))) = router.expect_inbound(7).await else { panic!("no rejected stanza") };
         router.deliver(7, 1, 1, answer).await;
         let error = juliet.expect("</message>").await;
         assert!(error.contains("<jid-malformed ") && error.contains("id='m1'"), "{error}");
-        let (2, Inbound::Stanza(presence, _)) = router.inbound(7).await else { panic!("no presence") };
+        let (2, Inbound::Stanza(presence, _)) = router.expect_inbound(7).await else { panic!("no presence") };
         assert_eq!(presence.id.as_deref(), Some("p"));
     });
 }
@@ -369,8 +369,8 @@ fn rfc6120_4_9_3_24_a_first_level_element_that_is_no_stanza_ends_the_stream() {
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
         juliet.send("<enable xmlns='urn:xmpp:sm:2'/>").await;
-        let all = juliet.rest().await;
-        assert!(all.contains("<unsupported-stanza-type "), "{all}");
+        let output = juliet.read_to_end().await;
+        assert!(output.contains("<unsupported-stanza-type "), "{output}");
     });
 }
 
@@ -383,7 +383,7 @@ fn a_stream_error_of_the_client_is_answered_by_closing() {
         let mut juliet = world.juliet(&mut router).await;
         let error = "<not-well-formed xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>";
         juliet.send(&format!("<stream:error>{error}</stream:error></stream:stream>")).await;
-        assert_eq!(juliet.rest().await, "</stream:stream>");
+        assert_eq!(juliet.read_to_end().await, "</stream:stream>");
     });
 }
 
@@ -402,11 +402,11 @@ fn t61_unread_responses_apply_backpressure_to_the_client() {
         let (mut reader, mut writer) = juliet.split();
         let send = async move {
             let requests = "<r xmlns='urn:xmpp:sm:3'/>".repeat(REQUESTS);
-            let all = format!("<enable xmlns='urn:xmpp:sm:3'/>{requests}</stream:stream>");
-            writer.write_all(all.as_bytes()).await.expect("read in the end");
+            let output = format!("<enable xmlns='urn:xmpp:sm:3'/>{requests}</stream:stream>");
+            writer.write_all(output.as_bytes()).await.expect("read in the end");
             writer
         };
-        let mut most = 0;
+        let mut peak = 0;
         let receive = async {
             let (mut answers, mut bytes) = (0, vec![0; 16 * 1024]);
             loop {
@@ -415,12 +415,12 @@ fn t61_unread_responses_apply_backpressure_to_the_client() {
                     return answers;
                 }
                 answers += bytes[..count].iter().filter(|byte| **byte == b'0').count();
-                world.manager.for_each_session(|session| most = most.max(session.waiting().outgoing_bytes));
+                world.manager.for_each_session(|session| peak = peak.max(session.queue_sizes().outgoing_bytes));
             }
         };
         let (_writer, answers) = tokio::join!(send, receive);
         // The extra `<a/>` is the one that the manager sends before it closes the stream.
         assert_eq!(answers, REQUESTS + 1);
-        assert!(most <= OUTGOING + 1024, "{most}");
+        assert!(peak <= OUTGOING + 1024, "{peak}");
     });
 }

@@ -8,7 +8,7 @@ use vesta_xmpp::sasl::{Answer, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{StanzaError, StreamError};
 
-use super::client::{Clear, PLAIN, STARTTLS, bind, handshake, tls_config};
+use super::client::{PlaintextClient, PLAIN, STARTTLS, bind, handshake, tls_config};
 use super::router::{SHARD, chat, session};
 use super::{Client, HOSTS, World, run};
 use crate::config::{LimitsConfig, Rate};
@@ -17,24 +17,24 @@ use crate::config::{LimitsConfig, Rate};
 #[test]
 fn f21_login_that_cannot_be_admitted_in_time_is_told_to_retry_later() {
     run(async {
-        let one = |limits: &mut LimitsConfig| limits.login_rate = Rate { per_second: 0.001, burst: 1.0 };
-        let world = World::start_with_limits(one);
-        let mut first = Clear::connect(world.starttls()).await;
+        let one_login = |limits: &mut LimitsConfig| limits.login_rate = Rate { per_second: 0.001, burst: 1.0 };
+        let world = World::start_with_limits(one_login);
+        let mut first = PlaintextClient::connect(world.starttls_address()).await;
         first.open(HOSTS[0]).await;
         first.send(STARTTLS).await;
         first.expect("<proceed ").await;
-        let mut second = Clear::connect(world.starttls()).await;
+        let mut second = PlaintextClient::connect(world.starttls_address()).await;
         second.open(HOSTS[0]).await;
         second.send(STARTTLS).await;
-        let all = second.rest().await;
+        let all = second.read_to_end().await;
         assert!(all.starts_with("<stream:error><resource-constraint ") && !all.contains("<proceed"), "{all}");
-        assert_eq!(Client::tcp(world.direct_tls()).await.rest().await, "");
+        assert_eq!(Client::tcp(world.direct_tls_address()).await.read_to_end().await, "");
 
         let world = World::start_with(|config| {
             config.require_tls = false;
             config.limits.login_rate = Rate { per_second: 0.001, burst: 0.0 };
         });
-        let mut juliet = Client::tcp(world.starttls()).await;
+        let mut juliet = Client::tcp(world.starttls_address()).await;
         juliet.open(HOSTS[0]).await;
         juliet.send("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='SCRAM-SHA-1'>biwsbj1qdWxpZXQscj1hYmM=</auth>").await;
         juliet.expect("<failure xmlns='urn:ietf:params:xml:ns:xmpp-sasl'><temporary-auth-failure").await;
@@ -46,15 +46,15 @@ fn rfc6120_starttls_login_works_from_stream_open_to_close() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut clear = Clear::connect(world.starttls()).await;
-        let features = clear.open(HOSTS[0]).await;
+        let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
+        let features = plaintext.open(HOSTS[0]).await;
         assert!(features.contains("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'"), "{features}");
         assert!(!features.contains("mechanism"), "no mechanism over plaintext (T7): {features}");
-        clear.send(STARTTLS).await;
-        clear.expect("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await;
+        plaintext.send(STARTTLS).await;
+        plaintext.expect("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await;
         let mut config = tls_config(&world);
         config.alpn_protocols.clear();
-        let mut juliet = Client::over(handshake(clear.into_inner(), config, HOSTS[0]).await.expect("a handshake"));
+        let mut juliet = Client::from_io(handshake(plaintext.into_inner(), config, HOSTS[0]).await.expect("a handshake"));
 
         let features = juliet.open(HOSTS[0]).await;
         assert!(features.contains("<mechanism>SCRAM-SHA-256-PLUS</mechanism>"), "{features}");
@@ -70,11 +70,11 @@ fn rfc6120_starttls_login_works_from_stream_open_to_close() {
         assert!(result.contains("<jid>juliet@capulet.example/balcony</jid>"), "{result}");
 
         juliet.send("<presence/></stream:stream>").await;
-        let (first, presence) = router.stanza(7).await;
+        let (first, presence) = router.expect_stanza(7).await;
         assert_eq!(first, 1);
         assert_eq!(presence.from.as_ref().map(|jid| jid.as_str()), Some("juliet@capulet.example/balcony"));
-        assert!(matches!(router.inbound(7).await, (2, Inbound::Ended(EndReason::Closed))));
-        assert_eq!(juliet.rest().await, "</stream:stream>");
+        assert!(matches!(router.expect_inbound(7).await, (2, Inbound::Ended(EndReason::Closed))));
+        assert_eq!(juliet.read_to_end().await, "</stream:stream>");
     });
 }
 
@@ -82,9 +82,9 @@ fn rfc6120_starttls_login_works_from_stream_open_to_close() {
 fn stream_to_an_unserved_domain_gets_host_unknown() {
     run(async {
         let world = World::start();
-        let mut client = Client::tcp(world.starttls()).await;
+        let mut client = Client::tcp(world.starttls_address()).await;
         client.send(&super::client::header("verona.example")).await;
-        assert!(client.rest().await.contains("<host-unknown "));
+        assert!(client.read_to_end().await.contains("<host-unknown "));
     });
 }
 
@@ -104,16 +104,16 @@ fn failed_authentication_allows_four_retries_and_is_counted() {
             client.expect("<not-authorized/>").await;
             client.expect("</failure>").await;
         }
-        let by = crate::metrics::ByResult { result: crate::metrics::ResultLabel::Failure };
-        assert_eq!(world.metrics.authentications.get_or_create(&by).get(), 4);
-        let right = async {
+        let labels = crate::metrics::ByResult { result: crate::metrics::ResultLabel::Failure };
+        assert_eq!(world.metrics.authentications.get_or_create(&labels).get(), 4);
+        let successful_login = async {
             client.send(PLAIN).await;
             client.expect("<success").await;
             client.open(HOSTS[0]).await;
             client.send(&bind("balcony")).await;
             client.expect("</iq>").await
         };
-        tokio::join!(right, router.log_in(7));
+        tokio::join!(successful_login, router.log_in(7));
     });
 }
 
@@ -126,10 +126,10 @@ fn auth_request_to_a_former_leader_is_retried_at_the_new_leader() {
         client.open(HOSTS[0]).await;
         client.send(PLAIN).await;
         let ToRouter::Ask { request, .. } = old.next().await else { panic!("expected an Ask frame") };
-        let news = vesta_wire::attach::Leader { shard: SHARD, term: Term(2), node: Some(NodeId(2)) };
+        let new_leader = vesta_wire::attach::Leader { shard: SHARD, term: Term(2), node: Some(NodeId(2)) };
         let routers =
             vec![vesta_wire::attach::RouterInfo { node: NodeId(2), name: "padua".into(), address: "padua".into() }];
-        old.send(ToManager::NotLeader { request, leader: news }).await;
+        old.send(ToManager::NotLeader { request, leader: new_leader }).await;
         old.send(ToManager::Welcome {
             version: vesta_wire::attach::VERSION,
             node: NodeId(1),
@@ -203,7 +203,7 @@ fn disconnect_during_bind_ends_the_session_immediately() {
         client.send("</stream:stream>").await;
         drop(client);
         router.bind(7).await;
-        assert!(matches!(router.inbound(7).await, (1, Inbound::Ended(_))));
+        assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(_))));
     });
 }
 
@@ -216,7 +216,7 @@ fn close_from_the_router_reaches_the_client_after_queued_stanzas() {
         router.deliver(7, 1, 1, chat("Wherefore")).await;
         let error = StreamError::new(vesta_xmpp::stream_error::StreamCondition::Conflict);
         router.send(ToManager::Close { session: session(7), epoch: vesta_wire::Epoch(1), error }).await;
-        let all = juliet.rest().await;
+        let all = juliet.read_to_end().await;
         assert!(all.find("Wherefore").expect("the message") < all.find("<conflict ").expect("the error"), "{all}");
         assert!(all.ends_with("</stream:error></stream:stream>"), "{all}");
     });

@@ -7,14 +7,14 @@ use super::router::{Router, chat};
 use super::{World, run};
 
 const ENABLE: &str = "<enable xmlns='urn:xmpp:sm:3'/>";
-const REQUEST: &str = "<r xmlns='urn:xmpp:sm:3'/>";
+const ACK_REQUEST: &str = "<r xmlns='urn:xmpp:sm:3'/>";
 
-fn answer(handled: u32) -> String {
+fn ack_xml(handled: u32) -> String {
     format!("<a xmlns='urn:xmpp:sm:3' h='{handled}'/>")
 }
 
 /// Returns Juliet's stream with stream management enabled.
-async fn managed(world: &World, router: &mut Router) -> Client {
+async fn client_with_acks(world: &World, router: &mut Router) -> Client {
     let mut juliet = world.juliet(router).await;
     juliet.send(ENABLE).await;
     juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
@@ -28,16 +28,16 @@ fn ack_counts_only_router_accepted_stanzas_and_is_sent_unrequested() {
         let world = World::start();
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
-        juliet.send(&format!("<presence/>{ENABLE}<message id='1'/><message id='2'/>{REQUEST}")).await;
+        juliet.send(&format!("<presence/>{ENABLE}<message id='1'/><message id='2'/>{ACK_REQUEST}")).await;
         juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
-        juliet.expect(&answer(0)).await;
+        juliet.expect(&ack_xml(0)).await;
         for _ in 0..3 {
-            router.stanza(7).await;
+            router.expect_stanza(7).await;
         }
         router.accept(7, 2).await;
-        juliet.expect(&answer(1)).await;
+        juliet.expect(&ack_xml(1)).await;
         router.accept(7, 3).await;
-        juliet.expect(&answer(2)).await;
+        juliet.expect(&ack_xml(2)).await;
     });
 }
 
@@ -46,18 +46,18 @@ fn a_stanza_is_delivered_when_the_client_has_acknowledged_it() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = managed(&world, &mut router).await;
+        let mut juliet = client_with_acks(&world, &mut router).await;
         router.deliver(7, 1, 1, chat("one")).await;
         juliet.expect("one</body></message>").await;
-        juliet.expect(REQUEST).await;
+        juliet.expect(ACK_REQUEST).await;
         router.deliver(7, 1, 2, chat("two")).await;
         juliet.expect("two</body></message>").await;
-        assert!(router.is_quiet(), "a stanza counts as delivered only once it is acked");
-        juliet.send(&answer(1)).await;
-        assert_eq!(router.delivered(7).await, 1);
-        juliet.expect(REQUEST).await;
-        juliet.send(&answer(2)).await;
-        assert_eq!(router.delivered(7).await, 2);
+        assert!(router.received_only_pings(), "a stanza counts as delivered only once it is acked");
+        juliet.send(&ack_xml(1)).await;
+        assert_eq!(router.expect_delivered(7).await, 1);
+        juliet.expect(ACK_REQUEST).await;
+        juliet.send(&ack_xml(2)).await;
+        assert_eq!(router.expect_delivered(7).await, 2);
     });
 }
 
@@ -66,12 +66,12 @@ fn excessive_ack_closes_the_stream_with_handled_count_too_high() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = managed(&world, &mut router).await;
-        juliet.send(&answer(1)).await;
-        let all = juliet.rest().await;
+        let mut juliet = client_with_acks(&world, &mut router).await;
+        juliet.send(&ack_xml(1)).await;
+        let all = juliet.read_to_end().await;
         assert!(all.contains("<undefined-condition "), "{all}");
         assert!(all.contains("<handled-count-too-high xmlns='urn:xmpp:sm:3' h='1' send-count='0'/>"), "{all}");
-        assert!(matches!(router.inbound(7).await, (1, Inbound::Ended(EndReason::Failed))));
+        assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Failed))));
     });
 }
 
@@ -83,14 +83,14 @@ fn unexpected_stream_management_command_fails_and_the_stream_stays_open() {
         let mut juliet = world.juliet(&mut router).await;
         let failed =
             "<failed xmlns='urn:xmpp:sm:3'><unexpected-request xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
-        for command in [REQUEST, &answer(0), "<resume xmlns='urn:xmpp:sm:3' previd='x' h='0'/>"] {
+        for command in [ACK_REQUEST, &ack_xml(0), "<resume xmlns='urn:xmpp:sm:3' previd='x' h='0'/>"] {
             juliet.send(command).await;
             juliet.expect(failed).await;
         }
         juliet.send(&format!("{ENABLE}{ENABLE}<presence/>")).await;
         juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
         juliet.expect(failed).await;
-        router.stanza(7).await;
+        router.expect_stanza(7).await;
     });
 }
 
@@ -99,8 +99,8 @@ fn client_that_closes_its_stream_gets_a_final_ack() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = managed(&world, &mut router).await;
+        let mut juliet = client_with_acks(&world, &mut router).await;
         juliet.send("<message id='1'/></stream:stream>").await;
-        assert_eq!(juliet.rest().await, format!("{}</stream:stream>", answer(0)));
+        assert_eq!(juliet.read_to_end().await, format!("{}</stream:stream>", ack_xml(0)));
     });
 }

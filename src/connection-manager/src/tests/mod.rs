@@ -5,7 +5,7 @@
 
 mod client;
 mod hostile;
-mod leaving;
+mod drain;
 mod login;
 mod management;
 mod registration;
@@ -68,20 +68,20 @@ impl World {
         router
     }
 
-    fn starttls(&self) -> SocketAddr {
+    fn starttls_address(&self) -> SocketAddr {
         self.manager.addresses().starttls[0]
     }
 
-    fn direct_tls(&self) -> SocketAddr {
+    fn direct_tls_address(&self) -> SocketAddr {
         self.manager.addresses().direct_tls[0]
     }
 
     /// Juliet's stream, bound as session 7 with resource `balcony`.
     async fn juliet(&self, router: &mut Router) -> Client {
-        self.bound(router, 7, "balcony").await
+        self.bound_client(router, 7, "balcony").await
     }
 
-    async fn bound(&self, router: &mut Router, number: u64, resource: &str) -> Client {
+    async fn bound_client(&self, router: &mut Router, number: u64, resource: &str) -> Client {
         let mut client = Client::direct_tls(self, HOSTS[0]).await;
         tokio::join!(client.log_in(resource), router.log_in(number));
         client

@@ -8,14 +8,14 @@ use vesta_xmpp::stanza_error::Condition;
 use super::{Client, HOSTS, Router, World, run};
 use crate::metrics::{ByLimit, LimitLabel};
 
-fn request(name: &str) -> String {
+fn registration_iq(name: &str) -> String {
     format!(
         "<iq type='set' id='r'><query xmlns='jabber:iq:register'><username>{name}</username><password>p</password></query></iq>"
     )
 }
 
 /// Answers one registration. The name `taken` exists already.
-async fn answer(router: &mut Router) {
+async fn answer_registration(router: &mut Router) {
     let ToRouter::Register { request, account, stanza } = router.next().await else { panic!("no registration") };
     let answer = match account.local() {
         Some("taken") => stanza.error(&Condition::Conflict.into()).expect("a request"),
@@ -36,15 +36,15 @@ fn an_address_registers_its_quota_and_failed_attempts_do_not_count() {
         for (name, outcome) in [("a", "type='result'"), ("taken", "<conflict "), ("b", "type='result'")] {
             let mut client = Client::direct_tls(&world, HOSTS[0]).await;
             client.open(HOSTS[0]).await;
-            client.send(&request(name)).await;
-            tokio::join!(answer(&mut router), client.expect(outcome));
+            client.send(&registration_iq(name)).await;
+            tokio::join!(answer_registration(&mut router), client.expect(outcome));
         }
         let mut client = Client::direct_tls(&world, HOSTS[0]).await;
         client.open(HOSTS[0]).await;
-        client.send(&request("c")).await;
+        client.send(&registration_iq("c")).await;
         let refusal = client.expect("</iq>").await;
         assert!(refusal.contains("type='wait'") && refusal.contains("<resource-constraint "), "{refusal}");
-        assert!(router.is_quiet());
+        assert!(router.received_only_pings());
         assert_eq!(world.metrics.limits.get_or_create(&ByLimit { limit: LimitLabel::Registrations }).get(), 1);
     });
 }

@@ -16,35 +16,35 @@ use super::{HOSTS, World, run};
 
 const ENABLE: &str = "<enable xmlns='urn:xmpp:sm:3' resume='true'/>";
 
-fn resume(previous: &str, handled: u32) -> String {
+fn resume_xml(previous: &str, handled: u32) -> String {
     format!("<resume xmlns='urn:xmpp:sm:3' previd='{previous}' h='{handled}'/>")
 }
 
-fn resumed(previous: &str, handled: u32) -> String {
+fn resumed_xml(previous: &str, handled: u32) -> String {
     format!("<resumed xmlns='urn:xmpp:sm:3' previd='{previous}' h='{handled}'/>")
 }
 
 /// Returns Juliet's resumable stream, its resumption id and the digest that the router knows. The router has accepted one frame.
-pub(super) async fn resumable(world: &World, router: &mut Router) -> (Client, String, Digest) {
+pub(super) async fn resumable_client(world: &World, router: &mut Router) -> (Client, String, Digest) {
     let mut juliet = world.juliet(router).await;
     juliet.send(ENABLE).await;
-    let (1, Inbound::Resumable(wish)) = router.inbound(7).await else { panic!("expected a Resumable event") };
+    let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else { panic!("expected a Resumable event") };
     router.accept(7, 1).await;
     juliet.expect("<enabled xmlns='urn:xmpp:sm:3' resume='true' id='").await;
     let id = juliet.expect("'").await.trim_end_matches('\'').to_owned();
     juliet.expect(" max='300'/>").await;
-    (juliet, id, wish.digest)
+    (juliet, id, resumable.digest)
 }
 
 /// Opens a new authenticated connection for Juliet.
-async fn back(world: &World, router: &mut Router) -> Client {
+async fn reconnect(world: &World, router: &mut Router) -> Client {
     let mut juliet = Client::direct_tls(world, HOSTS[0]).await;
     tokio::join!(juliet.authenticate(), router.authenticate());
     juliet
 }
 
 /// Resumes the session in epoch 2, with the given numbers of accepted and delivered frames.
-async fn let_go_on(router: &Router, request: vesta_wire::attach::RequestId, accepted: u64, delivered: u64) {
+async fn grant_resume(router: &Router, request: vesta_wire::attach::RequestId, accepted: u64, delivered: u64) {
     let jid = FullJid::parse("juliet@capulet.example/balcony").expect("a full JID");
     let resumed = ResumedSession {
         bound: BoundSession { session: session(7), epoch: Epoch(2), jid, term: Term(1) },
@@ -59,7 +59,7 @@ async fn let_go_on(router: &Router, request: vesta_wire::attach::RequestId, acce
     router.send(ToManager::Resumed { request, result: Ok(resumed) }).await;
 }
 
-async fn is_detached(router: &mut Router) {
+async fn expect_detached(router: &mut Router) {
     let frame = router.next().await;
     assert!(matches!(frame, ToRouter::Detached { session: id, epoch: Epoch(1) } if id == session(7)), "{frame:?}");
 }
@@ -73,14 +73,14 @@ fn enabled_waits_for_router_confirmation_and_precedes_later_stanzas() {
         let mut juliet = world.juliet(&mut router).await;
         router.deliver(7, 1, 1, chat("before")).await;
         juliet.expect("before</body></message>").await;
-        assert_eq!(router.delivered(7).await, 1);
+        assert_eq!(router.expect_delivered(7).await, 1);
         juliet.send(ENABLE).await;
-        let (1, Inbound::Resumable(wish)) = router.inbound(7).await else { panic!("expected a Resumable event") };
-        assert_eq!((wish.seconds, wish.sent_before), (300, Sequence(1)));
+        let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else { panic!("expected a Resumable event") };
+        assert_eq!((resumable.seconds, resumable.sent_before), (300, Sequence(1)));
         router.deliver(7, 1, 2, chat("behind")).await;
         router.accept(7, 1).await;
-        let until = juliet.expect("behind</body></message>").await;
-        assert!(until.starts_with("<enabled xmlns='urn:xmpp:sm:3' resume='true' id='"), "{until}");
+        let output = juliet.expect("behind</body></message>").await;
+        assert!(output.starts_with("<enabled xmlns='urn:xmpp:sm:3' resume='true' id='"), "{output}");
     });
 }
 
@@ -91,8 +91,8 @@ fn enabled_honours_a_shorter_max_and_includes_the_location() {
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
         juliet.send("<enable xmlns='urn:xmpp:sm:3' resume='1' max='60'/>").await;
-        let (1, Inbound::Resumable(wish)) = router.inbound(7).await else { panic!("expected a Resumable event") };
-        assert_eq!(wish.seconds, 60);
+        let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else { panic!("expected a Resumable event") };
+        assert_eq!(resumable.seconds, 60);
         router.accept(7, 1).await;
         juliet.expect(" max='60' location='verona.example:5222'/>").await;
     });
@@ -101,12 +101,12 @@ fn enabled_honours_a_shorter_max_and_includes_the_location() {
 #[test]
 fn acks_are_enabled_even_when_resumption_is_disabled() {
     run(async {
-        let world = World::start_with(|config| config.resumption.within = std::time::Duration::ZERO);
+        let world = World::start_with(|config| config.resumption.timeout = std::time::Duration::ZERO);
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
         juliet.send(ENABLE).await;
         juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
-        assert!(router.is_quiet());
+        assert!(router.received_only_pings());
     });
 }
 
@@ -116,27 +116,27 @@ fn session_resumes_on_a_new_connection_without_losing_stanzas() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let (mut juliet, id, digest) = resumable(&world, &mut router).await;
+        let (mut juliet, id, digest) = resumable_client(&world, &mut router).await;
         juliet.send("<message id='1'/>").await;
-        router.stanza(7).await;
+        router.expect_stanza(7).await;
         router.accept(7, 2).await;
         router.deliver(7, 1, 1, chat("one")).await;
         juliet.expect("one</body></message>").await;
         drop(juliet);
-        is_detached(&mut router).await;
+        expect_detached(&mut router).await;
         router.deliver(7, 1, 2, chat("two")).await;
 
-        let mut juliet = back(&world, &mut router).await;
-        juliet.send(&resume(&id, 1)).await;
+        let mut juliet = reconnect(&world, &mut router).await;
+        juliet.send(&resume_xml(&id, 1)).await;
         let ToRouter::Resume { request, account, session: number, digest: proof, handled, .. } = router.next().await
         else {
             panic!("expected a Resume request")
         };
         assert_eq!((account.as_str(), number, proof, handled), ("juliet@capulet.example", 7, digest, 1));
-        let_go_on(&router, request, 2, 1).await;
-        router.deliver_in(2, 7, 1, 2, chat("two")).await;
-        let until = juliet.expect("two</body></message>").await;
-        assert!(until.starts_with(&resumed(&id, 1)), "{until}");
+        grant_resume(&router, request, 2, 1).await;
+        router.deliver_in_epoch(2, 7, 1, 2, chat("two")).await;
+        let output = juliet.expect("two</body></message>").await;
+        assert!(output.starts_with(&resumed_xml(&id, 1)), "{output}");
 
         juliet.send("<message id='2'/><r xmlns='urn:xmpp:sm:3'/>").await;
         let ToRouter::Inbound { epoch: Epoch(2), sequence: Sequence(3), .. } = router.next().await else {
@@ -144,7 +144,7 @@ fn session_resumes_on_a_new_connection_without_losing_stanzas() {
         };
         juliet.expect("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
         juliet.send("<a xmlns='urn:xmpp:sm:3' h='2'/>").await;
-        assert_eq!(router.delivered(7).await, 2);
+        assert_eq!(router.expect_delivered(7).await, 2);
     });
 }
 
@@ -154,18 +154,18 @@ fn unacked_stanzas_are_restored_to_a_new_leader() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let (mut juliet, ..) = resumable(&world, &mut router).await;
-        for (place, body) in [(1, "one"), (2, "two"), (3, "three")] {
+        let (mut juliet, ..) = resumable_client(&world, &mut router).await;
+        for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
             let mut stanza = Envelope::clone(&chat(body));
             // The second is older than the first.
-            stanza.logged = 100 - place;
-            router.deliver(7, 1, place, Arc::new(stanza)).await;
+            stanza.logged = 100 - sequence;
+            router.deliver(7, 1, sequence, Arc::new(stanza)).await;
             juliet.expect(&format!("{body}</body></message>")).await;
         }
         juliet.send("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
-        assert_eq!(router.delivered(7).await, 1);
+        assert_eq!(router.expect_delivered(7).await, 1);
         drop(juliet);
-        is_detached(&mut router).await;
+        expect_detached(&mut router).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         let ToRouter::Announce { received, delivered, accepted, received_messages, .. } = router.next().await else {
             panic!("not announced")
@@ -174,11 +174,11 @@ fn unacked_stanzas_are_restored_to_a_new_leader() {
         assert_eq!(received_messages, ReceivedMessages::new(0, [97, 98, 99]));
         let outcome = Announced::Continues { term: Term(2), accepted, needs_restore: true };
         router.send(ToManager::Announced { session: session(7), epoch: Epoch(1), outcome }).await;
-        assert_eq!(router.delivered(7).await, 1);
+        assert_eq!(router.expect_delivered(7).await, 1);
         let ToRouter::Restore { last, stanzas, .. } = router.next().await else { panic!("expected a Restore frame") };
         let contents: Vec<_> = stanzas.iter().map(|stanza| stanza.content.clone()).collect();
         assert_eq!((last, contents), (Sequence(3), vec![chat("two").content.clone(), chat("three").content.clone()]));
-        is_detached(&mut router).await;
+        expect_detached(&mut router).await;
     });
 }
 
@@ -187,21 +187,21 @@ fn session_closed_by_client_or_router_is_not_resumable() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let (mut juliet, ..) = resumable(&world, &mut router).await;
+        let (mut juliet, ..) = resumable_client(&world, &mut router).await;
         juliet.send("</stream:stream>").await;
         juliet.expect("</stream:stream>").await;
-        assert!(matches!(router.inbound(7).await, (2, Inbound::Ended(EndReason::Closed))));
+        assert!(matches!(router.expect_inbound(7).await, (2, Inbound::Ended(EndReason::Closed))));
         router.accept(7, 2).await;
 
-        let (juliet, ..) = resumable(&world, &mut router).await;
+        let (juliet, ..) = resumable_client(&world, &mut router).await;
         drop(juliet);
-        is_detached(&mut router).await;
+        expect_detached(&mut router).await;
         let error = StreamCondition::Reset.into();
         router.send(ToManager::Close { session: session(7), epoch: Epoch(1), error }).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         router.term = Term(2);
-        let juliet = world.bound(&mut router, 8, "balcony").await;
-        assert!(router.is_quiet(), "a session that is gone is not announced");
+        let juliet = world.bound_client(&mut router, 8, "balcony").await;
+        assert!(router.received_only_pings(), "a session that is gone is not announced");
         drop(juliet);
     });
 }
@@ -212,11 +212,11 @@ fn invalid_resumption_id_is_refused_and_the_client_can_still_bind() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = back(&world, &mut router).await;
-        juliet.send(&resume("no id of ours", 0)).await;
+        let mut juliet = reconnect(&world, &mut router).await;
+        juliet.send(&resume_xml("no id of ours", 0)).await;
         let not_found = "><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
         juliet.expect(&format!("<failed xmlns='urn:xmpp:sm:3'{not_found}")).await;
-        juliet.send(&resume("7-00000000000000000000000000000000", 0)).await;
+        juliet.send(&resume_xml("7-00000000000000000000000000000000", 0)).await;
         let ToRouter::Resume { request, .. } = router.next().await else { panic!("the router was not asked") };
         let result = Err(Refusal::Failed { condition: Condition::ItemNotFound, handled: Some(5) });
         router.send(ToManager::Resumed { request, result }).await;
@@ -233,8 +233,8 @@ fn transient_resume_failure_closes_the_stream_but_keeps_the_session() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = back(&world, &mut router).await;
-        juliet.send(&resume("7-00000000000000000000000000000000", 0)).await;
+        let mut juliet = reconnect(&world, &mut router).await;
+        juliet.send(&resume_xml("7-00000000000000000000000000000000", 0)).await;
         let ToRouter::Resume { request, .. } = router.next().await else { panic!("the router was not asked") };
         let result = Err(Refusal::Failed { condition: Condition::ResourceConstraint, handled: None });
         router.send(ToManager::Resumed { request, result }).await;
@@ -248,19 +248,19 @@ fn pending_resume_is_abandoned_when_the_client_disconnects() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let (juliet, id, _) = resumable(&world, &mut router).await;
+        let (juliet, id, _) = resumable_client(&world, &mut router).await;
         drop(juliet);
-        is_detached(&mut router).await;
-        let mut hasty = back(&world, &mut router).await;
-        hasty.send(&resume(&id, 0)).await;
+        expect_detached(&mut router).await;
+        let mut aborted = reconnect(&world, &mut router).await;
+        aborted.send(&resume_xml(&id, 0)).await;
         let ToRouter::Resume { request, .. } = router.next().await else { panic!("not asked") };
-        drop(hasty);
-        let mut retrying = back(&world, &mut router).await;
+        drop(aborted);
+        let mut retrying = reconnect(&world, &mut router).await;
         // The manager would retry the request if its client were still waiting.
         router.send(ToManager::NotLeader { request, leader: leader(1, 1) }).await;
-        retrying.send(&resume(&id, 1)).await;
+        retrying.send(&resume_xml(&id, 1)).await;
         let ToRouter::Resume { request, handled: 1, .. } = router.next().await else { panic!("asked for the first") };
-        let_go_on(&router, request, 1, 0).await;
-        retrying.expect(&resumed(&id, 0)).await;
+        grant_resume(&router, request, 1, 0).await;
+        retrying.expect(&resumed_xml(&id, 0)).await;
     });
 }

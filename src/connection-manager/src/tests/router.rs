@@ -20,23 +20,23 @@ pub(super) const SHARD: ShardId = ShardId(0);
 /// Gives the test the router's end of each link that the manager dials.
 #[derive(Default)]
 pub(super) struct Dialer {
-    dialled: Mutex<HashMap<String, Ends>>,
+    dialled: Mutex<HashMap<String, LinkQueue>>,
 }
 
-type Ends = (mpsc::UnboundedSender<RouterLink>, Option<mpsc::UnboundedReceiver<RouterLink>>);
+type LinkQueue = (mpsc::UnboundedSender<RouterLink>, Option<mpsc::UnboundedReceiver<RouterLink>>);
 
 impl Dialer {
     /// Waits for the manager to dial `address`.
     pub(super) async fn accept(&self, address: &str) -> Router {
-        let mut ends = self.with(address, |ends| ends.1.take()).expect("one accepts at a time");
+        let mut ends = self.with_queue(address, |ends| ends.1.take()).expect("one accepts at a time");
         let link = ends.recv().await.expect("the dialler lives");
-        self.with(address, |entry| entry.1 = Some(ends));
+        self.with_queue(address, |entry| entry.1 = Some(ends));
         Router { link, term: Term(1) }
     }
 
-    fn with<R>(&self, address: &str, act: impl FnOnce(&mut Ends) -> R) -> R {
+    fn with_queue<R>(&self, address: &str, action: impl FnOnce(&mut LinkQueue) -> R) -> R {
         let mut dialled = self.dialled.lock();
-        act(dialled.entry(address.to_owned()).or_insert_with(|| {
+        action(dialled.entry(address.to_owned()).or_insert_with(|| {
             let (sender, receiver) = mpsc::unbounded_channel();
             (sender, Some(receiver))
         }))
@@ -47,7 +47,7 @@ impl Dialer {
 impl AttachDialer for Dialer {
     async fn attach(&self, router: &RouterInfo) -> Result<ManagerLink, LinkError> {
         let (manager, link) = pair();
-        self.with(&router.address, |ends| ends.0.send(link)).expect("the receiver is kept");
+        self.with_queue(&router.address, |ends| ends.0.send(link)).expect("the receiver is kept");
         Ok(manager)
     }
 }
@@ -134,11 +134,11 @@ impl Router {
 
     /// Sends `stanza` to session `number` as frame `sequence` of term `term`.
     pub(super) async fn deliver(&self, number: u64, term: u64, sequence: u64, stanza: Arc<Envelope>) {
-        self.deliver_in(1, number, term, sequence, stanza).await;
+        self.deliver_in_epoch(1, number, term, sequence, stanza).await;
     }
 
     /// Like [`Router::deliver`], but addresses the session in `epoch`.
-    pub(super) async fn deliver_in(&self, epoch: u32, number: u64, term: u64, sequence: u64, stanza: Arc<Envelope>) {
+    pub(super) async fn deliver_in_epoch(&self, epoch: u32, number: u64, term: u64, sequence: u64, stanza: Arc<Envelope>) {
         let target = Target { session: number, epoch: Epoch(epoch), sequence: Sequence(sequence) };
         self.send(ToManager::Deliver {
             shard: SHARD,
@@ -157,7 +157,7 @@ impl Router {
     }
 
     /// Expects an inbound event of session `number`, and returns its sequence number and the event.
-    pub(super) async fn inbound(&mut self, number: u64) -> (u64, Inbound) {
+    pub(super) async fn expect_inbound(&mut self, number: u64) -> (u64, Inbound) {
         match self.next().await {
             ToRouter::Inbound { session: id, sequence, event, .. } if id == session(number) => (sequence.0, event),
             other => panic!("no inbound event of {number}: {other:?}"),
@@ -165,15 +165,15 @@ impl Router {
     }
 
     /// Expects a stanza of session `number`, and returns its sequence number and the stanza.
-    pub(super) async fn stanza(&mut self, number: u64) -> (u64, Arc<Envelope>) {
-        match self.inbound(number).await {
+    pub(super) async fn expect_stanza(&mut self, number: u64) -> (u64, Arc<Envelope>) {
+        match self.expect_inbound(number).await {
             (sequence, Inbound::Stanza(stanza, _)) => (sequence, stanza),
             other => panic!("no stanza of {number}: {other:?}"),
         }
     }
 
     /// Expects a `Delivered` frame of session `number`, and returns its sequence number.
-    pub(super) async fn delivered(&mut self, number: u64) -> u64 {
+    pub(super) async fn expect_delivered(&mut self, number: u64) -> u64 {
         match self.next().await {
             ToRouter::Delivered { session: id, sequence, .. } if id == session(number) => sequence.0,
             other => panic!("nothing delivered to {number}: {other:?}"),
@@ -181,7 +181,7 @@ impl Router {
     }
 
     /// Whether only pings have arrived.
-    pub(super) fn is_quiet(&mut self) -> bool {
+    pub(super) fn received_only_pings(&mut self) -> bool {
         loop {
             match self.link.receiver.try_recv() {
                 Ok(ToRouter::Ping) => {}

@@ -11,7 +11,7 @@ use vesta_wire::{Epoch, NodeId, Sequence, Term};
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::{Envelope, Jid, MessageType, DedupKey, StanzaType};
 
-use super::client::{Clear, handshake, tls_config};
+use super::client::{PlaintextClient, handshake, tls_config};
 use super::router::{Router, SHARD, chat, leader, session};
 use super::{Client, HOSTS, World, run};
 use crate::config::Rate;
@@ -19,7 +19,7 @@ use crate::metrics::{ByLimit, LimitLabel};
 use crate::uplink::window::STANZAS_MAX;
 
 /// Announces a second router, `padua`, to the manager and accepts its link. `verona` still leads.
-async fn padua(world: &World, verona: &Router) -> Router {
+async fn connect_second_router(world: &World, verona: &Router) -> Router {
     let info = RouterInfo { node: NodeId(2), name: "padua".into(), address: "padua".into() };
     verona
         .send(ToManager::Welcome {
@@ -36,7 +36,7 @@ async fn padua(world: &World, verona: &Router) -> Router {
 }
 
 /// Expects an announcement of session 7, and returns its `received` and `accepted` sequence numbers.
-async fn announcement(router: &mut Router) -> (u64, u64) {
+async fn expect_announcement(router: &mut Router) -> (u64, u64) {
     match router.next().await {
         ToRouter::Announce { session: id, epoch: Epoch(1), received, accepted, .. } if id == session(7) => {
             (received.0, accepted.0)
@@ -45,7 +45,7 @@ async fn announcement(router: &mut Router) -> (u64, u64) {
     }
 }
 
-async fn answer(router: &Router, outcome: Announced) {
+async fn answer_announcement(router: &Router, outcome: Announced) {
     router.send(ToManager::Announced { session: session(7), epoch: Epoch(1), outcome }).await;
 }
 
@@ -78,7 +78,7 @@ fn frames_are_written_in_order_and_acked_after_the_write() {
         }
         let mut delivered = 0;
         while delivered < 3 {
-            let next = router.delivered(7).await;
+            let next = router.expect_delivered(7).await;
             assert!(next > delivered, "acknowledgements only grow");
             delivered = next;
         }
@@ -96,11 +96,11 @@ fn duplicate_frame_is_dropped_and_acked_again() {
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
         router.deliver(7, 1, 1, chat("once")).await;
-        assert_eq!(router.delivered(7).await, 1);
+        assert_eq!(router.expect_delivered(7).await, 1);
         router.deliver(7, 1, 1, chat("once")).await;
-        assert_eq!(router.delivered(7).await, 1);
+        assert_eq!(router.expect_delivered(7).await, 1);
         router.deliver(7, 1, 2, chat("then")).await;
-        assert_eq!(router.delivered(7).await, 2);
+        assert_eq!(router.expect_delivered(7).await, 2);
         let all = juliet.expect("then</body></message>").await;
         assert_eq!(all.matches("once").count(), 1, "{all}");
     });
@@ -114,14 +114,14 @@ fn sequence_gap_triggers_an_announcement_and_retransmission() {
         let mut juliet = world.juliet(&mut router).await;
         router.deliver(7, 1, 2, chat("two")).await;
         router.deliver(7, 1, 3, chat("three")).await;
-        assert_eq!(announcement(&mut router).await, (0, 0));
-        answer(&router, continues(1, 0)).await;
+        assert_eq!(expect_announcement(&mut router).await, (0, 0));
+        answer_announcement(&router, continues(1, 0)).await;
         for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
             router.deliver(7, 1, sequence, chat(body)).await;
         }
         let all = juliet.expect("three</body></message>").await;
-        let places: Vec<_> = ["one", "two", "three"].map(|body| all.find(body).expect("each")).to_vec();
-        assert!(places.is_sorted() && all.matches("two").count() == 1, "{all}");
+        let positions: Vec<_> = ["one", "two", "three"].map(|body| all.find(body).expect("each")).to_vec();
+        assert!(positions.is_sorted() && all.matches("two").count() == 1, "{all}");
     });
 }
 
@@ -133,16 +133,16 @@ fn p2_new_leader_is_told_which_messages_the_session_received() {
         let mut router = world.router().await;
         let _juliet = world.juliet(&mut router).await;
         let witch = Jid::parse("coven@rooms.capulet.example/witch").expect("a JID");
-        let said =
+        let room_message =
             Envelope { logged: 9, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(witch) };
-        let postmark = DedupKey { sender: 3, sequence: 4, origin: 0 };
-        router.deliver(7, 1, 1, Arc::new(said.clone())).await;
-        router.deliver(7, 1, 2, Arc::new(Envelope { postmark, ..Envelope::clone(&chat("in no log")) })).await;
+        let dedup_key = DedupKey { sender: 3, sequence: 4, origin: 0 };
+        router.deliver(7, 1, 1, Arc::new(room_message.clone())).await;
+        router.deliver(7, 1, 2, Arc::new(Envelope { postmark: dedup_key, ..Envelope::clone(&chat("in no log")) })).await;
         router.send(ToManager::Leaders(vec![Leader { shard: SHARD, term: Term(4), node: Some(NodeId(1)) }])).await;
         loop {
             if let ToRouter::Announce { received_messages, high_water_marks, term: Term(4), .. } = router.next().await {
-                assert_eq!(high_water_marks.0, BroadcastEntry::of(&said).as_slice());
-                return assert!(received_messages.unstored().contains(postmark));
+                assert_eq!(high_water_marks.0, BroadcastEntry::of(&room_message).as_slice());
+                return assert!(received_messages.unstored().contains(dedup_key));
             }
         }
     });
@@ -162,7 +162,7 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
                 break;
             }
         }
-        answer(&router, continues(4, 0)).await;
+        answer_announcement(&router, continues(4, 0)).await;
         router.deliver(7, 4, 1, chat("of term 4")).await;
         let old = Target { session: 7, epoch: Epoch(1), sequence: Sequence(2) };
         let stanza = chat("of term 3");
@@ -192,12 +192,12 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
         let all = juliet.expect("of term 4 again").await;
         assert!(!all.contains("of term 3") && !all.contains("of epoch 9"), "{all}");
         // The manager reports the first of the two as refused, so that the next leader gets it.
-        assert_eq!(receipts(&mut router, 9).await, (9, vec![8]));
+        assert_eq!(read_receipts(&mut router, 9).await, (9, vec![8]));
     });
 }
 
 /// Reads receipts until `up_to`. Returns the last receipt number and the numbers of the refused frames.
-async fn receipts(router: &mut Router, up_to: u64) -> (u64, Vec<u64>) {
+async fn read_receipts(router: &mut Router, up_to: u64) -> (u64, Vec<u64>) {
     let (mut last, mut refused) = (0, Vec::new());
     while last < up_to {
         if let ToRouter::Taken { receipt, refused: more } = router.next().await {
@@ -215,10 +215,10 @@ fn frame_addressed_only_to_ended_sessions_is_refused() {
         let world = World::start();
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
-        let mut nurse = world.bound(&mut router, 8, "chamber").await;
+        let mut nurse = world.bound_client(&mut router, 8, "chamber").await;
         juliet.send("</stream:stream>").await;
-        juliet.rest().await;
-        assert!(matches!(router.inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
+        juliet.read_to_end().await;
+        assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
         let frames: [(u64, &[u64]); 2] = [(1, &[7]), (2, &[7, 8])];
         for (receipt, sessions) in frames {
             let target = |session: &u64| Target { session: *session, epoch: Epoch(1), sequence: Sequence(1) };
@@ -228,7 +228,7 @@ fn frame_addressed_only_to_ended_sessions_is_refused() {
                 .await;
         }
         nurse.expect("late</body></message>").await;
-        assert_eq!(receipts(&mut router, 2).await, (2, vec![1]));
+        assert_eq!(read_receipts(&mut router, 2).await, (2, vec![1]));
     });
 }
 
@@ -241,20 +241,20 @@ fn socket_reads_pause_at_256_unaccepted_stanzas() {
         let all: String = (1..=STANZAS_MAX + 44).map(|n| format!("<message id='{n}'/>")).collect();
         juliet.send(&all).await;
         for n in 1..=STANZAS_MAX as u64 {
-            assert_eq!(router.stanza(7).await.0, n);
+            assert_eq!(router.expect_stanza(7).await.0, n);
         }
         // The ack for this frame shows that the manager's loop has run again without reading from the client.
         router.deliver(7, 1, 1, chat("meanwhile")).await;
-        assert_eq!(router.delivered(7).await, 1);
-        assert!(router.is_quiet());
-        let by = ByLimit { limit: LimitLabel::Window };
-        assert!(world.metrics.limits.get_or_create(&by).get() > 0);
+        assert_eq!(router.expect_delivered(7).await, 1);
+        assert!(router.received_only_pings());
+        let labels = ByLimit { limit: LimitLabel::Window };
+        assert!(world.metrics.limits.get_or_create(&labels).get() > 0);
         // One free slot in the window admits one stanza.
         router.accept(7, 1).await;
-        assert_eq!(router.stanza(7).await.0, STANZAS_MAX as u64 + 1);
+        assert_eq!(router.expect_stanza(7).await.0, STANZAS_MAX as u64 + 1);
         router.accept(7, STANZAS_MAX as u64).await;
         for n in STANZAS_MAX as u64 + 2..=STANZAS_MAX as u64 + 44 {
-            let (sequence, stanza) = router.stanza(7).await;
+            let (sequence, stanza) = router.expect_stanza(7).await;
             assert_eq!(sequence, n);
             assert_eq!(stanza.id.as_deref(), Some(&*n.to_string()));
         }
@@ -266,22 +266,22 @@ fn p3_new_leader_gets_unaccepted_stanzas_in_order_and_exactly_once() {
     run(async {
         let world = World::start();
         let mut verona = world.router().await;
-        let mut padua = padua(&world, &verona).await;
+        let mut padua = connect_second_router(&world, &verona).await;
         let mut juliet = world.juliet(&mut verona).await;
         for n in 1..=4 {
             juliet.send(&format!("<message id='{n}'/>")).await;
-            assert_eq!(verona.stanza(7).await.0, n);
+            assert_eq!(verona.expect_stanza(7).await.0, n);
         }
         verona.deliver(7, 1, 1, chat("before")).await;
-        assert_eq!(verona.delivered(7).await, 1);
+        assert_eq!(verona.expect_delivered(7).await, 1);
         verona.accept(7, 1).await;
 
         padua.send(ToManager::Leaders(vec![leader(2, 2)])).await;
         // The announcement includes the acceptance only if the manager read it before the leader change. The response supplies the rest.
-        let (received, accepted) = announcement(&mut padua).await;
+        let (received, accepted) = expect_announcement(&mut padua).await;
         assert!(received == 1 && accepted <= 1);
         juliet.send("<message id='5'/>").await;
-        answer(&padua, continues(2, 2)).await;
+        answer_announcement(&padua, continues(2, 2)).await;
         let mut inbound = Vec::new();
         while inbound.len() < 3 {
             match padua.next().await {
@@ -296,7 +296,7 @@ fn p3_new_leader_gets_unaccepted_stanzas_in_order_and_exactly_once() {
         assert_eq!(inbound, expected);
         padua.deliver(7, 2, 2, chat("after")).await;
         juliet.expect("<body>after</body>").await;
-        assert!(verona.is_quiet());
+        assert!(verona.received_only_pings());
     });
 }
 
@@ -307,15 +307,15 @@ fn lost_router_link_reconnects_and_its_sessions_continue() {
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
         juliet.send("<message id='1'/>").await;
-        assert_eq!(router.stanza(7).await.0, 1);
+        assert_eq!(router.expect_stanza(7).await.0, 1);
         drop(router);
         juliet.send("<message id='2'/>").await;
         let mut router = world.dialer.accept("verona").await;
         router.welcome(1, &["verona"]).await;
-        assert_eq!(announcement(&mut router).await, (0, 0));
-        answer(&router, continues(1, 0)).await;
+        assert_eq!(expect_announcement(&mut router).await, (0, 0));
+        answer_announcement(&router, continues(1, 0)).await;
         for n in 1..=2 {
-            assert_eq!(router.stanza(7).await.0, n);
+            assert_eq!(router.expect_stanza(7).await.0, n);
         }
     });
 }
@@ -333,8 +333,8 @@ fn while_there_is_no_leader_the_session_stays_and_its_stanzas_wait() {
         juliet.expect("election</body></message>").await;
         juliet.send("<message id='1'/>").await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
-        assert_eq!(announcement(&mut router).await.1, 0);
-        answer(&router, continues(2, 0)).await;
+        assert_eq!(expect_announcement(&mut router).await.1, 0);
+        answer_announcement(&router, continues(2, 0)).await;
         loop {
             match router.next().await {
                 ToRouter::Inbound { sequence: Sequence(1), .. } => break,
@@ -353,13 +353,13 @@ fn announcement_is_retried_after_a_not_leader_reply() {
         let _juliet = world.juliet(&mut router).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         let not_yet = Announced::NotLeader(Leader { shard: SHARD, term: Term(2), node: None });
-        announcement(&mut router).await;
-        answer(&router, not_yet).await;
-        announcement(&mut router).await;
-        answer(&router, not_yet).await;
+        expect_announcement(&mut router).await;
+        answer_announcement(&router, not_yet).await;
+        expect_announcement(&mut router).await;
+        answer_announcement(&router, not_yet).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
-        announcement(&mut router).await;
-        answer(&router, continues(2, 0)).await;
+        expect_announcement(&mut router).await;
+        answer_announcement(&router, continues(2, 0)).await;
     });
 }
 
@@ -374,12 +374,12 @@ fn a_session_that_was_bound_in_an_earlier_term_is_announced() {
             router.authenticate().await;
             router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
             router.bind(7).await;
-            assert_eq!(announcement(&mut router).await, (0, 0));
-            answer(&router, continues(2, 0)).await;
+            assert_eq!(expect_announcement(&mut router).await, (0, 0));
+            answer_announcement(&router, continues(2, 0)).await;
         };
         tokio::join!(juliet.log_in("balcony"), serve);
         juliet.send("<message id='1'/>").await;
-        assert_eq!(router.stanza(7).await.0, 1);
+        assert_eq!(router.expect_stanza(7).await.0, 1);
     });
 }
 
@@ -391,17 +391,17 @@ fn announcement_reply_from_an_earlier_term_is_ignored() {
         let mut juliet = world.juliet(&mut router).await;
         for n in 1..=2 {
             juliet.send(&format!("<message id='{n}'/>")).await;
-            assert_eq!(router.stanza(7).await.0, n);
+            assert_eq!(router.expect_stanza(7).await.0, n);
         }
         for term in 2..=3 {
             router.send(ToManager::Leaders(vec![leader(term, 1)])).await;
-            assert_eq!(announcement(&mut router).await, (0, 0));
+            assert_eq!(expect_announcement(&mut router).await, (0, 0));
         }
         // The first of the two leaders has accepted a frame that the second does not know.
-        answer(&router, Announced::Continues { term: Term(2), accepted: Sequence(1), needs_restore: false }).await;
-        answer(&router, Announced::Continues { term: Term(3), accepted: Sequence(0), needs_restore: false }).await;
+        answer_announcement(&router, Announced::Continues { term: Term(2), accepted: Sequence(1), needs_restore: false }).await;
+        answer_announcement(&router, Announced::Continues { term: Term(3), accepted: Sequence(0), needs_restore: false }).await;
         for n in 1..=2 {
-            assert_eq!(router.stanza(7).await.0, n);
+            assert_eq!(router.expect_stanza(7).await.0, n);
         }
     });
 }
@@ -413,10 +413,10 @@ fn a_session_that_its_shard_does_not_know_ends_with_reset() {
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
-        announcement(&mut router).await;
-        answer(&router, Announced::Unknown).await;
-        assert!(juliet.rest().await.contains("<reset "));
-        assert!(router.is_quiet(), "the end of an unknown session is not reported");
+        expect_announcement(&mut router).await;
+        answer_announcement(&router, Announced::Unknown).await;
+        assert!(juliet.read_to_end().await.contains("<reset "));
+        assert!(router.received_only_pings(), "the end of an unknown session is not reported");
     });
 }
 
@@ -427,12 +427,12 @@ fn unaccepted_session_end_is_retransmitted_to_the_next_leader() {
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
         juliet.send("</stream:stream>").await;
-        juliet.rest().await;
-        assert!(matches!(router.inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
+        juliet.read_to_end().await;
+        assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
-        announcement(&mut router).await;
-        answer(&router, continues(2, 0)).await;
-        assert!(matches!(router.inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
+        expect_announcement(&mut router).await;
+        answer_announcement(&router, continues(2, 0)).await;
+        assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
         router.accept(7, 1).await;
         router.send(ToManager::Leaders(vec![leader(3, 1)])).await;
         // The session is not announced again: the next frame is a new client's login request.
@@ -447,7 +447,7 @@ fn frame_for_an_unknown_session_reports_the_session_as_lost() {
         let world = World::start();
         let mut router = world.router().await;
         router.deliver(99, 1, 1, chat("nobody")).await;
-        assert!(matches!(router.inbound(99).await, (1, Inbound::Ended(EndReason::Lost))));
+        assert!(matches!(router.expect_inbound(99).await, (1, Inbound::Ended(EndReason::Lost))));
     });
 }
 
@@ -460,12 +460,12 @@ fn t61_slow_reader_is_disconnected_without_blocking_other_clients() {
             limits.close_timeout = Duration::from_millis(200);
         });
         let mut router = world.router().await;
-        let slow = world.bound(&mut router, 7, "slow").await;
-        let mut quick = world.bound(&mut router, 8, "quick").await;
+        let slow = world.bound_client(&mut router, 7, "slow").await;
+        let mut quick = world.bound_client(&mut router, 8, "quick").await;
         let large = "a".repeat(60_000);
-        let by = ByLimit { limit: LimitLabel::Outgoing };
+        let labels = ByLimit { limit: LimitLabel::Outgoing };
         let mut sequence = 0;
-        while world.metrics.limits.get_or_create(&by).get() == 0 {
+        while world.metrics.limits.get_or_create(&labels).get() == 0 {
             sequence += 1;
             router.deliver(7, 1, sequence, chat(&large)).await;
             router.deliver(8, 1, sequence, chat("small")).await;
@@ -491,13 +491,13 @@ fn client_over_its_stanza_rate_is_throttled_without_an_error() {
         let mut juliet = world.juliet(&mut router).await;
         juliet.send(&"<presence/>".repeat(30)).await;
         for n in 1..=30 {
-            assert_eq!(router.stanza(7).await.0, n);
+            assert_eq!(router.expect_stanza(7).await.0, n);
         }
         // Input is charged to the rate limit after it is forwarded. The next read shows that the charge was made.
         juliet.send("<presence/>").await;
-        assert_eq!(router.stanza(7).await.0, 31);
-        let by = ByLimit { limit: LimitLabel::Rate };
-        assert!(world.metrics.limits.get_or_create(&by).get() > 0);
+        assert_eq!(router.expect_stanza(7).await.0, 31);
+        let labels = ByLimit { limit: LimitLabel::Rate };
+        assert!(world.metrics.limits.get_or_create(&labels).get() > 0);
     });
 }
 
@@ -511,10 +511,10 @@ fn idle_client_gets_a_whitespace_keepalive_and_then_times_out() {
         });
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
-        let all = juliet.rest().await;
+        let all = juliet.read_to_end().await;
         assert!(all.starts_with(' '), "{all}");
         assert!(all.contains("<connection-timeout "), "{all}");
-        assert!(matches!(router.inbound(7).await, (1, Inbound::Ended(EndReason::Lost))));
+        assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Lost))));
     });
 }
 
@@ -534,8 +534,8 @@ fn data_pipelined_after_bind_is_not_lost() {
             juliet.send(&format!("{}<presence/><message id='m'/>", super::client::bind("balcony"))).await;
         };
         tokio::join!(client, router.log_in(7));
-        assert_eq!(router.stanza(7).await.0, 1);
-        assert_eq!(router.stanza(7).await.1.id.as_deref(), Some("m"));
+        assert_eq!(router.expect_stanza(7).await.0, 1);
+        assert_eq!(router.expect_stanza(7).await.1.id.as_deref(), Some("m"));
     });
 }
 
@@ -544,12 +544,12 @@ fn plaintext_connection_works_when_tls_is_not_required() {
     run(async {
         let world = World::start_with(|config| config.require_tls = false);
         let mut router = world.router().await;
-        let mut clear = Clear::connect(world.starttls()).await;
-        let features = clear.open(HOSTS[0]).await;
+        let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
+        let features = plaintext.open(HOSTS[0]).await;
         assert!(features.contains("<mechanism>SCRAM-SHA-256</mechanism>"), "{features}");
         assert!(!features.contains("-PLUS"), "no channel binding over plaintext: {features}");
-        let stream = TcpStream::connect(world.direct_tls()).await.expect("a connection");
-        let mut secure = Client::over(handshake(stream, tls_config(&world), HOSTS[0]).await.expect("a handshake"));
+        let stream = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
+        let mut secure = Client::from_io(handshake(stream, tls_config(&world), HOSTS[0]).await.expect("a handshake"));
         tokio::join!(secure.log_in("balcony"), router.log_in(7));
     });
 }
@@ -562,20 +562,20 @@ fn csi_state_is_sent_to_the_leader_on_change_and_after_each_announcement() {
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
         juliet.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
-        assert_eq!(state(&mut router).await, (ClientState::Inactive, false));
+        assert_eq!(expect_client_state(&mut router).await, (ClientState::Inactive, false));
         juliet.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         let ToRouter::Announce { .. } = router.next().await else { panic!("not announced") };
-        answer(&router, continues(2, 0)).await;
-        assert_eq!(state(&mut router).await, (ClientState::Inactive, true));
+        answer_announcement(&router, continues(2, 0)).await;
+        assert_eq!(expect_client_state(&mut router).await, (ClientState::Inactive, true));
         juliet.send("<active xmlns='urn:xmpp:csi:0'/>").await;
-        assert_eq!(state(&mut router).await, (ClientState::Active, false));
+        assert_eq!(expect_client_state(&mut router).await, (ClientState::Active, false));
         juliet.send("<asleep xmlns='urn:xmpp:csi:0'/>").await;
         juliet.expect("<unsupported-stanza-type ").await;
     });
 }
 
-async fn state(router: &mut Router) -> (ClientState, bool) {
+async fn expect_client_state(router: &mut Router) -> (ClientState, bool) {
     match router.next().await {
         ToRouter::State { state, is_repeated, .. } => (state, is_repeated),
         other => panic!("no state: {other:?}"),

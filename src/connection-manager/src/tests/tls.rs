@@ -14,11 +14,11 @@ use crate::config::TlsConfig;
 use crate::tls::Certificates;
 
 async fn connect(world: &World, host: &str) -> tokio_rustls::client::TlsStream<TcpStream> {
-    let tcp = TcpStream::connect(world.direct_tls()).await.expect("a connection");
+    let tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
     handshake(tcp, tls_config(world), host).await.expect("a handshake")
 }
 
-fn leaf(stream: &tokio_rustls::client::TlsStream<TcpStream>) -> Vec<u8> {
+fn leaf_certificate(stream: &tokio_rustls::client::TlsStream<TcpStream>) -> Vec<u8> {
     stream.get_ref().1.peer_certificates().expect("certificates")[0].to_vec()
 }
 
@@ -39,8 +39,8 @@ fn sni_selects_the_certificate_and_an_unknown_name_gets_the_default() {
         let world = World::start();
         // The client checks the names itself: a wrong certificate would fail its handshake.
         let (capulet, montague) = (connect(&world, HOSTS[0]).await, connect(&world, HOSTS[1]).await);
-        assert_ne!(leaf(&capulet), leaf(&montague));
-        let tcp = TcpStream::connect(world.direct_tls()).await.expect("a connection");
+        assert_ne!(leaf_certificate(&capulet), leaf_certificate(&montague));
+        let tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
         assert!(handshake(tcp, tls_config(&world), "verona.example").await.is_err());
     });
 }
@@ -52,7 +52,7 @@ fn tls_session_resumes_only_at_the_same_virtual_host() {
         let world = World::start();
         let config = tls_config(&world);
         let connect = async |host| {
-            let tcp = TcpStream::connect(world.direct_tls()).await.expect("a connection");
+            let tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
             let mut stream = handshake(tcp, config.clone(), host).await.expect("a handshake");
             stream.write_all(header(host).as_bytes()).await.expect("written");
             // The server sends the ticket before its first response.
@@ -71,12 +71,12 @@ fn xep0368_client_without_a_matching_alpn_protocol_is_refused() {
         let world = World::start();
         let mut config = tls_config(&world);
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        let tcp = TcpStream::connect(world.direct_tls()).await.expect("a connection");
+        let tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
         let refused = match handshake(tcp, config, HOSTS[0]).await {
             Err(error) => error,
             Ok(stream) => {
-                let mut client = Client::over(stream);
-                assert_eq!(client.rest().await, "");
+                let mut client = Client::from_io(stream);
+                assert_eq!(client.read_to_end().await, "");
                 return;
             }
         };
@@ -89,20 +89,20 @@ fn reload_applies_a_new_certificate_and_ignores_an_invalid_one() {
     run(async {
         let world = World::start();
         let path = |name: &str| world.data.path().join(format!("tls/{}.{name}.pem", HOSTS[0]));
-        let before = leaf(&connect(&world, HOSTS[0]).await);
+        let before = leaf_certificate(&connect(&world, HOSTS[0]).await);
 
         let good = std::fs::read(path("crt")).expect("a file");
         std::fs::write(path("crt"), "no certificate").expect("written");
         world.manager.reload_certificates();
         std::fs::write(path("crt"), &good).expect("written");
-        assert_eq!(leaf(&connect(&world, HOSTS[0]).await), before);
+        assert_eq!(leaf_certificate(&connect(&world, HOSTS[0]).await), before);
 
         let other = tempfile::tempdir().expect("a directory");
-        let made = crate::tls::self_signed::ensure(other.path(), HOSTS[0]).expect("another certificate");
-        std::fs::copy(made.certificate, path("crt")).expect("copied");
-        std::fs::copy(made.key, path("key")).expect("copied");
+        let generated = crate::tls::self_signed::ensure(other.path(), HOSTS[0]).expect("another certificate");
+        std::fs::copy(generated.certificate, path("crt")).expect("copied");
+        std::fs::copy(generated.key, path("key")).expect("copied");
         world.manager.reload_certificates();
-        assert_ne!(leaf(&connect(&world, HOSTS[0]).await), before);
+        assert_ne!(leaf_certificate(&connect(&world, HOSTS[0]).await), before);
     });
 }
 
@@ -119,7 +119,7 @@ fn self_signed_key_has_mode_0600_and_is_generated_once() {
 }
 
 #[test]
-fn the_local_ca_vouches_only_for_its_host() {
+fn local_ca_is_name_constrained_to_its_host() {
     use x509_parser::prelude::*;
     let data = tempfile::tempdir().expect("a directory");
     let files = crate::tls::self_signed::ensure(data.path(), "example.com").expect("a certificate");
@@ -136,15 +136,15 @@ fn the_local_ca_vouches_only_for_its_host() {
 #[test]
 fn startup_error_names_the_invalid_key_file() {
     let data = tempfile::tempdir().expect("a directory");
-    let made = crate::tls::self_signed::ensure(data.path(), HOSTS[0]).expect("a certificate");
-    std::fs::write(&made.key, "no key").expect("written");
+    let generated = crate::tls::self_signed::ensure(data.path(), HOSTS[0]).expect("a certificate");
+    std::fs::write(&generated.key, "no key").expect("written");
     let config = TlsConfig {
-        certificates: vec![made.clone()],
-        data: data.path().to_owned(),
+        certificates: vec![generated.clone()],
+        directory: data.path().to_owned(),
         reload_every: std::time::Duration::from_secs(5),
     };
     let error = Certificates::load(&config, &[HOSTS[0].to_owned()]).expect_err("a bad key").to_string();
-    assert!(error.starts_with(&*made.key.to_string_lossy()), "{error}");
+    assert!(error.starts_with(&*generated.key.to_string_lossy()), "{error}");
 }
 
 #[test]
@@ -152,15 +152,15 @@ fn rfc5929_the_end_point_binding_is_the_hash_of_the_certificate() {
     run(async {
         let world = World::start();
         let stream = connect(&world, HOSTS[0]).await;
-        let digest = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, &leaf(&stream));
+        let digest = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, &leaf_certificate(&stream));
         let config = TlsConfig {
             certificates: Vec::new(),
-            data: world.data.path().join("tls"),
+            directory: world.data.path().join("tls"),
             reload_every: std::time::Duration::from_secs(5),
         };
         let certificates = Arc::new(Certificates::load(&config, &[HOSTS[0].to_owned()]).expect("certificates"));
         let host = certificates.for_server_name(Some("CAPULET.example"));
-        assert_eq!(host.end_point.as_deref(), Some(digest.as_ref()));
+        assert_eq!(host.end_point_binding.as_deref(), Some(digest.as_ref()));
     });
 }
 
@@ -177,7 +177,7 @@ fn rfc9266_tls_exporter_binding_matches_on_client_and_server() {
         binding.extend_from_slice(&exported.expect("an exporter"));
         let binding = base64(&binding);
 
-        let mut client = Client::over(stream);
+        let mut client = Client::from_io(stream);
         client.open(HOSTS[0]).await;
         let first = base64(b"p=tls-exporter,,n=juliet,r=rose");
         client
@@ -233,8 +233,8 @@ const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz
 
 #[test]
 fn self_signed_certificate_stays_in_memory_if_the_data_directory_is_not_writable() {
-    let data = "/proc/no-such-directory".into();
-    let config = crate::TlsConfig { certificates: Vec::new(), data, reload_every: std::time::Duration::from_secs(5) };
+    let directory = "/proc/no-such-directory".into();
+    let config = crate::TlsConfig { certificates: Vec::new(), directory, reload_every: std::time::Duration::from_secs(5) };
     let certificates =
         crate::tls::Certificates::load(&config, &[HOSTS[0].to_owned()]).expect("a temporary certificate");
     certificates.reload_changed();

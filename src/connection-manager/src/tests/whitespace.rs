@@ -2,7 +2,7 @@
 
 use tokio::io::AsyncWriteExt;
 
-use super::client::{Clear, PLAIN, STARTTLS, bind, handshake, header, tls_config};
+use super::client::{PlaintextClient, PLAIN, STARTTLS, bind, handshake, header, tls_config};
 use super::{Client, HOSTS, Router, World, run};
 
 /// Logs in over TLS with `gap` before and after every element.
@@ -29,16 +29,16 @@ fn whitespace_is_discarded_around_every_step_of_starttls_and_sasl() {
         run(async {
             let world = World::start();
             let mut router = world.router().await;
-            let mut clear = Clear::connect(world.starttls()).await;
-            clear.send(gap).await;
-            clear.open(HOSTS[0]).await;
-            clear.send(&format!("{STARTTLS}{gap}")).await;
-            clear.expect("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await;
+            let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
+            plaintext.send(gap).await;
+            plaintext.open(HOSTS[0]).await;
+            plaintext.send(&format!("{STARTTLS}{gap}")).await;
+            plaintext.expect("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await;
             // A line feed in its own TCP segment can arrive after `<proceed/>` was sent.
-            let mut tcp = clear.into_inner();
+            let mut tcp = plaintext.into_inner();
             tcp.write_all(gap.as_bytes()).await.expect("sent");
             let tls = handshake(tcp, tls_config(&world), HOSTS[0]).await.expect("a handshake");
-            log_in(Client::over(tls), &mut router, 7, gap).await;
+            log_in(Client::from_io(tls), &mut router, 7, gap).await;
         });
     }
 }
@@ -57,12 +57,12 @@ fn other_bytes_or_endless_whitespace_before_the_handshake_close_the_connection()
     run(async {
         let world = World::start();
         for bytes in [format!("\n{PLAIN}"), " ".repeat(50_000)] {
-            let mut clear = Clear::connect(world.starttls()).await;
-            clear.open(HOSTS[0]).await;
-            clear.send(STARTTLS).await;
-            clear.expect("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await;
-            clear.try_send(bytes.as_bytes()).await;
-            let rest = clear.rest().await;
+            let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
+            plaintext.open(HOSTS[0]).await;
+            plaintext.send(STARTTLS).await;
+            plaintext.expect("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await;
+            plaintext.try_send(bytes.as_bytes()).await;
+            let rest = plaintext.read_to_end().await;
             assert!(!rest.contains('<'), "{rest}");
         }
     });

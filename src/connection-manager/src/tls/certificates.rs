@@ -20,12 +20,12 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_util::sync::CancellationToken;
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
-use super::deferred::Deferred;
+use super::deferred::DeferredVerifier;
 use super::{ALPN, TlsError, self_signed};
 use crate::config::{HostCertificate, TlsConfig};
 
 /// A warning is logged for a certificate that expires within this time.
-const EXPIRES_SOON: Duration = Duration::from_secs(14 * 24 * 3600);
+const EXPIRY_WARNING_PERIOD: Duration = Duration::from_secs(14 * 24 * 3600);
 
 /// The TLS configuration of one virtual host.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ pub(crate) struct HostTls {
     /// The chain and key, for streams with other servers.
     pub(crate) identity: Arc<CertifiedKey>,
     /// The channel binding `tls-server-end-point` (RFC 5929 §4.1), where it is defined for the certificate.
-    pub(crate) end_point: Option<Vec<u8>>,
+    pub(crate) end_point_binding: Option<Vec<u8>>,
     /// When the certificate expires, in seconds since 1970.
     expires_at: Option<i64>,
 }
@@ -58,14 +58,14 @@ struct Entry {
     files: HostCertificate,
     loaded: ArcSwap<HostTls>,
     /// The files' modification times and sizes at the last read.
-    seen: Mutex<Fingerprint>,
+    last_fingerprint: Mutex<Fingerprint>,
 }
 
 impl Entry {
     /// Reads a host's certificate, or makes a self-signed one.
     fn load(provider: &Arc<CryptoProvider>, config: &TlsConfig, host: &str) -> Result<Arc<Self>, TlsError> {
-        let given = config.certificates.iter().find(|given| given.host == host).cloned();
-        let (files, in_memory) = match given.map_or_else(|| self_signed::ensure(&config.data, host), Ok) {
+        let configured = config.certificates.iter().find(|configured| configured.host == host).cloned();
+        let (files, in_memory) = match configured.map_or_else(|| self_signed::ensure(&config.directory, host), Ok) {
             Ok(files) => (files, None),
             Err(error @ TlsError::File { .. }) => {
                 tracing::warn!(host, %error, "no certificate is configured and none can be stored; using a temporary self-signed one");
@@ -74,12 +74,12 @@ impl Entry {
             }
             Err(error) => return Err(error),
         };
-        let seen = Mutex::new(fingerprint(&files));
+        let last_fingerprint = Mutex::new(fingerprint(&files));
         let loaded = ArcSwap::from_pointee(match in_memory {
             Some(issued) => parse(provider, &files, issued.chain.as_bytes(), issued.key.as_bytes())?,
             None => read(provider, &files)?,
         });
-        Ok(Arc::new(Self { files, loaded, seen }))
+        Ok(Arc::new(Self { files, loaded, last_fingerprint }))
     }
 }
 
@@ -136,7 +136,7 @@ impl Certificates {
         let Some(entry) = self.hosts.read().get(&server_name(host)).cloned() else { return Ok(()) };
         entry.loaded.store(Arc::new(parse(&self.provider, &entry.files, chain.as_bytes(), key.as_bytes())?));
         if entry.files.key.exists() {
-            let mut seen = entry.seen.lock();
+            let mut seen = entry.last_fingerprint.lock();
             self_signed::replace(&entry.files, chain, key)?;
             *seen = fingerprint(&entry.files);
         }
@@ -146,9 +146,9 @@ impl Certificates {
     /// Reloads the files that have changed. If a file is invalid, the old certificate stays in use.
     pub(crate) fn reload_changed(&self) {
         for entry in self.entries() {
-            let Entry { files, loaded, seen } = &*entry;
+            let Entry { files, loaded, last_fingerprint } = &*entry;
             let now = fingerprint(files);
-            if std::mem::replace(&mut *seen.lock(), now) == now {
+            if std::mem::replace(&mut *last_fingerprint.lock(), now) == now {
                 continue;
             }
             match read(&self.provider, files) {
@@ -213,13 +213,13 @@ fn parse(
     let chain = parse_chain(&files.certificate, chain)?;
     let key = parse_key(&files.key, key)?;
     let expires_at = vesta_wire::tls::expires_at(&chain[0]);
-    let end_point = inspect(&chain[0], files)?;
-    let pair = |error: rustls::Error| TlsError::Pair {
+    let end_point_binding = inspect(&chain[0], files)?;
+    let pair_error = |error: rustls::Error| TlsError::Pair {
         certificate: files.certificate.clone(),
         key: files.key.clone(),
         reason: error.to_string(),
     };
-    let identity = Arc::new(CertifiedKey::from_der(chain, key, provider).map_err(pair)?);
+    let identity = Arc::new(CertifiedKey::from_der(chain, key, provider).map_err(pair_error)?);
     let build = |verifier: Arc<dyn ClientCertVerifier>| -> Result<ServerConfig, rustls::Error> {
         let mut config = ServerConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()?
@@ -232,11 +232,11 @@ fn parse(
         config.send_tls13_tickets = 1;
         Ok(config)
     };
-    let config = build(Arc::new(NoClientAuth)).map_err(pair)?;
-    let mutual = Arc::new(build(Arc::new(Deferred(provider.clone()))).map_err(pair)?);
+    let config = build(Arc::new(NoClientAuth)).map_err(pair_error)?;
+    let mutual = Arc::new(build(Arc::new(DeferredVerifier(provider.clone()))).map_err(pair_error)?);
     let mut web = config.clone();
     web.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(HostTls { config: Arc::new(config), mutual, web: Arc::new(web), identity, end_point, expires_at })
+    Ok(HostTls { config: Arc::new(config), mutual, web: Arc::new(web), identity, end_point_binding, expires_at })
 }
 
 fn parse_chain(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
@@ -268,7 +268,7 @@ fn inspect(leaf: &CertificateDer<'_>, files: &HostCertificate) -> Result<Option<
         None => {
             tracing::warn!(host = files.host, %path, "the certificate has expired or is not valid yet; replace it")
         }
-        Some(left) if left.unsigned_abs() < EXPIRES_SOON => {
+        Some(left) if left.unsigned_abs() < EXPIRY_WARNING_PERIOD => {
             tracing::warn!(host = files.host, %path, days = left.whole_days(), "the certificate expires soon; renew it");
         }
         Some(_) => {}
@@ -332,7 +332,7 @@ mod tests {
     use super::covers;
 
     #[test]
-    fn a_wildcard_stands_for_exactly_one_label() {
+    fn wildcard_matches_exactly_one_label() {
         let table = [
             ("capulet.example", "capulet.example", true),
             ("*.capulet.example", "garden.capulet.example", true),

@@ -10,7 +10,7 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 #[derive(Debug)]
-pub(crate) struct Deferred(pub(crate) Arc<CryptoProvider>);
+pub(crate) struct DeferredVerifier(pub(crate) Arc<CryptoProvider>);
 
 macro_rules! check_signatures {
     () => {
@@ -38,7 +38,7 @@ macro_rules! check_signatures {
     };
 }
 
-impl ServerCertVerifier for Deferred {
+impl ServerCertVerifier for DeferredVerifier {
     fn verify_server_cert(
         &self,
         _: &CertificateDer<'_>,
@@ -53,7 +53,7 @@ impl ServerCertVerifier for Deferred {
     check_signatures!();
 }
 
-impl ClientCertVerifier for Deferred {
+impl ClientCertVerifier for DeferredVerifier {
     fn client_auth_mandatory(&self) -> bool {
         false
     }

@@ -70,7 +70,7 @@ pub enum TlsError {
 ///
 /// # Errors
 /// The peer sent something other than a ClientHello, or disconnected.
-pub(crate) async fn hello(stream: TcpStream) -> io::Result<Box<StartHandshake<TcpStream>>> {
+pub(crate) async fn read_client_hello(stream: TcpStream) -> io::Result<Box<StartHandshake<TcpStream>>> {
     LazyConfigAcceptor::new(Acceptor::default(), stream).await.map(Box::new)
 }
 
@@ -80,26 +80,26 @@ pub(crate) async fn hello(stream: TcpStream) -> io::Result<Box<StartHandshake<Tc
 /// The peer offered no acceptable parameters, or disconnected.
 pub(crate) async fn accept(
     certificates: &Certificates,
-    started: Box<StartHandshake<TcpStream>>,
+    handshake: Box<StartHandshake<TcpStream>>,
     asks_for_certificate: bool,
 ) -> io::Result<(Box<TlsStream<TcpStream>>, ChannelBindings)> {
-    let host = certificates.for_server_name(started.client_hello().server_name());
+    let host = certificates.for_server_name(handshake.client_hello().server_name());
     let config = if asks_for_certificate { &host.mutual } else { &host.config };
-    let mut stream = Box::new(started.into_stream(config.clone()).await?);
+    let mut stream = Box::new(handshake.into_stream(config.clone()).await?);
     let connection = stream.get_mut().1;
     connection.set_buffer_limit(Some(BUFFER_BYTES));
     let bindings =
-        ChannelBindings { tls_exporter: exported_key(connection), tls_server_end_point: host.end_point.clone() };
+        ChannelBindings { tls_exporter: exported_key(connection), tls_server_end_point: host.end_point_binding.clone() };
     Ok((stream, bindings))
 }
 
 /// Completes the handshake of an HTTPS connection.
 pub(crate) async fn accept_web(
     certificates: &Certificates,
-    started: Box<StartHandshake<TcpStream>>,
+    handshake: Box<StartHandshake<TcpStream>>,
 ) -> io::Result<Box<TlsStream<TcpStream>>> {
-    let host = certificates.for_server_name(started.client_hello().server_name());
-    let mut stream = Box::new(started.into_stream(host.web.clone()).await?);
+    let host = certificates.for_server_name(handshake.client_hello().server_name());
+    let mut stream = Box::new(handshake.into_stream(host.web.clone()).await?);
     stream.get_mut().1.set_buffer_limit(Some(BUFFER_BYTES));
     Ok(stream)
 }

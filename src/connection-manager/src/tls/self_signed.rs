@@ -35,7 +35,7 @@ pub(crate) fn ensure(data: &Path, host: &str) -> Result<HostCertificate, TlsErro
     if files.certificate.exists() && files.key.exists() {
         return Ok(files);
     }
-    let (Issued { chain, key, ca }, ca_file) = (generate(host)?, local_ca_file(data, host));
+    let (IssuedCertificate { chain, key, ca }, ca_file) = (generate(host)?, local_ca_file(data, host));
     fs::create_dir_all(data).map_err(|source| TlsError::File { path: data.to_owned(), source })?;
     // Write the key first, so that a certificate never exists without its key.
     write(&files.key, &key, 0o600)?;
@@ -55,7 +55,7 @@ pub(super) fn replace(files: &HostCertificate, certificate: &str, key: &str) -> 
 }
 
 /// A generated certificate chain with its key and its CA certificate, all in PEM.
-pub(super) struct Issued {
+pub(super) struct IssuedCertificate {
     /// The host's certificate followed by the CA's, so that the file also works as a client's trust store.
     pub(super) chain: String,
     pub(super) key: String,
@@ -63,14 +63,14 @@ pub(super) struct Issued {
 }
 
 /// Generates a CA and a certificate for `host`. The keys are ECDSA P-256, and the host is the certificate's only name.
-pub(super) fn generate(host: &str) -> Result<Issued, TlsError> {
+pub(super) fn generate(host: &str) -> Result<IssuedCertificate, TlsError> {
     let failed =
         |error: &dyn std::fmt::Display| TlsError::SelfSigned { host: host.to_owned(), reason: error.to_string() };
     let name = idna::domain_to_ascii(host).map_err(|error| failed(&error))?;
     issue(&name).map_err(|error| failed(&error))
 }
 
-fn issue(name: &str) -> Result<Issued, rcgen::Error> {
+fn issue(name: &str) -> Result<IssuedCertificate, rcgen::Error> {
     let subject = |common_name: &str| {
         let mut subject = DistinguishedName::new();
         subject.push(DnType::CommonName, common_name);
@@ -89,7 +89,7 @@ fn issue(name: &str) -> Result<Issued, rcgen::Error> {
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
-    Ok(Issued { chain: params.signed_by(&key, &ca)?.pem() + &ca.pem(), key: key.serialize_pem(), ca: ca.pem() })
+    Ok(IssuedCertificate { chain: params.signed_by(&key, &ca)?.pem() + &ca.pem(), key: key.serialize_pem(), ca: ca.pem() })
 }
 
 /// Restricts the CA to `name`. Both DNS names and IP addresses need a constraint, or they are unrestricted (RFC 5280 §4.2.1.10).

@@ -35,9 +35,9 @@ mod tests {
     #[test]
     fn backoff_grows_to_the_maximum_and_resets_after_success() {
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_millis(350));
-        for whole in [100, 200, 350, 350] {
+        for nominal in [100, 200, 350, 350] {
             let pause = backoff.next().as_millis();
-            assert!((whole / 2..=whole).contains(&pause), "{pause} of {whole}");
+            assert!((nominal / 2..=nominal).contains(&pause), "{pause} of {nominal}");
         }
         backoff.reset();
         assert!(backoff.next() <= Duration::from_millis(100));

@@ -14,7 +14,7 @@ use super::peer::{REDIAL_FIRST, REDIAL_MAX};
 
 impl Uplink {
     /// Tries the configured names in order whenever no router is linked.
-    pub(super) async fn seek(self: Arc<Self>, names: Vec<Arc<str>>) {
+    pub(super) async fn discover_routers(self: Arc<Self>, names: Vec<Arc<str>>) {
         let mut backoff = Backoff::new(REDIAL_FIRST, REDIAL_MAX);
         let mut changes = self.changes.subscribe();
         loop {
@@ -57,10 +57,10 @@ impl Uplink {
 
     /// Waits until no router at `address` is linked, and returns the one to dial there. `None`: no router has that address any more.
     /// Two routers are listed at one address while one of them is down and the other has inherited its IP address.
-    pub(super) async fn wanted_at(&self, address: &str) -> Option<RouterInfo> {
-        let there = || self.routers.lock().iter().filter(|it| *it.address == *address).cloned().collect::<Vec<_>>();
-        let is_linked = || there().iter().any(|router| self.routes.read().is_linked(router.node));
+    pub(super) async fn next_router_to_dial(&self, address: &str) -> Option<RouterInfo> {
+        let at_address = || self.routers.lock().iter().filter(|it| *it.address == *address).cloned().collect::<Vec<_>>();
+        let is_linked = || at_address().iter().any(|router| self.routes.read().is_linked(router.node));
         self.changes.subscribe().wait_for(|_| !is_linked()).await.ok()?;
-        there().pop()
+        at_address().pop()
     }
 }

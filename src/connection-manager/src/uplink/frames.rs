@@ -20,12 +20,12 @@ impl Uplink {
         match frame {
             ToManager::Welcome { routers, leaders, .. } => {
                 self.set_routers(routers);
-                self.observe(leaders);
+                self.update_leaders(leaders);
             }
             ToManager::Leaders(leaders) => {
-                self.observe(leaders.iter().copied());
+                self.update_leaders(leaders.iter().copied());
                 // A newly elected router may have been announced sessions before it was ready to lead. Announce them again.
-                leaders.iter().filter(|it| it.node == Some(link.node)).for_each(|it| self.settle(it.shard));
+                leaders.iter().filter(|it| it.node == Some(link.node)).for_each(|it| self.reannounce_shard(it.shard));
             }
             ToManager::Answered { request, .. }
             | ToManager::Verdict { request, .. }
@@ -50,18 +50,18 @@ impl Uplink {
                 }
             }
             ToManager::NotLeader { request, leader } => {
-                self.observe([leader]);
+                self.update_leaders([leader]);
                 // The requester sees its sender dropped and retries.
                 link.take_pending(request);
             }
-            ToManager::Announced { session, epoch, outcome } => self.announced(link, session, epoch, outcome),
+            ToManager::Announced { session, epoch, outcome } => self.handle_announce_reply(link, session, epoch, outcome),
             ToManager::Deliver { shard, term, targets, stanza, receipt, trace } => {
                 let is_taken = self.deliver(link, shard, term, &targets, &stanza, trace);
-                link.came(receipt, is_taken);
+                link.record_receipt(receipt, is_taken);
             }
             ToManager::Accepted { session, epoch, sequence } => {
                 if let Some(session) = self.sessions.find(session)
-                    && session.accept(epoch, sequence, link, &self.metrics.ack)
+                    && session.accept(epoch, sequence, link, &self.metrics.ack_duration)
                 {
                     self.sessions.remove(&session);
                 }
@@ -70,7 +70,7 @@ impl Uplink {
                 if let Some(session) = self.sessions.find(session)
                     && session.epoch == epoch
                 {
-                    session.closed(error);
+                    session.handle_close(error);
                     self.sessions.remove(&session);
                 }
             }
@@ -80,7 +80,7 @@ impl Uplink {
             }
             ToManager::Relay(relay) => self.relays.receive(link, relay),
             ToManager::Dial(queue) => {
-                if self.dials.get().is_none_or(|dials| dials.try_send(queue).is_err()) {
+                if self.dial_sender.get().is_none_or(|dials| dials.try_send(queue).is_err()) {
                     tracing::debug!("dropped a request to connect to another server; the router repeats it");
                 }
             }
@@ -88,19 +88,19 @@ impl Uplink {
         }
     }
 
-    fn announced(&self, link: &Arc<RouterLink>, id: SessionId, epoch: Epoch, outcome: Announced) {
+    fn handle_announce_reply(&self, link: &Arc<RouterLink>, id: SessionId, epoch: Epoch, outcome: Announced) {
         let Some(session) = self.sessions.find(id) else { return };
         if let Announced::Continues { term, .. } = outcome
             && term < self.routes.read().term(id.shard)
         {
             return; // The reply is from an earlier term. The session is announced to the new leader.
         }
-        if session.announced(epoch, outcome, link, &self.metrics.ack) {
+        if session.handle_announce_reply(epoch, outcome, link, &self.metrics.ack_duration) {
             self.sessions.remove(&session);
         }
         if let Announced::NotLeader(leader) = outcome {
-            self.unsettled.lock().insert(id.shard);
-            self.observe([leader]);
+            self.shards_to_reannounce.lock().insert(id.shard);
+            self.update_leaders([leader]);
         }
     }
 
@@ -122,30 +122,30 @@ impl Uplink {
             return false;
         }
         if term > known {
-            self.observe([Leader { shard, term, node: Some(link.node) }]);
+            self.update_leaders([Leader { shard, term, node: Some(link.node) }]);
         }
-        let (mut xml, mut is_refused, mut is_seen_to) = (Shared::new(stanza, targets.len()), false, false);
+        let (mut xml, mut is_refused, mut is_handled) = (SharedStanza::new(stanza, targets.len()), false, false);
         let mut recipients = 0;
         for target in targets {
             let id = SessionId { shard, number: target.session };
             let Some(session) = self.sessions.find(id) else {
                 // Usually the router has already accepted the session's end.
-                link.disown(id, target.epoch);
-                is_seen_to = true;
+                link.record_unknown_session(id, target.epoch);
+                is_handled = true;
                 continue;
             };
             let delivery = self.deliver_to(&session, (link, term), target, &mut xml);
-            recipients += u64::from(delivery == Delivery::Taken);
+            recipients += u64::from(delivery == Delivery::Queued);
             match delivery {
-                Delivery::Taken | Delivery::Ignored | Delivery::Overflow { is_kept: true } => is_seen_to = true,
+                Delivery::Queued | Delivery::Ignored | Delivery::Overflow { is_kept: true } => is_handled = true,
                 Delivery::Refused | Delivery::Gap => is_refused = true,
-                Delivery::Over | Delivery::Overflow { is_kept: false } => {}
+                Delivery::SessionEnded | Delivery::Overflow { is_kept: false } => {}
             }
         }
         if recipients > 0 {
             self.metrics.stanza_delivered(stanza, recipients, trace);
         }
-        is_seen_to && !is_refused
+        is_handled && !is_refused
     }
 
     fn deliver_to(
@@ -153,31 +153,31 @@ impl Uplink {
         session: &Arc<Session>,
         leader: (&Arc<RouterLink>, Term),
         target: &Target,
-        xml: &mut Shared<'_>,
+        xml: &mut SharedStanza<'_>,
     ) -> Delivery {
         let delivery = session
             .deliver(leader, target, (xml.stanza, xml.entry), self.outgoing_limits, |out| xml.write(out, session));
         match delivery {
-            Delivery::Taken => {}
+            Delivery::Queued => {}
             Delivery::Ignored => {
                 self.metrics.frames_refused.inc();
                 session.pump();
             }
-            Delivery::Over | Delivery::Refused => {
+            Delivery::SessionEnded | Delivery::Refused => {
                 self.metrics.frames_refused.inc();
             }
             Delivery::Gap => {
                 self.metrics.frames_refused.inc();
                 self.attach(session, true);
             }
-            Delivery::Overflow { .. } => self.metrics.limit(LimitLabel::Outgoing),
+            Delivery::Overflow { .. } => self.metrics.record_limit(LimitLabel::Outgoing),
         }
         delivery
     }
 }
 
 /// A stanza for one or more sessions. It is serialized only once if there are several and it has its own `to`.
-struct Shared<'a> {
+struct SharedStanza<'a> {
     stanza: &'a Arc<Envelope>,
     /// The stanza's entry in its room's message store, if it has one.
     entry: Option<BroadcastEntry>,
@@ -185,7 +185,7 @@ struct Shared<'a> {
     xml: Vec<u8>,
 }
 
-impl<'a> Shared<'a> {
+impl<'a> SharedStanza<'a> {
     fn new(stanza: &'a Arc<Envelope>, sessions: usize) -> Self {
         Self { stanza, entry: BroadcastEntry::of(stanza), sessions, xml: Vec::new() }
     }

@@ -22,7 +22,7 @@ pub(super) struct RouterLink {
     sender: mpsc::Sender<ToRouter>,
     /// Sessions that found the link full. Each appears about once, so the number of sessions bounds the queue.
     stalled: Mutex<VecDeque<Arc<Session>>>,
-    stall: Notify,
+    stall_notify: Notify,
     /// `None` once the link is lost.
     pending: Mutex<Option<HashMap<RequestId, oneshot::Sender<Reply>>>>,
     next_request: AtomicU64,
@@ -35,11 +35,11 @@ struct Receipts {
     /// The highest receipt number received.
     last: u64,
     /// The highest receipt number confirmed to the router.
-    given: u64,
+    confirmed: u64,
     /// The unconfirmed receipt numbers whose stanzas were refused.
     refused: Vec<u64>,
     /// Sessions that were sent stanzas but are unknown to this manager.
-    disowned: BTreeSet<(SessionId, Epoch)>,
+    unknown_sessions: BTreeSet<(SessionId, Epoch)>,
 }
 
 /// Why a frame can't be sent just now.
@@ -66,7 +66,7 @@ impl RouterLink {
             version,
             sender,
             stalled: Mutex::default(),
-            stall: Notify::new(),
+            stall_notify: Notify::new(),
             pending: Mutex::new(Some(HashMap::default())),
             next_request: AtomicU64::new(1),
             receipts: Mutex::default(),
@@ -74,7 +74,7 @@ impl RouterLink {
     }
 
     /// The fill level of the link's send queue, for the metrics.
-    pub(super) fn level(&self) -> vesta_telemetry::QueueLevel {
+    pub(super) fn queue_level(&self) -> vesta_telemetry::QueueLevel {
         vesta_wire::link::fill_level(&self.sender)
     }
 
@@ -87,7 +87,7 @@ impl RouterLink {
     }
 
     /// Records the receipt number of a stanza from the router, and whether the manager took responsibility for it or refused it.
-    pub(super) fn came(&self, receipt: u64, is_taken: bool) {
+    pub(super) fn record_receipt(&self, receipt: u64, is_taken: bool) {
         if receipt == 0 {
             return;
         }
@@ -100,23 +100,23 @@ impl RouterLink {
 
     /// Records that a stanza arrived for an unknown session: one that was bound after its requester had gone, over a link that was lost.
     /// The router is told that the session ended before it gets the receipt.
-    pub(super) fn disown(&self, session: SessionId, epoch: Epoch) {
-        self.receipts.lock().disowned.insert((session, epoch));
+    pub(super) fn record_unknown_session(&self, session: SessionId, epoch: Epoch) {
+        self.receipts.lock().unknown_sessions.insert((session, epoch));
     }
 
     /// Sends one cumulative receipt. If the link is full, the receipt is sent after the next frames arrive.
-    pub(super) fn give_receipt(&self) {
+    pub(super) fn send_receipt(&self) {
         let mut receipts = self.receipts.lock();
-        while let Some(&(session, epoch)) = receipts.disowned.first() {
+        while let Some(&(session, epoch)) = receipts.unknown_sessions.first() {
             let Ok(permit) = self.try_reserve() else { return };
             let event = Inbound::Ended(EndReason::Lost);
             permit.send(ToRouter::Inbound { session, epoch, sequence: Sequence(1), event });
-            receipts.disowned.pop_first();
+            receipts.unknown_sessions.pop_first();
         }
-        if receipts.last > receipts.given
+        if receipts.last > receipts.confirmed
             && let Ok(permit) = self.try_reserve()
         {
-            receipts.given = receipts.last;
+            receipts.confirmed = receipts.last;
             permit.send(ToRouter::Taken { receipt: receipts.last, refused: std::mem::take(&mut receipts.refused) });
         }
     }
@@ -124,14 +124,14 @@ impl RouterLink {
     /// Queues a session to continue sending when the link has capacity.
     pub(super) fn stall(&self, session: &Arc<Session>) {
         self.stalled.lock().push_back(session.clone());
-        self.stall.notify_one();
+        self.stall_notify.notify_one();
     }
 
     /// Resumes stalled sessions whenever the link has capacity again. Returns only when the link is lost. Cancel-safe.
     pub(super) async fn resume_stalled(&self) {
         loop {
             while self.stalled.lock().is_empty() {
-                self.stall.notified().await;
+                self.stall_notify.notified().await;
             }
             // The permit is released immediately, because the sessions reserve their own.
             if self.sender.reserve().await.is_err() {
@@ -159,7 +159,7 @@ impl RouterLink {
         let (reply, answered) = oneshot::channel();
         let permit = self.sender.reserve().await.ok()?;
         self.pending.lock().as_mut()?.insert(request, reply);
-        let _forget = Forget { link: self, request };
+        let _guard = PendingRequestGuard { link: self, request };
         permit.send(frame(request));
         answered.await.ok()
     }
@@ -170,7 +170,7 @@ impl RouterLink {
     }
 
     /// Handles the loss of the link. Pending requests are retried elsewhere, and stalled sessions are reattached.
-    pub(super) fn lost(&self) {
+    pub(super) fn handle_loss(&self) {
         let pending = self.pending.lock().take();
         drop(pending);
         self.stalled.lock().clear();
@@ -178,12 +178,12 @@ impl RouterLink {
 }
 
 /// Removes a pending request when its requester stops waiting.
-struct Forget<'a> {
+struct PendingRequestGuard<'a> {
     link: &'a RouterLink,
     request: RequestId,
 }
 
-impl Drop for Forget<'_> {
+impl Drop for PendingRequestGuard<'_> {
     fn drop(&mut self) {
         self.link.take_pending(self.request);
     }
@@ -236,10 +236,10 @@ mod tests {
         let (sender, mut receiver) = mpsc::channel(1);
         let link = RouterLink::new(NodeId(1), vesta_wire::attach::VERSION, sender);
         link.try_reserve().expect("a new link has room").send(ToRouter::Ping);
-        link.disown(SessionId { shard: ShardId(0), number: 1 }, Epoch(1));
-        link.came(1, true);
+        link.record_unknown_session(SessionId { shard: ShardId(0), number: 1 }, Epoch(1));
+        link.record_receipt(1, true);
         let next = || {
-            link.give_receipt();
+            link.send_receipt();
             receiver.try_recv().ok()
         };
         let frames: Vec<_> = std::iter::from_fn(next).collect();

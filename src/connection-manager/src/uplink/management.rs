@@ -11,10 +11,10 @@ use vesta_xmpp::Envelope;
 use vesta_xmpp::management::{Counters, Resumable, HandledCountTooHigh};
 
 /// A resumable client is asked for an ack when this many stanzas are unacked.
-const ASK_STANZAS: u64 = 8;
+const ACK_REQUEST_STANZAS: u64 = 8;
 /// An ack is requested after this many bytes even while an earlier request is unanswered. A slow client thus reports its progress through
 /// a backlog, and the router rejects a flood of stanzas instead of ending that client's session.
-const ASK_BYTES: u32 = 32 * 1024;
+const ACK_REQUEST_BYTES: u32 = 32 * 1024;
 /// Unwritten or unacked bytes at which a client's burst is throttled. Even with the responses in flight, the outbox stays below 4 MiB.
 pub(crate) const BACKLOG_BYTES: usize = 1024 * 1024;
 /// Unacked stanzas at which a client's burst is throttled. The outbox holds 2,000.
@@ -22,21 +22,21 @@ const BACKLOG_STANZAS: usize = 900;
 /// After this many sweeps without an ack, a backlog no longer throttles the client.
 const STALLED_SWEEPS: u8 = 2;
 /// Limits on one chunk of unacked stanzas restored to a router: the number of stanzas, and the approximate bytes.
-const PIECE_STANZAS: usize = 64;
-const PIECE_BYTES: usize = 256 * 1024;
+const CHUNK_STANZAS: usize = 64;
+const CHUNK_BYTES: usize = 256 * 1024;
 
 /// The XEP-0198 state of a stream. It does no I/O: the session writes the acks and ack requests.
 #[derive(Debug)]
-pub(super) struct Management {
+pub(super) struct StreamManagement {
     counters: Counters,
     /// Whether the client requested an ack before all its stanzas were accepted. It gets another ack when the count grows (§4).
-    owes: bool,
+    owes_ack: bool,
     /// Whether an ack request to the client is unanswered.
-    awaits: bool,
+    awaits_ack: bool,
     /// The last sequence number covered by an ack request.
-    asked: u64,
+    requested_up_to: u64,
     /// The bytes queued for the client since the last ack request.
-    unasked_bytes: u32,
+    bytes_since_request: u32,
     /// The unacked queue, oldest first, up to the last frame received. It mirrors the router's outbox, which bounds it.
     unacked_queue: VecDeque<Arc<Envelope>>,
     /// The bytes of `unacked_queue`.
@@ -47,7 +47,7 @@ pub(super) struct Management {
     /// Whether `<enabled/>` goes into SASL2's `<success/>`, so that it must not be written again.
     pub(super) is_inline: bool,
     /// Unacked stanzas up to this sequence number are still to be restored to a router.
-    restoring: Option<Sequence>,
+    restore_up_to: Option<Sequence>,
 }
 
 /// Whether the client may resume the session.
@@ -56,56 +56,56 @@ pub(super) enum Resumption {
     /// The client did not request resumption, or it is not allowed.
     Never,
     /// Requested. The client is told once the router has accepted the frame with this sequence number.
-    Asked(Sequence, Box<Resumable>),
+    Requested(Sequence, Box<Resumable>),
     /// Granted to the client, for this many seconds after the loss of its connection.
     Granted(u32),
 }
 
-impl Management {
+impl StreamManagement {
     /// Starts counting after these sequence numbers, in both directions.
     pub(super) fn new(received_before: Sequence, sent_before: Sequence, resumption: Resumption) -> Self {
-        Self::counting(Counters::new(received_before.0, sent_before.0), resumption)
+        Self::with_counters(Counters::new(received_before.0, sent_before.0), resumption)
     }
 
     /// Continues counting on a resumed stream.
-    pub(super) fn counting(counters: Counters, resumption: Resumption) -> Self {
-        let asked = counters.acknowledged();
-        let (owes, awaits, unacked_queue, restoring) = (false, false, VecDeque::new(), None);
+    pub(super) fn with_counters(counters: Counters, resumption: Resumption) -> Self {
+        let requested_up_to = counters.acknowledged();
+        let (owes_ack, awaits_ack, unacked_queue, restore_up_to) = (false, false, VecDeque::new(), None);
         Self {
             counters,
-            owes,
-            awaits,
-            asked,
-            unasked_bytes: 0,
+            owes_ack,
+            awaits_ack,
+            requested_up_to,
+            bytes_since_request: 0,
             unacked_queue,
             unacked_bytes: 0,
             stalled_sweeps: 0,
             is_inline: false,
             resumption,
-            restoring,
+            restore_up_to,
         }
     }
 
     /// Handles the client's ack request, and returns the count up to `accepted`. `has_unaccepted`: later stanzas are not accepted yet.
-    pub(super) fn requested(&mut self, accepted: Sequence, is_behind: bool) -> u32 {
-        self.owes = is_behind;
+    pub(super) fn handle_ack_request(&mut self, accepted: Sequence, has_unaccepted: bool) -> u32 {
+        self.owes_ack = has_unaccepted;
         self.counters.handled(accepted.0)
     }
 
     /// Notes that the router accepted more stanzas. Returns the count to send, if the client is owed an ack.
-    pub(super) fn accepted(&mut self, accepted: Sequence, is_behind: bool) -> Option<u32> {
-        let owed = self.owes;
-        self.owes &= is_behind;
-        owed.then(|| self.counters.handled(accepted.0))
+    pub(super) fn handle_accepted(&mut self, handle_accepted: Sequence, has_unaccepted: bool) -> Option<u32> {
+        let owed = self.owes_ack;
+        self.owes_ack &= has_unaccepted;
+        owed.then(|| self.counters.handled(handle_accepted.0))
     }
 
     /// Returns the resumption details for the client, if acceptance up to `accepted` has just made the session resumable.
-    pub(super) fn granted(&mut self, accepted: Sequence) -> Option<Box<Resumable>> {
-        if !matches!(&self.resumption, Resumption::Asked(place, _) if *place <= accepted) {
+    pub(super) fn take_resumption_grant(&mut self, accepted: Sequence) -> Option<Box<Resumable>> {
+        if !matches!(&self.resumption, Resumption::Requested(sequence, _) if *sequence <= accepted) {
             return None;
         }
         match std::mem::replace(&mut self.resumption, Resumption::Never) {
-            Resumption::Asked(_, resumable) => {
+            Resumption::Requested(_, resumable) => {
                 self.resumption = Resumption::Granted(resumable.max);
                 Some(resumable)
             }
@@ -120,7 +120,7 @@ impl Management {
     pub(super) fn resumable_for(&self) -> Option<u32> {
         match self.resumption {
             Resumption::Granted(seconds) => Some(seconds),
-            Resumption::Never | Resumption::Asked(..) => None,
+            Resumption::Never | Resumption::Requested(..) => None,
         }
     }
 
@@ -131,60 +131,60 @@ impl Management {
 
     /// Whether to request an ack along with the output up to `sent`. Only one request is outstanding at a time, so a busy stream has one
     /// per round trip and each answer reports progress.
-    pub(super) fn asks(&mut self, sent: Sequence) -> bool {
-        let enough = match self.resumption {
+    pub(super) fn should_request_ack(&mut self, sent: Sequence) -> bool {
+        let threshold = match self.resumption {
             Resumption::Never => 1,
             Resumption::Granted(_) if self.has_backlog() => 1,
-            Resumption::Granted(_) => ASK_STANZAS,
+            Resumption::Granted(_) => ACK_REQUEST_STANZAS,
             // The client has not started counting yet.
-            Resumption::Asked(..) => return false,
+            Resumption::Requested(..) => return false,
         };
-        self.asks_for(sent, enough)
+        self.should_request_ack_after(sent, threshold)
     }
 
     /// Like [`StreamManagement::should_request_ack`], but a single unacked stanza is enough.
-    pub(super) fn asks_at_last(&mut self, sent: Sequence) -> bool {
-        !matches!(self.resumption, Resumption::Asked(..)) && self.asks_for(sent, 1)
+    pub(super) fn should_request_ack_at_sweep(&mut self, sent: Sequence) -> bool {
+        !matches!(self.resumption, Resumption::Requested(..)) && self.should_request_ack_after(sent, 1)
     }
 
-    fn asks_for(&mut self, sent: Sequence, enough: u64) -> bool {
-        let is_due = !self.awaits && sent.0 >= self.asked.max(self.counters.acknowledged()) + enough;
+    fn should_request_ack_after(&mut self, sent: Sequence, threshold: u64) -> bool {
+        let is_due = !self.awaits_ack && sent.0 >= self.requested_up_to.max(self.counters.acknowledged()) + threshold;
         if is_due {
-            self.note_request(sent);
+            self.record_ack_request(sent);
         }
         is_due
     }
 
     /// Whether an ack request must directly follow the stanza `sent`, because [`ACK_REQUEST_BYTES`] is reached.
-    pub(super) fn asks_in_between(&mut self, sent: Sequence) -> bool {
-        let is_due = self.unasked_bytes >= ASK_BYTES && !matches!(self.resumption, Resumption::Asked(..));
+    pub(super) fn should_request_ack_mid_batch(&mut self, sent: Sequence) -> bool {
+        let is_due = self.bytes_since_request >= ACK_REQUEST_BYTES && !matches!(self.resumption, Resumption::Requested(..));
         if is_due {
-            self.note_request(sent);
+            self.record_ack_request(sent);
         }
         is_due
     }
 
-    fn note_request(&mut self, sent: Sequence) {
-        (self.awaits, self.asked, self.unasked_bytes) = (true, sent.0, 0);
+    fn record_ack_request(&mut self, sent: Sequence) {
+        (self.awaits_ack, self.requested_up_to, self.bytes_since_request) = (true, sent.0, 0);
     }
 
     /// Handles the client's ack of `handled` stanzas.
     ///
     /// # Errors
     /// The client acknowledged more stanzas than were sent.
-    pub(super) fn answered(&mut self, handled: u32, sent: Sequence) -> Result<(), HandledCountTooHigh> {
+    pub(super) fn handle_ack(&mut self, handled: u32, sent: Sequence) -> Result<(), HandledCountTooHigh> {
         let before = self.counters.acknowledged();
         self.counters.acknowledge(handled, sent.0)?;
-        let news = (self.counters.acknowledged() - before) as usize;
+        let newly_acked = (self.counters.acknowledged() - before) as usize;
         self.unacked_bytes -=
-            self.unacked_queue.drain(..news.min(self.unacked_queue.len())).map(|stanza| stanza.weight()).sum::<usize>();
-        if news > 0 {
+            self.unacked_queue.drain(..newly_acked.min(self.unacked_queue.len())).map(|stanza| stanza.weight()).sum::<usize>();
+        if newly_acked > 0 {
             self.stalled_sweeps = 0;
         }
         if self.unacked_queue.is_empty() {
             self.unacked_queue = VecDeque::new();
         }
-        self.awaits = false;
+        self.awaits_ack = false;
         Ok(())
     }
 
@@ -194,10 +194,10 @@ impl Management {
     }
 
     /// Adds a stanza for the client to the unacked queue.
-    pub(super) fn keep(&mut self, stanza: Arc<Envelope>) {
+    pub(super) fn push_unacked(&mut self, stanza: Arc<Envelope>) {
         let weight = stanza.weight();
         self.unacked_bytes += weight;
-        self.unasked_bytes = self.unasked_bytes.saturating_add(weight as u32);
+        self.bytes_since_request = self.bytes_since_request.saturating_add(weight as u32);
         self.unacked_queue.push_back(stanza);
     }
 
@@ -209,7 +209,7 @@ impl Management {
 
     /// Whether `<enabled/>` still waits for the router's confirmation. All later output to the client waits with it.
     pub(super) fn is_enabling(&self) -> bool {
-        matches!(self.resumption, Resumption::Asked(..))
+        matches!(self.resumption, Resumption::Requested(..))
     }
 
     /// Counts a sweep that found a backlog. A client that never acks is not throttled forever: its outbox overflows instead.
@@ -219,31 +219,31 @@ impl Management {
 
     /// Schedules the unacked stanzas up to `received` to be restored to a new leader. `None` means that the leader does not need them.
     pub(super) fn restore(&mut self, received: Option<Sequence>) {
-        self.restoring = received.filter(|_| !self.unacked_queue.is_empty());
+        self.restore_up_to = received.filter(|_| !self.unacked_queue.is_empty());
     }
 
     /// Whether unacked stanzas remain to be restored.
-    pub(super) fn restores(&self) -> bool {
-        self.restoring.is_some()
+    pub(super) fn is_restoring(&self) -> bool {
+        self.restore_up_to.is_some()
     }
 
     /// The next chunk to restore: the sequence number of its last stanza, and its stanzas, oldest first. The newest chunk comes first.
-    pub(super) fn next_piece(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
-        let last = self.restoring.take()?;
+    pub(super) fn next_restore_chunk(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
+        let last = self.restore_up_to.take()?;
         let end =
             usize::try_from(last.0.checked_sub(self.counters.acknowledged())?).ok()?.min(self.unacked_queue.len());
         let mut bytes = 0;
         let begin = (0..end)
             .rev()
-            .take(PIECE_STANZAS)
+            .take(CHUNK_STANZAS)
             .take_while(|at| {
-                let fits = bytes < PIECE_BYTES;
+                let fits = bytes < CHUNK_BYTES;
                 bytes += self.unacked_queue[*at].weight();
                 fits
             })
             .last()?;
         if begin > 0 {
-            self.restoring = Some(Sequence(last.0 - (end - begin) as u64));
+            self.restore_up_to = Some(Sequence(last.0 - (end - begin) as u64));
         }
         Some((last, self.unacked_queue.range(begin..end).cloned().collect()))
     }
@@ -255,8 +255,8 @@ mod tests {
 
     use super::*;
 
-    fn new(received_before: u64, sent_before: u64) -> Management {
-        Management::new(Sequence(received_before), Sequence(sent_before), Resumption::Never)
+    fn new(received_before: u64, sent_before: u64) -> StreamManagement {
+        StreamManagement::new(Sequence(received_before), Sequence(sent_before), Resumption::Never)
     }
 
     fn message(id: usize) -> Arc<Envelope> {
@@ -266,13 +266,13 @@ mod tests {
     }
 
     #[test]
-    fn a_backlog_has_requests_throughout() {
+    fn ack_is_requested_repeatedly_within_a_large_backlog() {
         let mut management = new(0, 0);
-        assert!(management.asks(Sequence(1)));
+        assert!(management.should_request_ack(Sequence(1)));
         let large = Arc::new(Envelope { content: vec![b' '; 20_000].into(), ..Envelope::clone(&message(0)) });
         let asks = [2, 3, 4, 5].map(|sent| {
-            management.keep(large.clone());
-            management.asks_in_between(Sequence(sent))
+            management.push_unacked(large.clone());
+            management.should_request_ack_mid_batch(Sequence(sent))
         });
         assert_eq!(asks, [false, true, false, true]);
     }
@@ -280,77 +280,77 @@ mod tests {
     #[test]
     fn resumption_is_granted_only_after_the_router_confirms_it() {
         let resumable = Resumable { id: "x".into(), max: 300, location: None };
-        let asked = Resumption::Asked(Sequence(3), Box::new(resumable.clone()));
-        let mut management = Management::new(Sequence(3), Sequence(0), asked);
-        assert!(!management.asks(Sequence(20)), "it does not count yet");
-        assert_eq!((management.granted(Sequence(2)), management.resumable_for()), (None, None));
-        assert_eq!(management.granted(Sequence(3)), Some(Box::new(resumable)));
-        assert_eq!((management.granted(Sequence(3)), management.resumable_for()), (None, Some(300)));
+        let asked = Resumption::Requested(Sequence(3), Box::new(resumable.clone()));
+        let mut management = StreamManagement::new(Sequence(3), Sequence(0), asked);
+        assert!(!management.should_request_ack(Sequence(20)), "it does not count yet");
+        assert_eq!((management.take_resumption_grant(Sequence(2)), management.resumable_for()), (None, None));
+        assert_eq!(management.take_resumption_grant(Sequence(3)), Some(Box::new(resumable)));
+        assert_eq!((management.take_resumption_grant(Sequence(3)), management.resumable_for()), (None, Some(300)));
     }
 
     #[test]
     fn resumable_client_gets_an_ack_request_after_many_stanzas_or_a_delay() {
-        let mut management = Management::counting(Counters::new(0, 0), Resumption::Granted(300));
-        assert!(!management.asks(Sequence(ASK_STANZAS - 1)));
-        assert!(management.asks_at_last(Sequence(ASK_STANZAS - 1)));
-        assert!(!management.asks(Sequence(2 * ASK_STANZAS)), "one ack request at a time");
-        management.answered(7, Sequence(2 * ASK_STANZAS)).expect("not too many");
-        assert!(management.asks(Sequence(2 * ASK_STANZAS)));
-        assert!(!management.asks_at_last(Sequence(2 * ASK_STANZAS)));
+        let mut management = StreamManagement::with_counters(Counters::new(0, 0), Resumption::Granted(300));
+        assert!(!management.should_request_ack(Sequence(ACK_REQUEST_STANZAS - 1)));
+        assert!(management.should_request_ack_at_sweep(Sequence(ACK_REQUEST_STANZAS - 1)));
+        assert!(!management.should_request_ack(Sequence(2 * ACK_REQUEST_STANZAS)), "one ack request at a time");
+        management.handle_ack(7, Sequence(2 * ACK_REQUEST_STANZAS)).expect("not too many");
+        assert!(management.should_request_ack(Sequence(2 * ACK_REQUEST_STANZAS)));
+        assert!(!management.should_request_ack_at_sweep(Sequence(2 * ACK_REQUEST_STANZAS)));
     }
 
     #[test]
     fn unacked_stanzas_are_restored_in_chunks_newest_first() {
         let mut management = new(0, 100);
-        let count = PIECE_STANZAS + 10;
-        (1..=count).for_each(|id| management.keep(message(id)));
+        let count = CHUNK_STANZAS + 10;
+        (1..=count).for_each(|id| management.push_unacked(message(id)));
         let received = Sequence(100 + count as u64);
-        management.answered(3, received).expect("not too many");
+        management.handle_ack(3, received).expect("not too many");
         management.restore(Some(received));
-        let (last, newest) = management.next_piece().expect("a chunk");
-        assert_eq!((last, newest.len(), newest.last()), (received, PIECE_STANZAS, Some(&message(count))));
-        management.answered(5, received).expect("not too many");
-        management.keep(message(count + 1));
-        let (last, oldest) = management.next_piece().expect("a chunk");
+        let (last, newest) = management.next_restore_chunk().expect("a chunk");
+        assert_eq!((last, newest.len(), newest.last()), (received, CHUNK_STANZAS, Some(&message(count))));
+        management.handle_ack(5, received).expect("not too many");
+        management.push_unacked(message(count + 1));
+        let (last, oldest) = management.next_restore_chunk().expect("a chunk");
         assert_eq!(last, Sequence(110));
         assert_eq!(oldest, (6..=10).map(message).collect::<Vec<_>>());
-        assert!(!management.restores() && management.next_piece().is_none());
+        assert!(!management.is_restoring() && management.next_restore_chunk().is_none());
     }
 
     #[test]
     fn a_backlog_lasts_until_the_client_acks_or_has_stalled() {
-        let mut management = Management::counting(Counters::new(0, 0), Resumption::Granted(300));
+        let mut management = StreamManagement::with_counters(Counters::new(0, 0), Resumption::Granted(300));
         let large = Envelope { content: vec![b' '; BACKLOG_BYTES / 2].into(), ..Envelope::clone(&message(0)) };
-        (0..4).for_each(|_| management.keep(Arc::new(large.clone())));
-        assert!(management.has_backlog() && management.asks(Sequence(4)), "asked although there are few stanzas");
+        (0..4).for_each(|_| management.push_unacked(Arc::new(large.clone())));
+        assert!(management.has_backlog() && management.should_request_ack(Sequence(4)), "asked although there are few stanzas");
         (0..STALLED_SWEEPS).for_each(|_| management.sweep());
         assert!(!management.has_backlog());
-        management.answered(1, Sequence(4)).expect("not too many");
+        management.handle_ack(1, Sequence(4)).expect("not too many");
         assert!(management.has_backlog());
-        management.answered(3, Sequence(4)).expect("not too many");
+        management.handle_ack(3, Sequence(4)).expect("not too many");
         assert!(!management.has_backlog());
     }
 
     #[test]
     fn early_ack_request_gets_further_acks_until_no_stanza_is_pending() {
         let mut management = new(2, 0);
-        assert_eq!(management.accepted(Sequence(3), true), None, "nobody asked");
-        assert_eq!(management.requested(Sequence(3), true), 1);
-        assert_eq!(management.accepted(Sequence(4), true), Some(2));
-        assert_eq!(management.accepted(Sequence(5), false), Some(3));
-        assert_eq!(management.accepted(Sequence(6), false), None);
+        assert_eq!(management.handle_accepted(Sequence(3), true), None, "nobody asked");
+        assert_eq!(management.handle_ack_request(Sequence(3), true), 1);
+        assert_eq!(management.handle_accepted(Sequence(4), true), Some(2));
+        assert_eq!(management.handle_accepted(Sequence(5), false), Some(3));
+        assert_eq!(management.handle_accepted(Sequence(6), false), None);
     }
 
     #[test]
     fn only_one_ack_request_is_in_flight_and_none_is_repeated() {
         let mut management = new(0, 4);
-        assert!(!management.asks(Sequence(4)), "nothing was sent since");
-        assert!(management.asks(Sequence(6)));
-        assert!(!management.asks(Sequence(7)), "the first is not answered");
-        management.answered(1, Sequence(7)).expect("not too many");
+        assert!(!management.should_request_ack(Sequence(4)), "nothing was sent since");
+        assert!(management.should_request_ack(Sequence(6)));
+        assert!(!management.should_request_ack(Sequence(7)), "the first is not answered");
+        management.handle_ack(1, Sequence(7)).expect("not too many");
         assert_eq!(management.acknowledged(), Sequence(5));
-        assert!(management.asks(Sequence(7)));
-        management.answered(1, Sequence(7)).expect("not too many");
-        assert!(!management.asks(Sequence(7)), "after a partial ack, the next request waits for a new stanza");
+        assert!(management.should_request_ack(Sequence(7)));
+        management.handle_ack(1, Sequence(7)).expect("not too many");
+        assert!(!management.should_request_ack(Sequence(7)), "after a partial ack, the next request waits for a new stanza");
     }
 }

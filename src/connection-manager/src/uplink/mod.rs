@@ -71,12 +71,12 @@ pub(crate) struct Uplink {
     sessions: Registry,
     relays: relay::Relays,
     /// Receives the routers' requests to open streams to other servers.
-    dials: std::sync::OnceLock<tokio::sync::mpsc::Sender<vesta_xmpp::BareJid>>,
+    dial_sender: std::sync::OnceLock<tokio::sync::mpsc::Sender<vesta_xmpp::BareJid>>,
     /// Shards whose presumed leader denied being the leader. Their sessions are announced again when it reports that it leads, or after a
     /// short delay.
-    unsettled: Mutex<HashSet<ShardId>>,
+    shards_to_reannounce: Mutex<HashSet<ShardId>>,
     /// Shards without a reachable leader, whose clients are asked to reconnect elsewhere.
-    given_up: RwLock<HashSet<ShardId>>,
+    unreachable_shards: RwLock<HashSet<ShardId>>,
     /// The most recently reported list of routers.
     routers: Mutex<Vec<RouterInfo>>,
     /// Addresses that already have a [`peer`] task.
@@ -108,56 +108,56 @@ impl Uplink {
             changes: watch::Sender::new(0),
             sessions: Registry::new(),
             relays: Default::default(),
-            dials: Default::default(),
-            unsettled: Mutex::default(),
-            given_up: RwLock::default(),
+            dial_sender: Default::default(),
+            shards_to_reannounce: Mutex::default(),
+            unreachable_shards: RwLock::default(),
             routers: Mutex::default(),
             addresses: Mutex::default(),
             tasks: TaskTracker::new(),
             stop: CancellationToken::new(),
         });
-        let seeking = uplink.clone().seek(config.routers.clone());
-        uplink.tasks.spawn(uplink.stop.clone().run_until_cancelled_owned(seeking));
+        let discovery = uplink.clone().discover_routers(config.routers.clone());
+        uplink.tasks.spawn(uplink.stop.clone().run_until_cancelled_owned(discovery));
         uplink
     }
 
     /// Whether every shard's leader is known and linked.
-    pub(crate) fn is_complete(&self) -> bool {
-        self.routes.read().is_complete()
+    pub(crate) fn reaches_all_leaders(&self) -> bool {
+        self.routes.read().reaches_all_leaders()
     }
 
     /// Whether most shards have a known and linked leader.
-    pub(crate) fn is_mostly_complete(&self) -> bool {
-        self.routes.read().is_mostly_complete()
+    pub(crate) fn reaches_most_leaders(&self) -> bool {
+        self.routes.read().reaches_most_leaders()
     }
 
     /// The shards whose leader is unknown or not linked. Empty until a router has reported the number of shards.
-    pub(crate) fn unled_shards(&self) -> Vec<ShardId> {
-        self.routes.read().unled()
+    pub(crate) fn leaderless_shards(&self) -> Vec<ShardId> {
+        self.routes.read().leaderless_shards()
     }
 
     /// Samples the links and the reachability of the shards for the metrics.
-    pub(crate) fn report(&self) {
+    pub(crate) fn report_metrics(&self) {
         let routes = self.routes.read();
-        crate::metrics::ROUTER_LINK.report(routes.level());
-        self.metrics.unreachable_shards.set(routes.unled().len() as i64);
+        crate::metrics::ROUTER_LINK.report(routes.queue_level());
+        self.metrics.unreachable_shards.set(routes.leaderless_shards().len() as i64);
     }
 
     /// Replaces the set of shards that have been unreachable for too long. Logins on those shards fail quickly, so that clients try
     /// elsewhere.
-    pub(crate) fn give_up(&self, shards: HashSet<ShardId>) {
-        *self.given_up.write() = shards;
+    pub(crate) fn set_unreachable_shards(&self, shards: HashSet<ShardId>) {
+        *self.unreachable_shards.write() = shards;
     }
 
     /// Waits until [`Uplink::reaches_all_leaders`].
-    pub(crate) async fn complete(&self) {
+    pub(crate) async fn wait_for_all_leaders(&self) {
         let mut changes = self.changes.subscribe();
-        while !self.is_complete() && changes.changed().await.is_ok() {}
+        while !self.reaches_all_leaders() && changes.changed().await.is_ok() {}
     }
 
     /// Visits all sessions, including those whose end is not accepted yet.
-    pub(crate) fn for_each_session(&self, act: impl FnMut(&Arc<Session>)) {
-        self.sessions.for_each(act);
+    pub(crate) fn for_each_session(&self, visit: impl FnMut(&Arc<Session>)) {
+        self.sessions.for_each(visit);
     }
 
     /// Removes a session that expired long ago without any router ending it.
@@ -173,10 +173,10 @@ impl Uplink {
     }
 
     /// Applies leader updates, and announces sessions to their shard's new leader.
-    fn observe(&self, news: impl IntoIterator<Item = Leader>) {
+    fn update_leaders(&self, updates: impl IntoIterator<Item = Leader>) {
         let changed: Vec<ShardId> = {
             let mut routes = self.routes.write();
-            news.into_iter().filter(|leader| routes.observe(*leader)).map(|leader| leader.shard).collect()
+            updates.into_iter().filter(|leader| routes.update_leader(*leader)).map(|leader| leader.shard).collect()
         };
         for shard in &changed {
             self.attach_shard(*shard, true);
@@ -187,16 +187,16 @@ impl Uplink {
     }
 
     /// Attaches a shard's sessions to its leader. Returns their number.
-    fn attach_shard(&self, shard: ShardId, anew: bool) -> usize {
+    fn attach_shard(&self, shard: ShardId, force: bool) -> usize {
         let sessions = self.sessions.of_shard(shard);
-        sessions.iter().for_each(|session| self.attach(session, anew));
+        sessions.iter().for_each(|session| self.attach(session, force));
         sessions.len()
     }
 
-    fn attach(&self, session: &Arc<Session>, anew: bool) {
-        session.attach(anew, || {
+    fn attach(&self, session: &Arc<Session>, force: bool) {
+        session.attach(force, || {
             let routes = self.routes.read();
-            Some((routes.to_leader(session.id.shard)?.clone(), routes.term(session.id.shard)))
+            Some((routes.leader_link(session.id.shard)?.clone(), routes.term(session.id.shard)))
         });
     }
 
@@ -216,12 +216,12 @@ impl Uplink {
     fn add(self: &Arc<Self>, session: Arc<Session>, term: Term) -> BoundHandle {
         if let Some(older) = self.sessions.insert(&session) {
             let error = vesta_xmpp::StreamError::new(vesta_xmpp::stream_error::StreamCondition::Conflict);
-            older.closed(error);
+            older.handle_close(error);
         }
         self.metrics.sessions.inc();
         // The leader may have changed before the session was registered. Even the same router does not know the session in a newer term.
-        let is_led_anew = term < self.routes.read().term(session.id.shard);
-        self.attach(&session, is_led_anew);
+        let has_newer_term = term < self.routes.read().term(session.id.shard);
+        self.attach(&session, has_newer_term);
         BoundHandle { session, uplink: self.clone() }
     }
 }

@@ -24,8 +24,8 @@ pub(crate) struct Batch {
 /// the queue far below 4 GiB.
 #[derive(Debug, Default)]
 pub(super) struct Outgoing {
-    waiting: Vec<u8>,
-    waiting_stanzas: u32,
+    queued: Vec<u8>,
+    queued_stanzas: u32,
     /// The offset, plus one, of a position reserved for a later element. Only the bytes before it may be sent. See [`Outgoing::hold`].
     barrier: Option<NonZeroU32>,
     /// Bytes that the connection has taken but not yet written.
@@ -41,51 +41,51 @@ impl Outgoing {
 
     /// Appends a stanza that `write` writes.
     pub(super) fn push(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
-        write(&mut self.waiting);
-        self.waiting_stanzas += 1;
+        write(&mut self.queued);
+        self.queued_stanzas += 1;
     }
 
     /// Reserves the position at the end of the queue. Later output is held until [`Outgoing::release`].
     pub(super) fn hold(&mut self) {
-        self.barrier.get_or_insert(NonZeroU32::MIN.saturating_add(self.waiting.len() as u32));
+        self.barrier.get_or_insert(NonZeroU32::MIN.saturating_add(self.queued.len() as u32));
     }
 
     /// Writes at the reserved position and releases the output after it.
     pub(super) fn release(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
-        let behind = self.barrier.take().map(|at| self.waiting.split_off(at.get() as usize - 1));
-        write(&mut self.waiting);
-        self.waiting.extend_from_slice(&behind.unwrap_or_default());
+        let after_barrier = self.barrier.take().map(|at| self.queued.split_off(at.get() as usize - 1));
+        write(&mut self.queued);
+        self.queued.extend_from_slice(&after_barrier.unwrap_or_default());
     }
 
     /// Takes all output that is ready to be sent.
     pub(super) fn take(&mut self) -> Option<Vec<u8>> {
-        let behind = match &mut self.barrier {
-            Some(at) => self.waiting.split_off(std::mem::replace(at, NonZeroU32::MIN).get() as usize - 1),
+        let after_barrier = match &mut self.barrier {
+            Some(at) => self.queued.split_off(std::mem::replace(at, NonZeroU32::MIN).get() as usize - 1),
             None => Vec::new(),
         };
-        let bytes = std::mem::replace(&mut self.waiting, behind);
+        let bytes = std::mem::replace(&mut self.queued, after_barrier);
         if bytes.is_empty() {
             return None;
         }
         self.writing_bytes = bytes.len() as u32;
-        self.writing_stanzas = std::mem::take(&mut self.waiting_stanzas);
+        self.writing_stanzas = std::mem::take(&mut self.queued_stanzas);
         Some(bytes)
     }
 
     /// Notes that the taken output has been written.
-    pub(super) fn written(&mut self) {
+    pub(super) fn mark_written(&mut self) {
         self.writing_bytes = 0;
         self.writing_stanzas = 0;
     }
 
     /// Stanzas that wait or are being written.
     pub(super) fn stanzas(&self) -> usize {
-        (self.waiting_stanzas + self.writing_stanzas) as usize
+        (self.queued_stanzas + self.writing_stanzas) as usize
     }
 
     /// Bytes that wait or are being written.
     pub(super) fn bytes(&self) -> usize {
-        self.waiting.len() + self.writing_bytes as usize
+        self.queued.len() + self.writing_bytes as usize
     }
 }
 
@@ -100,7 +100,7 @@ mod tests {
         outgoing.hold();
         outgoing.push(|out| out.push(b'c'));
         assert_eq!(outgoing.take().as_deref(), Some(&b"a"[..]));
-        outgoing.written();
+        outgoing.mark_written();
         outgoing.push(|out| out.push(b'd'));
         assert_eq!((outgoing.take(), outgoing.bytes()), (None, 2));
         outgoing.release(|out| out.push(b'b'));
@@ -116,7 +116,7 @@ mod tests {
         assert_eq!(outgoing.take().as_deref(), Some(&b"ab"[..]));
         outgoing.push(|out| out.push(b'c'));
         assert!(!outgoing.has_room(limits), "two stanzas");
-        outgoing.written();
+        outgoing.mark_written();
         assert!(outgoing.has_room(limits));
         outgoing.push(|out| out.extend_from_slice(b"def"));
         assert!(!outgoing.has_room(limits), "four bytes");

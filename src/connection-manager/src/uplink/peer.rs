@@ -23,9 +23,9 @@ const WELCOME_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval of the link's periodic checks.
 const TICK: Duration = Duration::from_secs(1);
 /// A link counts as lost after the router has been silent this long.
-const SILENCE_MAX: Duration = Duration::from_secs(6);
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(6);
 /// Maximum frames received from the link in one batch.
-const FRAMES_AT_ONCE: usize = 128;
+const FRAME_BATCH_MAX: usize = 128;
 
 impl Uplink {
     /// Spawns the task that maintains the link to a router, unless one exists.
@@ -38,7 +38,7 @@ impl Uplink {
 
     async fn keep_linked(self: Arc<Self>, info: RouterInfo) {
         let mut backoff = Backoff::new(REDIAL_FIRST, REDIAL_MAX);
-        while let Some(info) = self.wanted_at(&info.address).await {
+        while let Some(info) = self.next_router_to_dial(&info.address).await {
             match self.link_once(&info).await {
                 Ok(()) => {
                     backoff.reset();
@@ -55,26 +55,26 @@ impl Uplink {
     /// Dials a router and serves the link until it is lost.
     pub(super) async fn link_once(self: &Arc<Self>, info: &RouterInfo) -> Result<(), LinkError> {
         let span = info_span!("link to a router", server.address = %info.address, xmpp.sessions = Empty);
-        let (up, mut ends) = self.link_up(info).instrument(span).await?;
-        self.serve(&up.link, &mut ends).await;
+        let (guard, mut channel) = self.establish_link(info).instrument(span).await?;
+        self.serve(&guard.link, &mut channel).await;
         Ok(())
     }
 
     /// Establishes a link, and announces the sessions of the shards that the router leads.
-    async fn link_up(self: &Arc<Self>, info: &RouterInfo) -> Result<(Up, ManagerLink), LinkError> {
+    async fn establish_link(self: &Arc<Self>, info: &RouterInfo) -> Result<(LinkGuard, ManagerLink), LinkError> {
         let refused =
             |reason: &str| LinkError::Refused { address: info.address.to_string(), reason: reason.to_owned() };
-        let mut ends = self.dialer.attach(info).await?;
+        let mut channel = self.dialer.attach(info).await?;
         let hello = ToRouter::Hello { manager: self.manager.clone(), version: VERSION };
-        ends.sender.send(hello).await.map_err(|_| refused("closed the link at once"))?;
-        let welcome = tokio::time::timeout(WELCOME_TIMEOUT, ends.receiver.recv()).await;
+        channel.sender.send(hello).await.map_err(|_| refused("closed the link at once"))?;
+        let welcome = tokio::time::timeout(WELCOME_TIMEOUT, channel.receiver.recv()).await;
         let Ok(Some(ToManager::Welcome { version, node, shards, routers, leaders })) = welcome else {
             return Err(refused("said no welcome"));
         };
         if version < OLDEST_VERSION {
             return Err(refused("is too old for this connection manager: upgrade it"));
         }
-        let link = RouterLink::new(node, version, ends.sender.clone());
+        let link = RouterLink::new(node, version, channel.sender.clone());
         {
             let mut routes = self.routes.write();
             if !routes.set_shards(shards) {
@@ -84,81 +84,81 @@ impl Uplink {
                 return Err(refused("is linked by another address already"));
             }
         }
-        let up = Up { uplink: self.clone(), link };
+        let guard = LinkGuard { uplink: self.clone(), link };
         tracing::info!(router = %info.address, %node, "linked to a router");
         self.metrics.links.inc();
         self.set_routers(routers);
-        self.observe(leaders);
+        self.update_leaders(leaders);
         // Covers the shards whose leader was known before the link came up.
-        Span::current().record("xmpp.sessions", up.attach_led());
+        Span::current().record("xmpp.sessions", guard.attach_led_shards());
         self.changes.send_modify(|count| *count += 1);
-        Ok((up, ends))
+        Ok((guard, channel))
     }
 
     /// Handles frames until the link is lost.
-    async fn serve(self: &Arc<Self>, link: &Arc<RouterLink>, ends: &mut ManagerLink) {
+    async fn serve(self: &Arc<Self>, link: &Arc<RouterLink>, channel: &mut ManagerLink) {
         let mut ticks = tokio::time::interval(TICK);
-        let mut heard = Instant::now();
-        let mut frames = Vec::with_capacity(FRAMES_AT_ONCE);
+        let mut last_contact = Instant::now();
+        let mut frames = Vec::with_capacity(FRAME_BATCH_MAX);
         loop {
             tokio::select! {
-                count = ends.receiver.recv_many(&mut frames, FRAMES_AT_ONCE) => {
+                count = channel.receiver.recv_many(&mut frames, FRAME_BATCH_MAX) => {
                     if count == 0 {
                         return;
                     }
-                    heard = Instant::now();
+                    last_contact = Instant::now();
                     for frame in frames.drain(..) {
                         self.receive(link, frame);
                     }
-                    link.give_receipt();
+                    link.send_receipt();
                 }
                 () = link.resume_stalled() => return,
                 now = ticks.tick() => {
-                    if now.duration_since(heard) > SILENCE_MAX {
+                    if now.duration_since(last_contact) > SILENCE_TIMEOUT {
                         return;
                     }
                     if let Ok(permit) = link.try_reserve() {
                         permit.send(ToRouter::Ping);
                     }
-                    link.give_receipt();
-                    self.settle_all();
+                    link.send_receipt();
+                    self.reannounce_all();
                 }
             }
         }
     }
 
-    fn settle_all(&self) {
-        let unsettled: Vec<_> = self.unsettled.lock().iter().copied().collect();
-        unsettled.into_iter().for_each(|shard| self.settle(shard));
+    fn reannounce_all(&self) {
+        let shards: Vec<_> = self.shards_to_reannounce.lock().iter().copied().collect();
+        shards.into_iter().for_each(|shard| self.reannounce_shard(shard));
     }
 
     /// Announces a shard's sessions again, if its presumed leader had denied being the leader.
-    pub(super) fn settle(&self, shard: ShardId) {
-        if self.unsettled.lock().remove(&shard) {
+    pub(super) fn reannounce_shard(&self, shard: ShardId) {
+        if self.shards_to_reannounce.lock().remove(&shard) {
             self.attach_shard(shard, false);
         }
     }
 }
 
 /// A guard for a link's entry in the routes. Dropping it removes the entry, however the task ends.
-struct Up {
+struct LinkGuard {
     uplink: Arc<Uplink>,
     link: Arc<RouterLink>,
 }
 
-impl Up {
+impl LinkGuard {
     /// Announces the sessions of the shards that the router leads. Returns their number.
-    fn attach_led(&self) -> usize {
+    fn attach_led_shards(&self) -> usize {
         let led = self.uplink.routes.read().led_by(self.link.node);
         led.into_iter().map(|shard| self.uplink.attach_shard(shard, false)).sum()
     }
 }
 
-impl Drop for Up {
+impl Drop for LinkGuard {
     fn drop(&mut self) {
         self.uplink.routes.write().link_down(&self.link);
         self.uplink.metrics.links.dec();
-        self.link.lost();
+        self.link.handle_loss();
         self.uplink.changes.send_modify(|count| *count += 1);
         self.uplink.for_each_session(|session| self.uplink.attach(session, false));
     }

@@ -36,7 +36,7 @@ impl Registry {
     /// Removes a session, unless another has replaced it.
     pub(super) fn remove(&self, session: &Arc<Session>) {
         let mut stripe = self.stripe(session.id.shard).lock();
-        if stripe.get(&session.id).is_some_and(|held| Arc::ptr_eq(held, session)) {
+        if stripe.get(&session.id).is_some_and(|stored| Arc::ptr_eq(stored, session)) {
             stripe.remove(&session.id);
         }
     }
@@ -53,10 +53,10 @@ impl Registry {
     }
 
     /// Visits all sessions, one stripe at a time.
-    pub(super) fn for_each(&self, mut act: impl FnMut(&Arc<Session>)) {
+    pub(super) fn for_each(&self, mut visit: impl FnMut(&Arc<Session>)) {
         for stripe in &self.stripes {
             let sessions: Vec<_> = stripe.lock().values().cloned().collect();
-            sessions.iter().for_each(&mut act);
+            sessions.iter().for_each(&mut visit);
         }
     }
 }

@@ -68,9 +68,9 @@ impl Relays {
 }
 
 /// Forgets a request when its future is dropped.
-struct Pending<'a>(&'a Relays, u64);
+struct PendingRelayGuard<'a>(&'a Relays, u64);
 
-impl Drop for Pending<'_> {
+impl Drop for PendingRelayGuard<'_> {
     fn drop(&mut self) {
         self.0.pending.lock().remove(&self.1);
     }
@@ -125,7 +125,7 @@ impl Uplink {
         let id = self.relays.next_id.fetch_add(1, Ordering::Relaxed);
         let (sender, mut response) = oneshot::channel();
         self.relays.pending.lock().insert(id, sender);
-        let _pending = Pending(&self.relays, id);
+        let _pending = PendingRelayGuard(&self.relays, id);
         let mut frame = Relay { peer, id, kind: RelayKind::Request, payload };
         loop {
             link.send(ToRouter::Relay(frame)).await.ok_or(RelayError::NoRouter)?;

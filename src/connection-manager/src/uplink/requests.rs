@@ -48,7 +48,7 @@ impl Uplink {
 
     async fn verify_once(&self, attempt: &Attempt, is_internal: bool, trace: Trace) -> (Verdict, Option<u64>) {
         let (account, unavailable) = (&attempt.account, (Verdict::Denied(SaslCondition::TemporaryAuthFailure), None));
-        let timeout = if self.is_given_up(account) { LEADERLESS_TIMEOUT } else { self.request_timeout };
+        let timeout = if self.is_shard_unreachable(account) { LEADERLESS_TIMEOUT } else { self.request_timeout };
         let is_simple = attempt.agent.is_none() && attempt.upgrades.is_empty();
         let reply = match &attempt.credential {
             Credential::Question(question) if is_internal && (is_simple || !self.supports_login_frames()) => {
@@ -130,7 +130,7 @@ impl Uplink {
             Refusal::Failed { condition, handled: None }
         };
         let (session, digest) =
-            resumption::read(previous).ok_or_else(|| failed(Condition::ItemNotFound, "malformed_id"))?;
+            resumption::parse(previous).ok_or_else(|| failed(Condition::ItemNotFound, "malformed_id"))?;
         let ask = |request| ToRouter::Resume {
             request,
             account: account.clone(),
@@ -168,18 +168,18 @@ impl Uplink {
     ///
     /// # Errors
     /// The service's error, or `resource-constraint` if no router answers in time.
-    pub(crate) async fn call(
+    pub(crate) async fn call_service(
         &self,
         (local, subdomain, host): (Option<&str>, &str, &str),
         request: &Element,
     ) -> Result<Option<Element>, StanzaError> {
         let entity = Jid::from_parts(local, &format!("{subdomain}.{host}"), None);
         let entity = entity.ok().and_then(|jid| jid.as_bare()).ok_or(Condition::JidMalformed)?;
-        self.call_at(entity, request).await
+        self.call_entity(entity, request).await
     }
 
     /// Like [`Uplink::call_service`], but for any bare JID.
-    pub(crate) async fn call_at(&self, entity: BareJid, request: &Element) -> Result<Option<Element>, StanzaError> {
+    pub(crate) async fn call_entity(&self, entity: BareJid, request: &Element) -> Result<Option<Element>, StanzaError> {
         let response = self.register(entity, Envelope::iq(IqType::Set, "call", Some(request))).await;
         let response = response.and_then(|it| it.to_element().ok()).ok_or(Condition::InternalServerError)?;
         match response.child(ns::CLIENT, "error") {
@@ -213,7 +213,7 @@ impl Uplink {
     /// Returns the routers' requests to open a stream for a peer's queue. Only the receiver from the first call gets requests.
     pub(crate) fn dial_requests(&self) -> tokio::sync::mpsc::Receiver<BareJid> {
         let (sender, receiver) = tokio::sync::mpsc::channel(4096);
-        self.dials.get_or_init(|| sender);
+        self.dial_sender.get_or_init(|| sender);
         receiver
     }
 
@@ -244,15 +244,15 @@ impl Uplink {
         tokio::time::timeout(time_limit, Box::pin(attempts)).await.ok()
     }
 
-    fn is_given_up(&self, account: &BareJid) -> bool {
+    fn is_shard_unreachable(&self, account: &BareJid) -> bool {
         let routes = self.routes.read();
-        let shard = routes.shard_of(account.as_str()).filter(|shard| routes.to_leader(*shard).is_none());
-        shard.is_some_and(|shard| self.given_up.read().contains(&shard))
+        let shard = routes.shard_of(account.as_str()).filter(|shard| routes.leader_link(*shard).is_none());
+        shard.is_some_and(|shard| self.unreachable_shards.read().contains(&shard))
     }
 
     fn link_of_account(&self, account: &BareJid) -> Option<Arc<super::link::RouterLink>> {
         let routes = self.routes.read();
-        routes.to_leader(routes.shard_of(account.as_str())?).cloned()
+        routes.leader_link(routes.shard_of(account.as_str())?).cloned()
     }
 }
 

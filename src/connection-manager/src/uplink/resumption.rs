@@ -17,7 +17,7 @@ pub(crate) fn issue(session: SessionId) -> (String, Digest) {
 }
 
 /// Parses an id into the session's number and the digest of the secret. Returns `None` if the id is malformed.
-pub(super) fn read(id: &str) -> Option<(u64, Digest)> {
+pub(super) fn parse(id: &str) -> Option<(u64, Digest)> {
     let (number, secret) = id.split_once('-')?;
     Some((u64::from_str_radix(number, 16).ok()?, digest_of(secret)))
 }
@@ -38,15 +38,15 @@ mod tests {
     fn resumption_id_parses_to_its_session_number_and_issued_digest() {
         let session = SessionId { shard: ShardId(3), number: 0xBEEF };
         let (id, digest) = issue(session);
-        assert_eq!(read(&id), Some((0xBEEF, digest)));
+        assert_eq!(parse(&id), Some((0xBEEF, digest)));
         let (other, _) = issue(session);
-        assert_ne!(read(&other), Some((0xBEEF, digest)));
+        assert_ne!(parse(&other), Some((0xBEEF, digest)));
     }
 
     #[test]
     fn malformed_resumption_id_is_rejected() {
         for id in ["", "-", "x-1", "12", "+-", "ffffffffffffffffff-0"] {
-            assert_eq!(read(id), None, "{id}");
+            assert_eq!(parse(id), None, "{id}");
         }
     }
 }

@@ -34,11 +34,11 @@ impl Routes {
     }
 
     /// Applies a leader update. Returns whether it changed the table.
-    pub(super) fn observe(&mut self, news: Leader) -> bool {
-        let known = self.leaders.entry(news.shard).or_default();
-        let newer = news.term > known.0 || (news.term == known.0 && known.1.is_none() && news.node.is_some());
+    pub(super) fn update_leader(&mut self, update: Leader) -> bool {
+        let known = self.leaders.entry(update.shard).or_default();
+        let newer = update.term > known.0 || (update.term == known.0 && known.1.is_none() && update.node.is_some());
         if newer {
-            *known = (news.term, news.node);
+            *known = (update.term, update.node);
         }
         newer
     }
@@ -49,24 +49,24 @@ impl Routes {
     }
 
     /// The link to a shard's leader, if it is known and up.
-    pub(super) fn to_leader(&self, shard: ShardId) -> Option<&Arc<RouterLink>> {
+    pub(super) fn leader_link(&self, shard: ShardId) -> Option<&Arc<RouterLink>> {
         self.links.get(&self.leaders.get(&shard)?.1?)
     }
 
     /// Whether every shard's leader is known and linked.
-    pub(super) fn is_complete(&self) -> bool {
-        self.shards.is_some_and(|shards| (0..shards).all(|shard| self.to_leader(ShardId(shard)).is_some()))
+    pub(super) fn reaches_all_leaders(&self) -> bool {
+        self.shards.is_some_and(|shards| (0..shards).all(|shard| self.leader_link(ShardId(shard)).is_some()))
     }
 
     /// Whether most shards have a known and linked leader.
-    pub(super) fn is_mostly_complete(&self) -> bool {
-        2 * self.unled().len() < self.shards.unwrap_or(0) as usize
+    pub(super) fn reaches_most_leaders(&self) -> bool {
+        2 * self.leaderless_shards().len() < self.shards.unwrap_or(0) as usize
     }
 
     /// The shards whose leader is not known or not linked.
-    pub(super) fn unled(&self) -> Vec<ShardId> {
+    pub(super) fn leaderless_shards(&self) -> Vec<ShardId> {
         let shards = (0..self.shards.unwrap_or(0)).map(ShardId);
-        shards.filter(|shard| self.to_leader(*shard).is_none()).collect()
+        shards.filter(|shard| self.leader_link(*shard).is_none()).collect()
     }
 
     /// Adds a new link. Returns `false` if a link to that router already exists.
@@ -79,8 +79,8 @@ impl Routes {
     }
 
     /// The combined fill level of all links' send queues, for the metrics.
-    pub(super) fn level(&self) -> vesta_telemetry::QueueLevel {
-        self.links.values().map(|link| link.level()).collect()
+    pub(super) fn queue_level(&self) -> vesta_telemetry::QueueLevel {
+        self.links.values().map(|link| link.queue_level()).collect()
     }
 
     /// Whether there is a link to any router.
@@ -95,7 +95,7 @@ impl Routes {
 
     /// Removes a lost link.
     pub(super) fn link_down(&mut self, link: &Arc<RouterLink>) {
-        if self.links.get(&link.node).is_some_and(|held| Arc::ptr_eq(held, link)) {
+        if self.links.get(&link.node).is_some_and(|stored| Arc::ptr_eq(stored, link)) {
             self.links.remove(&link.node);
         }
     }
@@ -126,8 +126,8 @@ mod tests {
             (leader(2, Some(1)), false),
             (leader(3, Some(2)), true),
         ];
-        for (news, is_news) in table {
-            assert_eq!(routes.observe(news), is_news, "{news:?}");
+        for (update, is_applied) in table {
+            assert_eq!(routes.update_leader(update), is_applied, "{update:?}");
         }
         assert_eq!(routes.term(ShardId(3)), Term(3));
         assert_eq!(routes.led_by(NodeId(2)), [ShardId(3)]);

@@ -43,7 +43,7 @@ impl Window {
 
     /// Appends an event. The socket's reader must enforce the limit: see [`Window::has_room`].
     pub(super) fn push(&mut self, event: Inbound) {
-        self.bytes += weight(&event);
+        self.bytes += size_bytes(&event);
         self.events.push_back(event);
     }
 
@@ -101,7 +101,7 @@ impl Window {
         let Some(next) = self.events.get(sent) else { return false };
         let in_flight = || self.events.iter().take(sent);
         sent < STANZAS_MAX
-            && ((self.bytes as usize) < BYTES_MAX || (in_flight().map(weight).sum::<u32>() as usize) < BYTES_MAX)
+            && ((self.bytes as usize) < BYTES_MAX || (in_flight().map(size_bytes).sum::<u32>() as usize) < BYTES_MAX)
             && (!is_request(next) || in_flight().filter(|event| is_request(event)).count() < REQUESTS_MAX)
     }
 
@@ -133,7 +133,7 @@ impl Window {
     pub(super) fn accept(&mut self, sequence: Sequence) {
         let done = (sequence.0.saturating_sub(self.accepted.0) as usize).min(self.events.len());
         for event in self.events.drain(..done) {
-            self.bytes -= weight(&event);
+            self.bytes -= size_bytes(&event);
         }
         self.accepted.0 += done as u64;
         let done = u16::try_from(done).unwrap_or(u16::MAX);
@@ -161,7 +161,7 @@ fn end_trace(stanza: &Envelope, trace: Trace, error: Option<&'static str>) {
 }
 
 /// A stanza's size in bytes. It fits in `u32`, because the scanner rejects stanzas of 4 GiB.
-fn weight(event: &Inbound) -> u32 {
+fn size_bytes(event: &Inbound) -> u32 {
     match event {
         Inbound::Stanza(stanza, _) | Inbound::Rejected(Some(stanza)) => stanza.weight() as u32,
         Inbound::Rejected(None) | Inbound::Ended(_) | Inbound::Resumable(_) => 0,
@@ -194,7 +194,7 @@ mod tests {
         Inbound::Stanza(Arc::new(Envelope::new(StanzaType::Message(MessageType::Chat))), Trace::NONE)
     }
 
-    fn sent(window: &mut Window) -> Vec<u64> {
+    fn drain_unsent(window: &mut Window) -> Vec<u64> {
         std::iter::from_fn(|| window.next_unsent()).map(|(sequence, _)| sequence.0).collect()
     }
 
@@ -202,35 +202,35 @@ mod tests {
     fn rewind_retransmits_unaccepted_stanzas_in_order_before_new_ones() {
         let mut window = Window::default();
         (0..4).for_each(|_| window.push(stanza()));
-        assert_eq!(sent(&mut window), [1, 2, 3, 4]);
+        assert_eq!(drain_unsent(&mut window), [1, 2, 3, 4]);
         window.accept(Sequence(2));
         window.rewind();
         window.push(stanza());
-        assert_eq!(sent(&mut window), [3, 4, 5]);
+        assert_eq!(drain_unsent(&mut window), [3, 4, 5]);
     }
 
-    fn released(window: &mut Window) -> usize {
+    fn drain_releasable(window: &mut Window) -> usize {
         std::iter::from_fn(|| window.may_release().then(|| window.next_unsent())).count()
     }
 
     #[test]
-    fn only_a_few_requests_are_in_flight_and_other_stanzas_keep_their_place() {
+    fn in_flight_requests_are_limited_and_stanza_order_is_kept() {
         let mut window = Window::default();
         for _ in 0..REQUESTS_MAX + 1 {
             window.push(Inbound::Stanza(Arc::new(Envelope::iq(IqType::Get, "1", None)), Trace::NONE));
             window.push(stanza());
         }
-        assert_eq!(released(&mut window), 2 * REQUESTS_MAX);
+        assert_eq!(drain_releasable(&mut window), 2 * REQUESTS_MAX);
         assert_eq!(window.last_released(), Sequence(2 * REQUESTS_MAX as u64));
         window.accept(Sequence(1));
-        assert_eq!(released(&mut window), 2);
+        assert_eq!(drain_releasable(&mut window), 2);
     }
 
     #[test]
     fn events_that_were_read_ahead_are_released_within_the_limits() {
         let mut window = Window::default();
         (0..2 * STANZAS_MAX).for_each(|_| window.push(stanza()));
-        assert_eq!(released(&mut window), STANZAS_MAX);
+        assert_eq!(drain_releasable(&mut window), STANZAS_MAX);
 
         let large = Envelope {
             content: vec![b' '; BYTES_MAX / 4].into(),
@@ -238,14 +238,14 @@ mod tests {
         };
         let mut window = Window::default();
         (0..10).for_each(|_| window.push(Inbound::Stanza(Arc::new(large.clone()), Trace::NONE)));
-        assert_eq!(released(&mut window), 4);
+        assert_eq!(drain_releasable(&mut window), 4);
     }
 
     #[test]
     fn duplicate_or_stale_ack_is_ignored() {
         let mut window = Window::default();
         (0..3).for_each(|_| window.push(stanza()));
-        sent(&mut window);
+        drain_unsent(&mut window);
         window.accept(Sequence(2));
         window.accept(Sequence(2));
         window.accept(Sequence(1));

@@ -7,7 +7,7 @@ use url::Url;
 use vesta_xmpp::Element;
 
 use super::server::{Connection, Scheme};
-use super::{Failure, Request, Web, caller};
+use super::{HttpError, Request, Web, caller};
 
 const XRD: &str = "http://docs.oasis-open.org/ns/xri/xrd-1.0";
 const TTL_SECONDS: u32 = 3600;
@@ -17,9 +17,9 @@ pub(super) fn respond(
     connection: &Connection,
     request: &Request,
     is_json: bool,
-) -> Result<Response, Failure> {
+) -> Result<Response, HttpError> {
     let base = web.config.public_url.clone().or_else(|| requested_url(web, connection, request));
-    let base = base.ok_or_else(|| Failure::new(StatusCode::BAD_REQUEST, "The request has no valid Host header."))?;
+    let base = base.ok_or_else(|| HttpError::new(StatusCode::BAD_REQUEST, "The request has no valid Host header."))?;
     let http = base.as_str().trim_end_matches('/');
     let links = [
         ("urn:xmpp:alt-connections:websocket", format!("{}/ws", http.replacen("http", "ws", 1))),

@@ -47,9 +47,9 @@ type Request = http::Request<hyper::body::Incoming>;
 
 /// An HTTP error response: a status code and a human-readable message.
 #[derive(Debug)]
-struct Failure(StatusCode, String);
+struct HttpError(StatusCode, String);
 
-impl Failure {
+impl HttpError {
     fn new(status: StatusCode, text: impl Into<String>) -> Self {
         Self(status, text.into())
     }
@@ -60,7 +60,7 @@ impl Failure {
 }
 
 /// Maps a router's stanza error to an HTTP status.
-impl From<StanzaError> for Failure {
+impl From<StanzaError> for HttpError {
     fn from(error: StanzaError) -> Self {
         let status = match error.condition {
             Condition::ItemNotFound | Condition::ServiceUnavailable | Condition::JidMalformed => {
@@ -74,7 +74,7 @@ impl From<StanzaError> for Failure {
     }
 }
 
-impl IntoResponse for Failure {
+impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
         (self.0, self.1 + "\n").into_response()
     }
@@ -122,7 +122,7 @@ impl Web {
             let (web, payload) = (self.clone(), request.payload());
             self.spawn(async move {
                 let response = match Bytestreams::is_request(&payload) {
-                    true => web.bytestreams.perform(payload).await,
+                    true => web.bytestreams.handle_request(payload).await,
                     false => bosh::answer_relayed(&web, &payload).await,
                 };
                 request.respond(response).await;
@@ -140,9 +140,9 @@ impl Web {
     }
 
     /// Counts and returns the 429 response for an address or account that has exceeded its share of a resource pool.
-    fn over_share(&self, text: impl Into<String>) -> Failure {
-        self.shared.metrics.limit(crate::metrics::LimitLabel::Share);
-        Failure::new(StatusCode::TOO_MANY_REQUESTS, text)
+    fn over_quota(&self, text: impl Into<String>) -> HttpError {
+        self.shared.metrics.record_limit(crate::metrics::LimitLabel::Share);
+        HttpError::new(StatusCode::TOO_MANY_REQUESTS, text)
     }
 
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {

@@ -11,10 +11,10 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::server::{Connection, Scheme};
-use super::{Failure, Request, Web, bosh, caller, chat, files, host_meta, module_routes, websocket};
+use super::{HttpError, Request, Web, bosh, caller, chat, files, host_meta, module_routes, websocket};
 use crate::metrics::LimitLabel;
 
-const CHALLENGES: &str = "/.well-known/acme-challenge/";
+const ACME_CHALLENGE_PREFIX: &str = "/.well-known/acme-challenge/";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Route {
@@ -33,7 +33,7 @@ impl Route {
     fn of(request: &Request, scheme: Scheme) -> Self {
         let path = request.uri().path();
         match path.strip_suffix('/').unwrap_or(path) {
-            _ if path.starts_with(CHALLENGES) => Route::Challenge,
+            _ if path.starts_with(ACME_CHALLENGE_PREFIX) => Route::Challenge,
             _ if scheme == Scheme::AcmeOnly => Route::Unknown,
             "/ws" | "/xmpp-websocket" => Route::WebSocket,
             "/http-bind" => Route::Bosh,
@@ -49,7 +49,7 @@ impl Route {
     }
 
     /// The route's metric label and its allowed methods.
-    fn describe(self) -> (&'static str, &'static str) {
+    fn label_and_methods(self) -> (&'static str, &'static str) {
         match self {
             Route::WebSocket => ("websocket", "GET"),
             Route::Bosh => ("bosh", "POST, OPTIONS"),
@@ -67,7 +67,7 @@ impl Route {
 /// Returns the response's future, which hyper drops when the connection closes, possibly before it has polled it.
 ///
 /// A page that unloads sends its last BOSH request and closes at once. That request must still be processed, so it runs as a task.
-pub(super) fn begin(
+pub(super) fn start_request(
     web: Arc<Web>,
     connection: Arc<Connection>,
     mut request: Request,
@@ -77,7 +77,7 @@ pub(super) fn begin(
         return Either::Left(async move { respond(&web, &connection, route, request).await });
     }
     let (closed, (reply, response)) = (CancellationToken::new(), oneshot::channel());
-    request.extensions_mut().insert(bosh::Closed(closed.clone()));
+    request.extensions_mut().insert(bosh::ConnectionClosed(closed.clone()));
     let guard = closed.drop_guard();
     web.clone().spawn(async move { drop(reply.send(respond(&web, &connection, route, request).await)) });
     Either::Right(async move {
@@ -95,7 +95,7 @@ async fn respond(web: &Arc<Web>, connection: &Connection, route: Route, request:
     };
     let mut response = dispatch(web, connection, route, request).await.into_response();
     let status = ["1xx", "2xx", "3xx", "4xx", "5xx"][usize::from(response.status().as_u16() / 100).clamp(1, 5) - 1];
-    web.shared.metrics.web_requests.get_or_create(&[("route", route.describe().0), ("status", status)]).inc();
+    web.shared.metrics.web_requests.get_or_create(&[("route", route.label_and_methods().0), ("status", status)]).inc();
     let headers = response.headers_mut();
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     if let Some(origin) = allowed_origin {
@@ -109,31 +109,31 @@ async fn dispatch(
     connection: &Connection,
     route: Route,
     request: Request,
-) -> Result<Response, Failure> {
+) -> Result<Response, HttpError> {
     let client = caller::address(connection.peer, request.headers(), |it| web.shared.is_trusted_proxy(it));
     let is_costly = matches!(route, Route::Upload | Route::Download | Route::Challenge | Route::Module);
     web.shared.admission.check_request(client, is_costly, Instant::now()).map_err(|limit| match limit {
-        LimitLabel::Banned => Failure::new(StatusCode::FORBIDDEN, "This address is banned."),
-        _ => Failure::new(StatusCode::TOO_MANY_REQUESTS, "Too many requests from this address."),
+        LimitLabel::Banned => HttpError::new(StatusCode::FORBIDDEN, "This address is banned."),
+        _ => HttpError::new(StatusCode::TOO_MANY_REQUESTS, "Too many requests from this address."),
     })?;
     if matches!(route, Route::WebSocket | Route::Bosh) && !caller::is_origin_allowed(web, &request) {
         let text = "Pages of this origin may not connect. The operator can add it to web.origins.";
-        return Err(Failure::new(StatusCode::FORBIDDEN, text));
+        return Err(HttpError::new(StatusCode::FORBIDDEN, text));
     }
-    let methods = route.describe().1;
+    let methods = route.label_and_methods().1;
     if route != Route::Unknown && !methods.split(", ").any(|method| method == request.method()) {
         let text = format!("This address takes {methods}.\n");
         return Ok((StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, methods)], text).into_response());
     }
     match route {
-        Route::Unknown => Err(Failure::not_found()),
+        Route::Unknown => Err(HttpError::not_found()),
         _ if request.method() == Method::OPTIONS => Ok(preflight(methods)),
         Route::WebSocket => websocket::upgrade(web, connection, client, request),
         Route::Bosh => bosh::respond(web, client, request).await,
         Route::HostMeta { is_json } => host_meta::respond(web, connection, &request, is_json),
         Route::Upload => files::upload(web, request).await,
         Route::Download => files::download(web, client, request.into_parts().0).await,
-        Route::Challenge => challenge(web, request.uri().path()[CHALLENGES.len()..].to_owned()).await,
+        Route::Challenge => challenge(web, request.uri().path()[ACME_CHALLENGE_PREFIX.len()..].to_owned()).await,
         Route::Module => module_routes::respond(web, request).await,
         Route::Chat => chat::respond(web, request).await,
     }
@@ -148,7 +148,7 @@ fn preflight(methods: &'static str) -> Response {
     (StatusCode::NO_CONTENT, headers).into_response()
 }
 
-async fn challenge(web: &Web, token: String) -> Result<Response, Failure> {
+async fn challenge(web: &Web, token: String) -> Result<Response, HttpError> {
     let response = crate::acme::challenge_response(&web.shared, &token).await?;
-    response.map(IntoResponse::into_response).ok_or_else(Failure::not_found)
+    response.map(IntoResponse::into_response).ok_or_else(HttpError::not_found)
 }

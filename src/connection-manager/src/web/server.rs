@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{Web, routes};
 use crate::connection::Transport;
-use crate::connection::limits::Admitted;
+use crate::connection::limits::AdmittedConnection;
 use crate::metrics::{LimitLabel, ResultLabel, TransportLabel};
 use crate::tls;
 
@@ -43,7 +43,7 @@ pub(super) struct Connection {
     pub(super) peer: IpAddr,
     pub(super) scheme: Scheme,
     /// `None` for a trusted proxy, whose requests come from many clients, and after an upgrade to WebSocket.
-    pub(super) admitted: Mutex<Option<Admitted>>,
+    pub(super) admitted: Mutex<Option<AdmittedConnection>>,
     requests: AtomicU64,
 }
 
@@ -85,10 +85,10 @@ impl Web {
             }
             Scheme::Http | Scheme::AcmeOnly => (Transport::Tcp(stream), false),
         };
-        let (web, of_request) = (self.clone(), connection.clone());
+        let (web, request_connection) = (self.clone(), connection.clone());
         let service = service_fn(move |request| {
-            of_request.requests.fetch_add(1, Ordering::Relaxed);
-            let response = routes::begin(web.clone(), of_request.clone(), request);
+            request_connection.requests.fetch_add(1, Ordering::Relaxed);
+            let response = routes::start_request(web.clone(), request_connection.clone(), request);
             Box::pin(async move { Ok::<_, Infallible>(response.await) })
         });
         let io = TokioIo::new(transport);
@@ -147,19 +147,19 @@ impl Web {
     ) -> Option<Box<tokio_rustls::server::TlsStream<TcpStream>>> {
         let shared = &self.shared;
         let limit = shared.limits.handshake_timeout;
-        let outcome = match timeout(limit, tls::hello(stream)).await {
+        let outcome = match timeout(limit, tls::read_client_hello(stream)).await {
             Ok(Ok(hello)) => {
                 let accept = async { timeout(limit, tls::accept_web(&shared.certificates, hello)).await };
                 shared
-                    .handshake(shared.admission.party(peer).filter(|_| !shared.is_trusted_proxy(peer)), accept)
+                    .handshake(shared.admission.share_key(peer).filter(|_| !shared.is_trusted_proxy(peer)), accept)
                     .await
                     .ok()?
             }
             Ok(Err(error)) => Ok(Err(error)),
             Err(elapsed) => Err(elapsed),
         };
-        let outcome = outcome.inspect_err(|_| shared.metrics.limit(LimitLabel::Handshake)).ok()?;
-        shared.metrics.handshake(if outcome.is_ok() { ResultLabel::Success } else { ResultLabel::Failure });
+        let outcome = outcome.inspect_err(|_| shared.metrics.record_limit(LimitLabel::Handshake)).ok()?;
+        shared.metrics.record_handshake(if outcome.is_ok() { ResultLabel::Success } else { ResultLabel::Failure });
         outcome.inspect_err(|error| tracing::debug!(%error, "TLS handshake failed")).ok()
     }
 }

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use vesta_xmpp::framing::SUBPROTOCOL;
 
 use super::server::Connection;
-use super::{Failure, Request, Web};
+use super::{HttpError, Request, Web};
 use crate::connection::{Encryption, Transport, WebSocket};
 use crate::metrics::TransportLabel;
 
@@ -19,31 +19,31 @@ pub(super) fn upgrade(
     connection: &Connection,
     client: IpAddr,
     request: Request,
-) -> Result<Response, Failure> {
-    let lists = |name: HeaderName, token: &str| {
+) -> Result<Response, HttpError> {
+    let header_contains = |name: HeaderName, token: &str| {
         let values = request.headers().get_all(name).iter().filter_map(|value| value.to_str().ok());
         values.flat_map(|value| value.split(',')).any(|item| item.trim().eq_ignore_ascii_case(token))
     };
-    let is_upgrade = lists(header::UPGRADE, "websocket") && lists(header::CONNECTION, "upgrade");
+    let is_upgrade = header_contains(header::UPGRADE, "websocket") && header_contains(header::CONNECTION, "upgrade");
     let key = request.headers().get(header::SEC_WEBSOCKET_KEY);
-    let Some(key) = key.filter(|_| is_upgrade && lists(header::SEC_WEBSOCKET_VERSION, "13")) else {
+    let Some(key) = key.filter(|_| is_upgrade && header_contains(header::SEC_WEBSOCKET_VERSION, "13")) else {
         let headers = [(header::UPGRADE, "websocket"), (header::SEC_WEBSOCKET_VERSION, "13")];
         return Ok((StatusCode::UPGRADE_REQUIRED, headers, "This address takes XMPP over WebSocket.\n").into_response());
     };
-    if !lists(header::SEC_WEBSOCKET_PROTOCOL, SUBPROTOCOL) {
-        return Err(Failure::new(StatusCode::BAD_REQUEST, "The WebSocket subprotocol must be \"xmpp\"."));
+    if !header_contains(header::SEC_WEBSOCKET_PROTOCOL, SUBPROTOCOL) {
+        return Err(HttpError::new(StatusCode::BAD_REQUEST, "The WebSocket subprotocol must be \"xmpp\"."));
     }
     let accept = tungstenite::handshake::derive_accept_key(key.as_bytes());
     let shared = web.shared.clone();
     let admitted = connection.admitted.lock().take().map(|admitted| admitted.upgraded_to(TransportLabel::WebSocket));
     let admitted = admitted.or_else(|| shared.admission.admit(client, TransportLabel::WebSocket, Instant::now()));
-    let admitted = admitted.ok_or_else(|| Failure::new(StatusCode::TOO_MANY_REQUESTS, "Too many connections."))?;
+    let admitted = admitted.ok_or_else(|| HttpError::new(StatusCode::TOO_MANY_REQUESTS, "Too many connections."))?;
     let upgraded = hyper::upgrade::on(request);
     web.spawn(async move {
         let Some(parts) = upgraded.await.ok().and_then(|it| it.downcast::<TokioIo<Transport>>().ok()) else {
             return tracing::debug!("connection closed during the WebSocket handshake");
         };
-        let socket = WebSocket::new(parts.io.into_inner(), &parts.read_buf, shared.limits.stanza_bytes_before);
+        let socket = WebSocket::new(parts.io.into_inner(), &parts.read_buf, shared.limits.stanza_bytes_before_auth);
         shared.serve(Transport::WebSocket(Box::new(socket)), admitted, Encryption::External);
     });
     let headers = [

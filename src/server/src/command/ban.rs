@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use vesta_connection_manager::reputation::{FORGOTTEN_AFTER, Reputation, Unavailable, network_of};
+use vesta_connection_manager::reputation::{FAILURES_TTL, ReputationStore, Unavailable, network_of};
 
 use super::ctl::Options;
 use super::{Failure, output, period, registry};
@@ -50,7 +50,7 @@ impl Ban {
     pub(super) async fn run(&self, options: &Options) -> Result<(), Failure> {
         let settings = load(self.config.as_deref(), environment())?;
         let Some(credentials) = secrets::redis(&settings)? else { return self.action.call(options).await };
-        let redis = RedisReputation::new(&credentials, "vesta ctl", FORGOTTEN_AFTER);
+        let redis = RedisReputation::new(&credentials, "vesta ctl", FAILURES_TTL);
         let redis = redis.map_err(|error| Failure::Usage(format!("redis.url: {error}")))?;
         match &self.action {
             BanAction::Add { network, lasts } => {
@@ -68,7 +68,7 @@ impl Ban {
             }
             BanAction::Lift { network } => {
                 let network = network_of(*network);
-                redis.lift(network).await.map_err(unreachable)?;
+                redis.lift_ban(network).await.map_err(unreachable)?;
                 output::line(format_args!("{network} is not banned."));
             }
         }

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use vesta_connection_manager::peers::dns::{Resolver, ascii};
+use vesta_connection_manager::peers::dns::{Resolver, domain_to_ascii};
 
 use super::{Failure, output, runtime};
 use crate::config::peers::service_domains;
@@ -55,7 +55,7 @@ async fn check_dns(settings: &Settings) -> Result<(), Failure> {
             let (verdict, detail) =
                 check(&resolver, service, &domain, port, &host.domain).await.map_err(Failure::Unreachable)?;
             missing += usize::from(verdict == "missing");
-            output::row([verdict, &format!("_{service}._tcp.{}", ascii(&domain)), &detail]);
+            output::row([verdict, &format!("_{service}._tcp.{}", domain_to_ascii(&domain)), &detail]);
         }
     }
     match missing {
@@ -73,7 +73,7 @@ async fn check(
     host: &str,
 ) -> Result<(&'static str, String), String> {
     let mut found = Vec::new();
-    for (.., route) in resolver.services(service, domain).await? {
+    for (.., route) in resolver.srv_records(service, domain).await? {
         if route.host.is_empty() {
             return Ok(("missing", "the target \".\" says that there is no such service".into()));
         }
@@ -83,11 +83,11 @@ async fn check(
         let note = if route.port == port { String::new() } else { format!(" (must be forwarded to port {port})") };
         found.push(format!("{}:{}{note}", route.host.trim_end_matches('.'), route.port));
     }
-    let advice = format!("add: SRV 0 0 {port} {}.", ascii(host));
+    let advice = format!("add: SRV 0 0 {port} {}.", domain_to_ascii(host));
     let is_default_port = [("xmpp-client", 5222), ("xmpp-server", 5269)].contains(&(service, port));
     Ok(if !found.is_empty() {
         ("ok", found.join(", "))
-    } else if is_default_port && !resolver.addresses(&format!("{}.", ascii(domain))).await?.is_empty() {
+    } else if is_default_port && !resolver.addresses(&format!("{}.", domain_to_ascii(domain))).await?.is_empty() {
         ("ok", format!("not needed, because {domain} has an address and the port is the default"))
     } else {
         (if service.starts_with("xmpps") { "optional" } else { "missing" }, advice)

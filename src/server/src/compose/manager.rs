@@ -4,9 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vesta_connection_manager::reputation::FORGOTTEN_AFTER;
+use vesta_connection_manager::reputation::FAILURES_TTL;
 use vesta_connection_manager::{
-    Config, HostCertificate, Leaving, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig,
+    Config, HostCertificate, DrainTiming, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig,
 };
 use vesta_engine::Engine;
 
@@ -46,8 +46,8 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
         close_after: clients.idle_timeout.map(|period| period.0),
         ..LivenessConfig::default()
     };
-    config.leader_patience = clients.leader_timeout.0;
-    config.resumption = Resumption { within: clients.resume_timeout.0, location: clients.resume_location.clone() };
+    config.leader_timeout = clients.leader_timeout.0;
+    config.resumption = Resumption { timeout: clients.resume_timeout.0, location: clients.resume_location.clone() };
     Ok(config)
 }
 
@@ -58,13 +58,13 @@ pub fn routers(settings: &Settings) -> Vec<Arc<str>> {
 
 /// Creates the Redis store through which the connection manager `name` shares limits and bans with the others.
 pub fn redis(credentials: &Credentials, name: &str) -> Result<Arc<RedisReputation>, ComposeError> {
-    let redis = RedisReputation::new(credentials, name, FORGOTTEN_AFTER);
+    let redis = RedisReputation::new(credentials, name, FAILURES_TTL);
     redis.map(Arc::new).map_err(|reason| ComposeError::Setting { key: "redis.url", reason })
 }
 
 /// The connection manager's drain timing.
-pub fn leaving(settings: &Settings) -> Leaving {
-    Leaving { within: settings.clients.drain_timeout.0, settle: settings.clients.drain_delay.0 }
+pub fn leaving(settings: &Settings) -> DrainTiming {
+    DrainTiming { timeout: settings.clients.drain_timeout.0, delay: settings.clients.drain_delay.0 }
 }
 
 /// The certificate files that the configuration names.
@@ -79,7 +79,7 @@ pub fn host_certificates(settings: &Settings) -> Vec<HostCertificate> {
 /// The TLS configuration: the hosts' certificate files, the directory of self-issued certificates, and the reload interval.
 pub(super) fn tls(settings: &Settings, data: &Path) -> TlsConfig {
     let reload_every = certificate_reload_interval(settings);
-    TlsConfig { certificates: host_certificates(settings), data: data.join(CERTIFICATES), reload_every }
+    TlsConfig { certificates: host_certificates(settings), directory: data.join(CERTIFICATES), reload_every }
 }
 
 pub(super) fn certificate_reload_interval(settings: &Settings) -> Duration {
@@ -100,11 +100,11 @@ fn limits(settings: &Settings) -> LimitsConfig {
         tracing::info!(connections_max, "the limit on open files caps the number of client connections");
     }
     LimitsConfig {
-        stanza_bytes_before: limits.stanza_before_login.0 as usize,
-        stanza_bytes_after: limits.stanza.0 as usize,
+        stanza_bytes_before_auth: limits.stanza_before_login.0 as usize,
+        stanza_bytes_after_auth: limits.stanza.0 as usize,
         authentication_timeout: limits.login_timeout.0,
         handshake_timeout: limits.handshake_timeout.0,
-        logins_at_once: limits.concurrent_logins,
+        concurrent_logins_max: limits.concurrent_logins,
         login_wait: limits.login_queue_timeout.0,
         login_rate: Rate { per_second: limits.logins_per_second, burst: 10.0 * limits.logins_per_second },
         memory: Some(limits.memory.0).filter(|bytes| *bytes > 0),
@@ -116,7 +116,7 @@ fn limits(settings: &Settings) -> LimitsConfig {
         byte_rate: twice(limits.bytes_per_second.0 as f64),
         attempts_max: limits.login_attempts,
         failures_max: limits.failed_logins,
-        ban: limits.ban_duration.0,
+        ban_duration: limits.ban_duration.0,
         registrations_per_hour: limits.registrations_per_hour,
         limit_loopback_registrations: limits.limit_loopback_registrations,
         outgoing_bytes: limits.send_buffer.0 as usize,

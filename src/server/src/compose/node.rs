@@ -369,7 +369,7 @@ impl Node {
             match self.router {
                 // A single process does not drain, because no other node could take its clients.
                 Some(_) => handle.shutdown().await,
-                None => handle.leave(manager::leaving(&self.settings)).await,
+                None => handle.drain(manager::leaving(&self.settings)).await,
             }
         }
         if let Some(parts) = self.router.take() {

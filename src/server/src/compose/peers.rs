@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use vesta_connection_manager::Rate;
-use vesta_connection_manager::peers::{Domains, Listening, PeersConfig, Trust};
+use vesta_connection_manager::peers::{DomainPolicy, ListenerKind, PeersConfig, TrustStore};
 use vesta_engine::engine::PeerSettings;
 use vesta_engine::{DomainFilter, DomainKind, Engine, RouteTable, is_within};
 use vesta_modules::xep0114_components::{Component, greeting};
@@ -48,8 +48,8 @@ pub fn components_of(settings: &Settings, host: &str) -> Vec<Component> {
 ///
 /// # Errors
 /// A file of `federation.ca` is unusable.
-pub fn trust(settings: &Settings) -> Result<Trust, ConfigError> {
-    Trust::load(&settings.federation.ca)
+pub fn trust(settings: &Settings) -> Result<TrustStore, ConfigError> {
+    TrustStore::load(&settings.federation.ca)
         .map_err(|error| ConfigError::Invalid { key: "federation.ca", reason: error.to_string() })
 }
 
@@ -57,10 +57,10 @@ pub fn trust(settings: &Settings) -> Result<Trust, ConfigError> {
 pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<PeersConfig>, ConfigError> {
     let Settings { federation, components, .. } = settings;
     let listeners = [
-        (Listening::Starttls, &federation.starttls),
-        (Listening::DirectTls, &federation.direct_tls),
-        (Listening::Component, &components.listen),
-        (Listening::ComponentTls, &components.direct_tls),
+        (ListenerKind::Starttls, &federation.starttls),
+        (ListenerKind::DirectTls, &federation.direct_tls),
+        (ListenerKind::Component, &components.listen),
+        (ListenerKind::ComponentTls, &components.direct_tls),
     ];
     let listeners: Vec<_> =
         listeners.into_iter().flat_map(|(kind, addresses)| addresses.iter().map(move |it| (kind, *it))).collect();
@@ -100,8 +100,8 @@ struct Policy {
     greetings: BTreeMap<String, Vec<Envelope>>,
 }
 
-impl Domains for Policy {
-    fn is_ours(&self, domain: &str) -> bool {
+impl DomainPolicy for Policy {
+    fn is_local(&self, domain: &str) -> bool {
         self.routes.kind(domain).is_some_and(|kind| kind != DomainKind::Remote)
     }
 

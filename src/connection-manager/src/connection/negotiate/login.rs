@@ -15,7 +15,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, FullJid, StanzaError, StreamError, ns};
 
-use super::{Negotiation, Over, crowded};
+use super::{Negotiation, Aborted, overload_error};
 use crate::connection::login_queue::{Overloaded, Step};
 use crate::connection::transport::Transport;
 use crate::metrics::ResultLabel;
@@ -42,7 +42,7 @@ impl Negotiation {
         self.machine.set_channel(channel);
     }
 
-    fn details(&self, flags: Vec<u16>) -> StreamDetails {
+    fn stream_details(&self, flags: Vec<u16>) -> StreamDetails {
         StreamDetails { login: self.describe_login(), flags, generation: self.login.generation }
     }
 
@@ -62,7 +62,7 @@ impl Negotiation {
             let question = Credential::Question(Question::Salt { account: account.clone(), hash });
             let verdict =
                 self.shared.uplink.verify(Box::new(Attempt::new(account.clone(), question)), true, self.login.trace);
-            match self.shared.login_queue.work(Step::Authenticate, verdict).await {
+            match self.shared.login_queue.run(Step::Authenticate, verdict).await {
                 Ok((Verdict::Denied(SaslCondition::InvalidMechanism), _)) => missing.push(hash),
                 Ok((Verdict::Salt { .. }, _)) => {}
                 _ => return Vec::new(),
@@ -71,12 +71,12 @@ impl Negotiation {
         missing
     }
 
-    pub(super) async fn verify(&mut self, attempt: Box<Attempt>) -> Result<Verdict, Over> {
+    pub(super) async fn verify(&mut self, attempt: Box<Attempt>) -> Result<Verdict, Aborted> {
         self.flush().await?;
         let (account, is_upgrade) = (attempt.account.clone(), matches!(attempt.credential, Credential::Upgrade { .. }));
         if !matches!(attempt.credential, Credential::Question(Question::Salt { .. })) {
             // Delay before the request, so that right and wrong passwords wait equally long (T11).
-            let delay = self.admitted.delay(&account).await;
+            let delay = self.admitted.login_delay(&account).await;
             if !delay.is_zero() {
                 sleep(delay).await;
             }
@@ -84,14 +84,14 @@ impl Negotiation {
         if self.login.trace.sampling != Sampling::OnDemand {
             self.login.trace = self.login.trace.sample_if_traced(account.as_str());
         }
-        let verdict = match self.enter(Step::Authenticate).await {
+        let verdict = match self.admit_login(Step::Authenticate).await {
             Ok(()) => {
                 // The request of the older protocol cannot add verifiers after a PLAIN login.
                 let only_verifies = self.machine.policy().scram && !self.machine.policy().partial_verifiers;
                 let verdict = self.shared.uplink.verify(attempt, only_verifies, self.login.trace);
-                self.shared.login_queue.work(Step::Authenticate, verdict).await
+                self.shared.login_queue.run(Step::Authenticate, verdict).await
             }
-            Err(crowded) => Err(crowded),
+            Err(overloaded) => Err(overloaded),
         };
         let (verdict, generation) = verdict.unwrap_or((Verdict::Denied(SaslCondition::TemporaryAuthFailure), None));
         // An upgrade does not authenticate, so keep the generation of the original login.
@@ -104,16 +104,16 @@ impl Negotiation {
             Verdict::Salt { .. } | Verdict::Denied(SaslCondition::InvalidMechanism) => return Ok(verdict),
             Verdict::Granted(grant) => {
                 self.authenticated = true;
-                self.admitted.succeeded(&grant.account).await;
+                self.admitted.record_login_success(&grant.account).await;
                 ResultLabel::Success
             }
             Verdict::Denied(SaslCondition::TemporaryAuthFailure) | Verdict::Redirect(_) => ResultLabel::Unavailable,
             Verdict::Denied(_) => {
-                self.admitted.failed(&account).await;
+                self.admitted.record_login_failure(&account).await;
                 ResultLabel::Failure
             }
         };
-        self.shared.metrics.authentication(result);
+        self.shared.metrics.record_authentication(result);
         Ok(verdict)
     }
 
@@ -122,15 +122,15 @@ impl Negotiation {
         account: BareJid,
         resource: Option<String>,
         flags: Vec<u16>,
-    ) -> Result<Result<FullJid, StanzaError>, Over> {
+    ) -> Result<Result<FullJid, StanzaError>, Aborted> {
         self.flush().await?;
-        let bound = self.shared.uplink.bind(account, resource, self.stream, self.details(flags), self.login.trace);
-        let bound = self.unless_gone(self.shared.login_queue.work(Step::Bind, bound)).await?;
-        let bound = bound.map_err(|Overloaded| Over::Failed(crowded()))?;
+        let bound = self.shared.uplink.bind(account, resource, self.stream, self.stream_details(flags), self.login.trace);
+        let bound = self.unless_disconnected(self.shared.login_queue.run(Step::Bind, bound)).await?;
+        let bound = bound.map_err(|Overloaded| Aborted::Failed(overload_error()))?;
         match bound {
             Err(error) if error.condition == Condition::NotAuthorized => {
                 let reason = error.text.unwrap_or_default();
-                Err(Over::Failed(StreamError::new(StreamCondition::NotAuthorized).with_text(reason)))
+                Err(Aborted::Failed(StreamError::new(StreamCondition::NotAuthorized).with_text(reason)))
             }
             bound => Ok(bound.map(|handle| self.bound.insert(handle).session().jid.clone())),
         }
@@ -142,7 +142,7 @@ impl Negotiation {
         account: BareJid,
         resource: String,
         requests: &[Element],
-    ) -> Result<Input, Over> {
+    ) -> Result<Input, Aborted> {
         let enabled = requests.iter().filter(|it| {
             it.name() == "enable" && self.machine.policy().bind_features.iter().any(|name| name == it.namespace())
         });
@@ -154,11 +154,11 @@ impl Negotiation {
             Ok(jid) => jid,
             Err(error) => return Ok(Input::Bound(Err(error))),
         };
-        let (session, mut responses) = (self.bound.as_ref().ok_or(Over::Lost)?.session(), Vec::new());
+        let (session, mut responses) = (self.bound.as_ref().ok_or(Aborted::Lost)?.session(), Vec::new());
         if let Some(Command::Enable { resume, max }) =
             requests.iter().find_map(|request| Command::read(request).ok().flatten())
         {
-            responses.push(self.unless_gone(session.enable_inline(resume, max, &self.shared.resumption)).await?);
+            responses.push(self.unless_disconnected(session.enable_inline(resume, max, &self.shared.resumption)).await?);
         }
         if let Some(state) =
             requests.iter().filter(|request| request.namespace() == ns::CLIENT_STATE).find_map(ClientState::read)
@@ -168,23 +168,23 @@ impl Negotiation {
         Ok(Input::Bound(Ok((jid, responses))))
     }
 
-    pub(super) async fn resume(&mut self, account: BareJid, previous: &str, handled: u32) -> Result<Event, Over> {
+    pub(super) async fn resume(&mut self, account: BareJid, previous: &str, handled: u32) -> Result<Event, Aborted> {
         self.flush().await?;
         let span = Span::child_of(self.login.trace);
         let resumed =
-            self.shared.uplink.resume(account.clone(), previous, handled, self.stream, self.details(Vec::new()));
-        let resumed = self.unless_gone(self.shared.login_queue.work(Step::Resume, resumed)).await?;
+            self.shared.uplink.resume(account.clone(), previous, handled, self.stream, self.stream_details(Vec::new()));
+        let resumed = self.unless_disconnected(self.shared.login_queue.run(Step::Resume, resumed)).await?;
         self.login.is_resumed = matches!(resumed, Ok(Ok(_)));
         span.end("resume", (!self.login.is_resumed).then_some("refused"), &[]);
         // Report overload as a stream error, because `<failed/>` would make the client abandon its session.
         let resumed = match resumed {
             Err(Overloaded) => {
                 self.shared.metrics.resumption_refused(&account, "overloaded");
-                return Err(Over::Failed(crowded()));
+                return Err(Aborted::Failed(overload_error()));
             }
             Ok(Err(Refusal::Failed { condition: Condition::ResourceConstraint, .. })) => {
                 let text = "This session cannot be resumed at the moment. Try again soon.";
-                return Err(Over::Failed(StreamError::new(StreamCondition::ResourceConstraint).with_text(text)));
+                return Err(Aborted::Failed(StreamError::new(StreamCondition::ResourceConstraint).with_text(text)));
             }
             Ok(resumed) => resumed,
         };
@@ -197,12 +197,12 @@ impl Negotiation {
 
     /// Waits for a session, and aborts if the client disconnects first. The client may already have a session on another stream, which
     /// this one would replace.
-    async fn unless_gone<T>(&self, session: impl Future<Output = T>) -> Result<T, Over> {
-        let transport = self.transport.as_ref().ok_or(Over::Lost)?;
+    async fn unless_disconnected<T>(&self, session: impl Future<Output = T>) -> Result<T, Aborted> {
+        let transport = self.transport.as_ref().ok_or(Aborted::Lost)?;
         tokio::select! {
             biased;
             session = session => Ok(session),
-            () = transport.closed() => Err(Over::Lost),
+            () = transport.closed() => Err(Aborted::Lost),
         }
     }
 
@@ -214,17 +214,17 @@ impl Negotiation {
         }
     }
 
-    pub(super) fn trace_outcome(&self, outcome: &Result<(), Over>) {
+    pub(super) fn trace_outcome(&self, outcome: &Result<(), Aborted>) {
         let Login { trace, denied, is_resumed, .. } = self.login;
         let outcome = match (outcome, denied) {
             (Ok(()), _) if is_resumed => "resumed",
             (Ok(()), _) => "bound",
             (Err(_), Some(condition)) => condition.name(),
-            (Err(Over::Lost | Over::Said), None) => "abandoned",
-            (Err(Over::Failed(error)), None) => error.condition.name(),
+            (Err(Aborted::Lost | Aborted::OutputReady), None) => "abandoned",
+            (Err(Aborted::Failed(error)), None) => error.condition.name(),
         };
         if trace.is_some() {
-            self.shared.metrics.login(trace, self.machine.mechanism(), outcome);
+            self.shared.metrics.record_login(trace, self.machine.mechanism(), outcome);
         }
     }
 }

@@ -27,7 +27,7 @@ use self::login::Login;
 use super::Shared;
 use super::close::{self, END_TAG};
 use super::established::Established;
-use super::limits::Admitted;
+use super::limits::AdmittedConnection;
 use super::login_queue::{Overloaded, Step};
 use super::transport::{Encryption, Transport, framing_error};
 use super::whitespace;
@@ -38,32 +38,32 @@ use crate::uplink::{self, BoundHandle};
 /// Maximum bytes per read.
 const READ_BYTES: usize = 4096;
 /// Limit on the total bytes before authentication, as a multiple of the maximum element size (T2).
-const ELEMENTS_BEFORE: usize = 4;
+const PRE_AUTH_BYTES_FACTOR: usize = 4;
 /// Limit on the whole negotiation, including waits for the server, as a multiple of the authentication timeout.
-const AT_MOST: u32 = 4;
+const TOTAL_TIMEOUT_FACTOR: u32 = 4;
 
 /// The state of a stream that has not bound a resource yet.
 #[derive(Debug)]
 pub(super) struct Negotiation {
     shared: Arc<Shared>,
-    admitted: Admitted,
+    admitted: AdmittedConnection,
     /// `None` during a handshake.
     transport: Option<Transport>,
     scanner: Scanner,
     machine: Receiving,
     /// The bytes read. The scanner has processed the first `consumed` of them.
     input: Vec<u8>,
-    taken: usize,
+    consumed: usize,
     /// Whether the scanner has seen no byte of the current stream yet.
     at_stream_start: bool,
     /// Bytes received before authentication.
     received: usize,
     /// Fires at the client's deadline. All reads share one timer, because creating and dropping a timer are its main costs.
-    time: Pin<Box<Sleep>>,
+    deadline: Pin<Box<Sleep>>,
     output: Vec<u8>,
     authenticated: bool,
     /// Whether the connection has entered login admission.
-    has_entered: bool,
+    is_login_admitted: bool,
     bound: Option<BoundHandle>,
     stream: StreamId,
     login: Login,
@@ -74,29 +74,29 @@ pub(super) struct Negotiation {
 /// The result of a negotiation step.
 enum Progress {
     /// The negotiation needs another item.
-    Continues,
+    NeedsInput,
     /// The resource is bound.
     Established,
 }
 
 /// Why a negotiation ended without a session.
-enum Over {
+enum Aborted {
     /// The socket closed or TLS failed, so no error can be sent.
     Lost,
     /// The output buffer already holds the final bytes to send.
-    Said,
+    OutputReady,
     /// The driver detected an error. The state machine decides how to report it.
     Failed(StreamError),
 }
 
-impl From<io::Error> for Over {
+impl From<io::Error> for Aborted {
     fn from(error: io::Error) -> Self {
-        framing_error(&error).map_or(Over::Lost, Over::Failed)
+        framing_error(&error).map_or(Aborted::Lost, Aborted::Failed)
     }
 }
 
 impl Negotiation {
-    pub(super) fn new(shared: Arc<Shared>, transport: Transport, admitted: Admitted) -> Self {
+    pub(super) fn new(shared: Arc<Shared>, transport: Transport, admitted: AdmittedConnection) -> Self {
         let mut machine = Receiving::new(shared.offer()).with_host_offers(shared.host_offers.load_full());
         if !shared.uplink.supports_login_frames() {
             machine.disable_sasl2();
@@ -104,17 +104,17 @@ impl Negotiation {
         Self {
             admitted,
             transport: Some(transport),
-            scanner: Scanner::new(shared.limits_before()),
+            scanner: Scanner::new(shared.limits_before_auth()),
             machine,
             invitation: None,
             input: Vec::new(),
-            taken: 0,
+            consumed: 0,
             at_stream_start: true,
             received: 0,
-            time: Box::pin(sleep(shared.limits.authentication_timeout)),
+            deadline: Box::pin(sleep(shared.limits.authentication_timeout)),
             output: Vec::new(),
             authenticated: false,
-            has_entered: false,
+            is_login_admitted: false,
             bound: None,
             stream: uplink::next_stream(),
             login: Login::default(),
@@ -124,26 +124,26 @@ impl Negotiation {
 
     /// Negotiates until a session is bound or the connection ends.
     pub(super) async fn run(mut self, encryption: Encryption) -> Option<Established> {
-        let at_most = self.shared.limits.authentication_timeout * AT_MOST;
+        let total_timeout = self.shared.limits.authentication_timeout * TOTAL_TIMEOUT_FACTOR;
         let stop = self.shared.stop.clone();
         let outcome = tokio::select! {
-            outcome = tokio::time::timeout(at_most, self.negotiate(encryption)) => {
-                outcome.unwrap_or_else(|_| Err(Over::Failed(too_late())))
+            outcome = tokio::time::timeout(total_timeout, self.negotiate(encryption)) => {
+                outcome.unwrap_or_else(|_| Err(Aborted::Failed(login_timeout_error())))
             }
-            () = stop.cancelled() => Err(Over::Failed(StreamCondition::SystemShutdown.into())),
+            () = stop.cancelled() => Err(Aborted::Failed(StreamCondition::SystemShutdown.into())),
         };
         self.trace_outcome(&outcome);
         // Log only attempted logins, not port scanners that send nothing.
-        if self.has_entered && matches!(&outcome, Err(Over::Failed(error)) if *error == too_late()) {
+        if self.is_login_admitted && matches!(&outcome, Err(Aborted::Failed(error)) if *error == login_timeout_error()) {
             tracing::info!(
                 "login timed out; the client may have asked its user for a password or about the certificate. See limits.login_timeout"
             );
         }
         match outcome {
             Ok(()) => return self.establish(),
-            Err(Over::Lost) => return None,
-            Err(Over::Said) => {}
-            Err(Over::Failed(error)) => self.fail(error),
+            Err(Aborted::Lost) => return None,
+            Err(Aborted::OutputReady) => {}
+            Err(Aborted::Failed(error)) => self.fail(error),
         }
         if let Some(transport) = self.transport {
             close::close(transport, self.output, self.shared.limits.close_timeout).await;
@@ -151,7 +151,7 @@ impl Negotiation {
         None
     }
 
-    async fn negotiate(&mut self, encryption: Encryption) -> Result<(), Over> {
+    async fn negotiate(&mut self, encryption: Encryption) -> Result<(), Aborted> {
         let bindings = match encryption {
             Encryption::Starttls => None,
             Encryption::Direct => Some(self.direct_tls().await?),
@@ -165,7 +165,7 @@ impl Negotiation {
         }
         loop {
             let item = self.next_item().await?;
-            let begun = Instant::now();
+            let start = Instant::now();
             if let Item::Open(header) = &item {
                 let unusable = match self.machine.claimed_account(header) {
                     Some(account) => Box::pin(self.missing_verifiers(account)).await,
@@ -176,18 +176,18 @@ impl Negotiation {
             if let Progress::Established = self.step(Event::Item(item)).await? {
                 return Ok(());
             }
-            let later = self.time.deadline() + begun.elapsed();
-            self.time.as_mut().reset(later);
+            let later = self.deadline.deadline() + start.elapsed();
+            self.deadline.as_mut().reset(later);
         }
     }
 
     fn establish(self) -> Option<Established> {
         let (mut transport, bound) = (self.transport?, self.bound?);
         // Raise the limits only after binding, because the session limit per account bounds the number of large buffers.
-        transport.set_element_limit(self.shared.limits.stanza_bytes_after);
+        transport.set_element_limit(self.shared.limits.stanza_bytes_after_auth);
         let mut scanner = self.scanner;
-        scanner.set_limits(self.shared.limits_after());
-        let leftover = self.input[self.taken..].to_vec();
+        scanner.set_limits(self.shared.limits_after_auth());
+        let leftover = self.input[self.consumed..].to_vec();
         Some(Established::new(self.shared, transport, bound, scanner, leftover, self.admitted))
     }
 
@@ -202,15 +202,15 @@ impl Negotiation {
         }
     }
 
-    async fn next_item(&mut self) -> Result<Item, Over> {
+    async fn next_item(&mut self) -> Result<Item, Aborted> {
         loop {
             if self.at_stream_start {
-                self.taken += whitespace::leading(&self.input[self.taken..]);
-                self.at_stream_start = self.taken == self.input.len();
+                self.consumed += whitespace::count_leading(&self.input[self.consumed..]);
+                self.at_stream_start = self.consumed == self.input.len();
             }
-            let mut rest = &self.input[self.taken..];
-            let item = self.scanner.next(&mut rest).map_err(|error| Over::Failed(error.into()))?;
-            self.taken = self.input.len() - rest.len();
+            let mut rest = &self.input[self.consumed..];
+            let item = self.scanner.next(&mut rest).map_err(|error| Aborted::Failed(error.into()))?;
+            self.consumed = self.input.len() - rest.len();
             if let Some(item) = item {
                 return Ok(item);
             }
@@ -218,33 +218,33 @@ impl Negotiation {
         }
     }
 
-    async fn read(&mut self) -> Result<(), Over> {
+    async fn read(&mut self) -> Result<(), Aborted> {
         self.input.clear();
-        self.taken = 0;
+        self.consumed = 0;
         self.input.reserve(READ_BYTES);
-        let transport = self.transport.as_mut().ok_or(Over::Lost)?;
+        let transport = self.transport.as_mut().ok_or(Aborted::Lost)?;
         let count = tokio::select! {
             biased;
             count = transport.read_buf(&mut self.input) => count?,
-            () = self.time.as_mut() => return Err(Over::Failed(too_late())),
+            () = self.deadline.as_mut() => return Err(Aborted::Failed(login_timeout_error())),
         };
         if count == 0 {
-            return Err(Over::Lost);
+            return Err(Aborted::Lost);
         }
         self.shared.metrics.bytes_in.inc_by(count as u64);
         if !self.authenticated {
             self.received += count;
-            if self.received > ELEMENTS_BEFORE * self.shared.limits.stanza_bytes_before {
-                self.shared.metrics.limit(LimitLabel::Authentication);
+            if self.received > PRE_AUTH_BYTES_FACTOR * self.shared.limits.stanza_bytes_before_auth {
+                self.shared.metrics.record_limit(LimitLabel::Authentication);
                 let error = StreamError::new(StreamCondition::PolicyViolation);
-                return Err(Over::Failed(error.with_text("Too much data was sent before authentication.")));
+                return Err(Aborted::Failed(error.with_text("Too much data was sent before authentication.")));
             }
         }
         Ok(())
     }
 
-    async fn flush(&mut self) -> Result<(), Over> {
-        let transport = self.transport.as_mut().ok_or(Over::Lost)?;
+    async fn flush(&mut self) -> Result<(), Aborted> {
+        let transport = self.transport.as_mut().ok_or(Aborted::Lost)?;
         transport.write_all(&self.output).await?;
         transport.flush().await?;
         self.shared.metrics.bytes_out.inc_by(self.output.len() as u64);
@@ -253,7 +253,7 @@ impl Negotiation {
     }
 
     /// Passes an event to the state machine and performs its actions until it needs another item.
-    async fn step(&mut self, event: Event) -> Result<Progress, Over> {
+    async fn step(&mut self, event: Event) -> Result<Progress, Aborted> {
         self.trace_login(&event);
         let mut next = Some(Input::Event(event));
         while let Some(input) = next.take() {
@@ -274,7 +274,7 @@ impl Negotiation {
                     Action::StartTls => next = Some(Input::Event(Event::TlsEstablished(self.start_tls().await?))),
                     Action::Restart => self.restart(),
                     // `step` yields `Output::Verify` instead.
-                    Action::Ask(_) => return Err(Over::Failed(StreamCondition::InternalServerError.into())),
+                    Action::Ask(_) => return Err(Aborted::Failed(StreamCondition::InternalServerError.into())),
                     Action::Bind { account, resource } => {
                         next = Some(Input::Event(Event::Bound(self.bind(account, resource, Vec::new()).await?)))
                     }
@@ -285,54 +285,54 @@ impl Negotiation {
                         next = Some(Input::Event(Event::Registered(self.register(stanza).await?)))
                     }
                     Action::Established(jid) => {
-                        self.admitted.logged_in(&jid.to_bare());
+                        self.admitted.mark_logged_in(&jid.to_bare());
                         self.flush().await?;
                         return Ok(Progress::Established);
                     }
                     Action::Fail(error) => {
                         close::write_error(&mut self.output, &error);
-                        return Err(Over::Said);
+                        return Err(Aborted::OutputReady);
                     }
                     Action::Close => {
                         self.output.extend_from_slice(END_TAG);
-                        return Err(Over::Said);
+                        return Err(Aborted::OutputReady);
                     }
                 }
             }
         }
         self.flush().await?;
-        Ok(Progress::Continues)
+        Ok(Progress::NeedsInput)
     }
 
     /// Begins a new stream on the connection, after TLS or SASL.
     fn restart(&mut self) {
-        self.scanner = Scanner::new(self.shared.limits_before());
+        self.scanner = Scanner::new(self.shared.limits_before_auth());
         self.at_stream_start = true;
     }
 
     /// Runs STARTTLS. The client is queued before `<proceed/>`, where it costs almost nothing and can still be told to retry later. The
     /// handshake state is allocated on the heap, and only when the handshake starts.
-    async fn start_tls(&mut self) -> Result<ChannelBindings, Over> {
+    async fn start_tls(&mut self) -> Result<ChannelBindings, Aborted> {
         let shared = self.shared.clone();
-        let bindings = match self.enter(Step::Handshake).await {
-            Ok(()) => shared.handshake(self.admitted.party(), async { Box::pin(self.proceed()).await }).await,
-            Err(crowded) => Err(crowded),
+        let bindings = match self.admit_login(Step::Handshake).await {
+            Ok(()) => shared.handshake(self.admitted.share_key(), async { Box::pin(self.proceed()).await }).await,
+            Err(overloaded) => Err(overloaded),
         };
-        let bindings = bindings.unwrap_or_else(|Overloaded| Err(self.refuse_tls(&crowded())))?;
+        let bindings = bindings.unwrap_or_else(|Overloaded| Err(self.refuse_tls(&overload_error())))?;
         self.restart();
         Ok(bindings)
     }
 
     /// T6: bytes after `<starttls/>` were sent in plaintext, possibly by an attacker, so only whitespace is tolerated. The check comes
     /// before `<proceed/>` is sent, because the client's handshake may follow that.
-    async fn proceed(&mut self) -> Result<ChannelBindings, Over> {
-        let limit = self.shared.limits.stanza_bytes_before;
-        self.taken += whitespace::leading(&self.input[self.taken..]);
+    async fn proceed(&mut self) -> Result<ChannelBindings, Aborted> {
+        let limit = self.shared.limits.stanza_bytes_before_auth;
+        self.consumed += whitespace::count_leading(&self.input[self.consumed..]);
         let is_clean = match &self.transport {
             Some(Transport::Tcp(stream)) => whitespace::discard_received(stream, limit)?,
             _ => true,
         };
-        if self.taken < self.input.len() || !is_clean {
+        if self.consumed < self.input.len() || !is_clean {
             let error = StreamError::new(StreamCondition::PolicyViolation);
             return Err(self.refuse_tls(&error.with_text("nothing may follow <starttls/> before <proceed/>")));
         }
@@ -340,60 +340,60 @@ impl Negotiation {
         let mut stream = self.take_tcp()?;
         let hello = async {
             whitespace::skip(&mut stream, limit).await?;
-            tls::hello(stream).await
+            tls::read_client_hello(stream).await
         };
-        let hello = in_time(&self.shared, hello).await?;
+        let hello = with_handshake_timeout(&self.shared, hello).await?;
         self.accept(hello).await
     }
 
     /// Sends `error` instead of `<proceed/>`.
-    fn refuse_tls(&mut self, error: &StreamError) -> Over {
+    fn refuse_tls(&mut self, error: &StreamError) -> Aborted {
         self.output.clear();
         close::write_error(&mut self.output, error);
-        Over::Said
+        Aborted::OutputReady
     }
 
     /// Enters login admission once per connection, before the first expensive step.
-    async fn enter(&mut self, first: Step) -> Result<(), Overloaded> {
-        if !std::mem::replace(&mut self.has_entered, true) {
-            self.shared.login_queue.enter(first).await?;
+    async fn admit_login(&mut self, first: Step) -> Result<(), Overloaded> {
+        if !std::mem::replace(&mut self.is_login_admitted, true) {
+            self.shared.login_queue.admit(first).await?;
         }
         Ok(())
     }
 
     /// Runs a direct TLS handshake. A client that sends only part of its hello holds no login slot (T8).
-    async fn direct_tls(&mut self) -> Result<ChannelBindings, Over> {
+    async fn direct_tls(&mut self) -> Result<ChannelBindings, Aborted> {
         // Before TLS there is no way to send an error.
-        self.enter(Step::Handshake).await.map_err(|Overloaded| Over::Lost)?;
-        let hello = Box::pin(self.hello()).await?;
+        self.admit_login(Step::Handshake).await.map_err(|Overloaded| Aborted::Lost)?;
+        let hello = Box::pin(self.read_client_hello()).await?;
         let shared = self.shared.clone();
-        let (party, accepted) = (self.admitted.party(), async { Box::pin(self.accept(hello)).await });
-        shared.handshake(party, accepted).await.unwrap_or(Err(Over::Lost))
+        let (share_key, accepted) = (self.admitted.share_key(), async { Box::pin(self.accept(hello)).await });
+        shared.handshake(share_key, accepted).await.unwrap_or(Err(Aborted::Lost))
     }
 
-    async fn hello(&mut self) -> Result<Box<StartHandshake<TcpStream>>, Over> {
+    async fn read_client_hello(&mut self) -> Result<Box<StartHandshake<TcpStream>>, Aborted> {
         let stream = self.take_tcp()?;
-        in_time(&self.shared, tls::hello(stream)).await
+        with_handshake_timeout(&self.shared, tls::read_client_hello(stream)).await
     }
 
-    fn take_tcp(&mut self) -> Result<TcpStream, Over> {
+    fn take_tcp(&mut self) -> Result<TcpStream, Aborted> {
         match self.transport.take() {
             Some(Transport::Tcp(stream)) => Ok(stream),
-            _ => Err(Over::Lost),
+            _ => Err(Aborted::Lost),
         }
     }
 
-    async fn accept(&mut self, hello: Box<StartHandshake<TcpStream>>) -> Result<ChannelBindings, Over> {
+    async fn accept(&mut self, hello: Box<StartHandshake<TcpStream>>) -> Result<ChannelBindings, Aborted> {
         let client_ca = self.client_ca(hello.client_hello().server_name());
-        let (begun, limit) = (Instant::now(), self.shared.limits.handshake_timeout);
-        let accepted = in_time(&self.shared, tls::accept(&self.shared.certificates, hello, client_ca.is_some())).await;
-        if accepted.is_err() && begun.elapsed() >= limit {
+        let (start, limit) = (Instant::now(), self.shared.limits.handshake_timeout);
+        let accepted = with_handshake_timeout(&self.shared, tls::accept(&self.shared.certificates, hello, client_ca.is_some())).await;
+        if accepted.is_err() && start.elapsed() >= limit {
             tracing::info!(
                 "TLS handshake timed out after the certificate was sent; the client may have asked its user about it. See limits.handshake_timeout"
             );
         }
         let (stream, bindings) = accepted?;
-        self.shared.metrics.handshake(ResultLabel::Success);
+        self.shared.metrics.record_handshake(ResultLabel::Success);
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
         let certified = client_ca.map(|(host, ca)| ca.accounts(chain, &host)).unwrap_or_default();
         self.transport = Some(Transport::Tls(stream));
@@ -403,7 +403,7 @@ impl Negotiation {
 
     /// The virtual host that a handshake addresses and its client CA, if that host accepts client certificates.
     fn client_ca(&self, server_name: Option<&str>) -> Option<(String, crate::ClientCa)> {
-        let is_meant = |host: &str| match (self.machine.host(), server_name) {
+        let is_addressed = |host: &str| match (self.machine.host(), server_name) {
             (Some(addressed), _) => addressed.as_str() == host,
             (None, Some(name)) => tls::certificates::server_name(host).eq_ignore_ascii_case(name),
             (None, None) => self.shared.offer().hosts.first().is_some_and(|first| first == host),
@@ -412,16 +412,16 @@ impl Negotiation {
             .client_cas
             .load()
             .iter()
-            .find(|(host, _)| is_meant(host))
+            .find(|(host, _)| is_addressed(host))
             .map(|(host, ca)| (host.clone(), ca.clone()))
     }
 
-    async fn register(&mut self, mut stanza: Envelope) -> Result<Envelope, Over> {
+    async fn register(&mut self, mut stanza: Envelope) -> Result<Envelope, Aborted> {
         self.flush().await?;
         // The state machine has checked that any `to` names the stream's host.
-        let host = self.machine.host().cloned().ok_or(Over::Lost)?;
+        let host = self.machine.host().cloned().ok_or(Aborted::Lost)?;
         let account = named_account(&host, &stanza).unwrap_or(host);
-        self.enter(Step::Authenticate).await.map_err(|Overloaded| Over::Failed(crowded()))?;
+        self.admit_login(Step::Authenticate).await.map_err(|Overloaded| Aborted::Failed(overload_error()))?;
         let preauth = stanza.payload_element().ok().flatten().filter(|payload| payload.is(ns::PREAUTH, "preauth"));
         let is_set = stanza.kind == StanzaType::Iq(IqType::Set) && preauth.is_none();
         if let (true, Some(invitation), Ok(Some(query))) = (is_set, &self.invitation, stanza.payload_element()) {
@@ -430,13 +430,13 @@ impl Negotiation {
         if is_set && !self.admitted.begin_registration(Instant::now()) {
             let text = "Too many accounts were registered from your address. Try again later.";
             let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
-            return stanza.error(&error).ok_or(Over::Lost);
+            return stanza.error(&error).ok_or(Aborted::Lost);
         }
         let registered =
-            self.shared.login_queue.work(Step::Authenticate, self.shared.uplink.register(account, stanza)).await;
-        let answer = registered.map_err(|Overloaded| Over::Failed(crowded()))?.ok_or(Over::Lost)?;
+            self.shared.login_queue.run(Step::Authenticate, self.shared.uplink.register(account, stanza)).await;
+        let answer = registered.map_err(|Overloaded| Aborted::Failed(overload_error()))?.ok_or(Aborted::Lost)?;
         if is_set && answer.kind == StanzaType::Iq(IqType::Error) {
-            self.admitted.registration_failed(Instant::now());
+            self.admitted.refund_registration(Instant::now());
         }
         if let Some(preauth) = preauth.filter(|_| !answer.kind.is_error()) {
             self.invitation = Some(Box::new(preauth));
@@ -445,27 +445,27 @@ impl Negotiation {
     }
 }
 
-fn too_late() -> StreamError {
+fn login_timeout_error() -> StreamError {
     StreamError::new(StreamCondition::ConnectionTimeout).with_text("The login timed out.")
 }
 
 /// The overload error (RFC 6120 §4.9.3.17). Clients reconnect with increasing backoff.
-fn crowded() -> StreamError {
+fn overload_error() -> StreamError {
     StreamError::new(StreamCondition::ResourceConstraint).with_text("Too many logins are in progress. Try again later.")
 }
 
 /// Runs one phase of a TLS handshake under the handshake timeout.
-async fn in_time<T>(shared: &Shared, part: impl Future<Output = io::Result<T>>) -> Result<T, Over> {
+async fn with_handshake_timeout<T>(shared: &Shared, part: impl Future<Output = io::Result<T>>) -> Result<T, Aborted> {
     match tokio::time::timeout(shared.limits.handshake_timeout, part).await {
         Ok(Ok(done)) => Ok(done),
         Ok(Err(error)) => {
             tracing::debug!(%error, "TLS handshake failed");
-            shared.metrics.handshake(ResultLabel::Failure);
-            Err(Over::Lost)
+            shared.metrics.record_handshake(ResultLabel::Failure);
+            Err(Aborted::Lost)
         }
         Err(_) => {
-            shared.metrics.limit(LimitLabel::Handshake);
-            Err(Over::Lost)
+            shared.metrics.record_limit(LimitLabel::Handshake);
+            Err(Aborted::Lost)
         }
     }
 }

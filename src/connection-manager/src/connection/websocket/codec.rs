@@ -30,7 +30,7 @@ pub(super) struct Codec {
     pub(super) encoded: Vec<u8>,
     pub(super) sent: usize,
     /// The code for our close frame, set when the input has ended. Further input is discarded.
-    pub(super) ended: Option<CloseCode>,
+    pub(super) close_code: Option<CloseCode>,
     /// A framing error. The reader gets it after the bytes that preceded it.
     pub(super) error: Option<StreamError>,
     has_sent_close: bool,
@@ -61,39 +61,39 @@ impl Codec {
             bytes
         };
         let mut at = 0;
-        while self.ended.is_none() {
-            match self.frame(&mut input[at..]) {
+        while self.close_code.is_none() {
+            match self.decode_frame(&mut input[at..]) {
                 Ok(Some(length)) => at += length,
                 Ok(None) if is_continued && at == 0 => return self.partial = partial,
                 Ok(None) => return self.partial = input[at..].to_vec(),
-                Err((code, error)) => (self.ended, self.error) = (Some(code), Some(error)),
+                Err((code, error)) => (self.close_code, self.error) = (Some(code), Some(error)),
             }
         }
     }
 
     /// Processes the frame at the start of `bytes`, and returns its length if it is complete.
-    fn frame(&mut self, bytes: &mut [u8]) -> Result<Option<usize>, Violation> {
+    fn decode_frame(&mut self, bytes: &mut [u8]) -> Result<Option<usize>, Violation> {
         let mut cursor = Cursor::new(&*bytes);
         let Some((header, length)) = FrameHeader::parse(&mut cursor).map_err(|_| protocol_error())? else {
             return Ok(None);
         };
         let start = cursor.position() as usize;
-        let mask = self.check(&header, length)?;
+        let mask = self.check_header(&header, length)?;
         let Some(payload) = bytes.get_mut(start..start + length as usize) else { return Ok(None) };
         unmask(payload, mask);
         let end = start + payload.len();
         match (header.opcode, self.fragments.take()) {
-            (OpCode::Data(_), None) if header.is_final => return self.message(payload).map(|()| Some(end)),
+            (OpCode::Data(_), None) if header.is_final => return self.decode_message(payload).map(|()| Some(end)),
             (OpCode::Data(_), fragments) => {
                 let mut message = fragments.unwrap_or_default();
                 message.extend_from_slice(payload);
                 match header.is_final {
-                    true => self.message(&message)?,
+                    true => self.decode_message(&message)?,
                     false => self.fragments = Some(message),
                 }
             }
             (OpCode::Control(Control::Close), _) => {
-                self.ended = Some(CloseCode::Normal);
+                self.close_code = Some(CloseCode::Normal);
                 self.close();
                 return Ok(Some(end));
             }
@@ -111,7 +111,7 @@ impl Codec {
     }
 
     /// Checks a header before its payload is buffered, and returns the mask.
-    fn check(&self, header: &FrameHeader, length: u64) -> Result<[u8; 4], Violation> {
+    fn check_header(&self, header: &FrameHeader, length: u64) -> Result<[u8; 4], Violation> {
         let is_valid = match header.opcode {
             OpCode::Data(Data::Binary) => {
                 return Err(violation(CloseCode::Unsupported, StreamCondition::BadFormat, "XMPP needs text frames"));
@@ -128,8 +128,8 @@ impl Codec {
         mask.ok_or_else(protocol_error)
     }
 
-    fn message(&mut self, message: &[u8]) -> Result<(), Violation> {
-        framing::read_message(message, &mut self.decoded).map_err(|error| (CloseCode::Normal, error))
+    fn decode_message(&mut self, decode_message: &[u8]) -> Result<(), Violation> {
+        framing::read_message(decode_message, &mut self.decoded).map_err(|error| (CloseCode::Normal, error))
     }
 
     /// Frames the complete parts at the start of `bytes`, and returns their length.
@@ -156,7 +156,7 @@ impl Codec {
     }
 
     pub(super) fn close(&mut self) {
-        let code = u16::from(self.ended.unwrap_or(CloseCode::Normal));
+        let code = u16::from(self.close_code.unwrap_or(CloseCode::Normal));
         self.send(OpCode::Control(Control::Close), &code.to_be_bytes());
         self.has_sent_close = true;
     }
@@ -192,7 +192,7 @@ mod tests {
             bytes.clone().chunks_mut(size).for_each(|chunk| codec.receive(chunk));
             assert_eq!(codec.decoded.trim_ascii(), b"<a>text</a>      <b/>");
             assert_eq!(codec.encoded, b"\x8a\x02hi");
-            assert_eq!((codec.partial.capacity(), codec.fragments, codec.ended), (0, None, None));
+            assert_eq!((codec.partial.capacity(), codec.fragments, codec.close_code), (0, None, None));
         }
     }
 
@@ -210,7 +210,7 @@ mod tests {
         ] {
             let mut codec = codec();
             codec.receive(&mut bytes);
-            assert_eq!((codec.ended, codec.error.is_some()), (Some(code), true), "{bytes:?}");
+            assert_eq!((codec.close_code, codec.error.is_some()), (Some(code), true), "{bytes:?}");
         }
     }
 

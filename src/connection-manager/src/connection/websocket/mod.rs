@@ -68,7 +68,7 @@ impl AsyncRead for WebSocket {
             if let Some(error) = codec.error.take() {
                 return Poll::Ready(Err(io::Error::other(error)));
             }
-            match codec.ended {
+            match codec.close_code {
                 // Unread input would make the kernel reset the connection before the client has our error.
                 Some(code) if code != CloseCode::Normal => return Pin::new(&mut this.inner).poll_read(cx, buffer),
                 Some(_) => return Poll::Ready(Ok(())),

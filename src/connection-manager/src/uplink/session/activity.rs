@@ -14,7 +14,7 @@ impl Session {
             (ClientState::Active, Activity::Active) => Activity::Active,
             (ClientState::Active, _) => Activity::BecameActive,
             (ClientState::Inactive, Activity::Active | Activity::BecameActive) => {
-                Activity::BecameInactive { since_before: false }
+                Activity::BecameInactive { is_repeated: false }
             }
             (ClientState::Inactive, unchanged) => unchanged,
         };
@@ -23,21 +23,21 @@ impl Session {
 }
 
 impl State {
-    pub(super) fn has_news_of_activity(&self) -> bool {
+    pub(super) fn has_activity_change(&self) -> bool {
         matches!(self.activity, Activity::BecameActive | Activity::BecameInactive { .. })
     }
 
     /// Takes the state change to report to the router, and marks it as reported.
-    pub(super) fn news_of_activity(&mut self) -> Option<(ClientState, bool)> {
+    pub(super) fn take_activity_change(&mut self) -> Option<(ClientState, bool)> {
         match self.activity {
             Activity::Active | Activity::Inactive => None,
             Activity::BecameActive => {
                 self.activity = Activity::Active;
                 Some((ClientState::Active, false))
             }
-            Activity::BecameInactive { since_before } => {
+            Activity::BecameInactive { is_repeated } => {
                 self.activity = Activity::Inactive;
-                Some((ClientState::Inactive, since_before))
+                Some((ClientState::Inactive, is_repeated))
             }
         }
     }

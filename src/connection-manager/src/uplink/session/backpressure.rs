@@ -7,20 +7,20 @@ use super::{Phase, State};
 use crate::uplink::management::BACKLOG_BYTES;
 
 /// Up to this many unaccepted events do not count as a burst. They are sent despite a backlog, which other senders may have caused.
-const NO_BURST: usize = 2;
+const BURST_THRESHOLD: usize = 2;
 
 impl State {
     /// Whether the next event of the window may be sent to the router.
     pub(super) fn may_send_event(&self) -> bool {
         // After `Detached` the router expects nothing new. The client retransmits the rest when it resumes.
-        let is_parked = self.phase == (Phase::Detached { is_told: true });
-        self.window.has_retransmission() || (self.window.may_release() && !self.holds_burst() && !is_parked)
+        let is_detach_reported = self.phase == (Phase::Detached { is_reported: true });
+        self.window.has_retransmission() || (self.window.may_release() && !self.is_throttled() && !is_detach_reported)
     }
 
     /// Whether to send `Detached` to the router now. It is sent after the client's remaining events, unless those are throttled:
     /// they would wait for an ack that the disconnected client cannot send.
     pub(super) fn may_send_detached(&self) -> bool {
-        self.phase == (Phase::Detached { is_told: false }) && (!self.window.has_unsent() || self.holds_burst())
+        self.phase == (Phase::Detached { is_reported: false }) && (!self.window.has_unsent() || self.is_throttled())
     }
 
     /// Whether the window has room for another stanza from the socket.
@@ -29,9 +29,9 @@ impl State {
         self.window.has_room() || (waits_for_ack() && self.window.has_room_to_read_ahead())
     }
 
-    fn holds_burst(&self) -> bool {
+    fn is_throttled(&self) -> bool {
         let has_unwritten = self.outgoing.bytes() >= BACKLOG_BYTES;
-        self.window.len() > NO_BURST
+        self.window.len() > BURST_THRESHOLD
             && match &self.management {
                 Some(management) => !management.is_enabling() && (management.has_backlog() || has_unwritten),
                 None => has_unwritten,

@@ -10,7 +10,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, StreamError};
 
 use super::{Phase, Session, State};
-use crate::uplink::management::{Management, Resumption};
+use crate::uplink::management::{StreamManagement, Resumption};
 use crate::uplink::resumption;
 
 /// The resumption settings granted to a client that requests resumption.
@@ -38,10 +38,10 @@ impl Session {
     ///
     /// # Errors
     /// The client acknowledged more stanzas than it was sent, which ends the stream.
-    pub(crate) fn manage(self: &Arc<Self>, command: &Command, config: &ResumptionConfig) -> Result<(), StreamError> {
+    pub(crate) fn handle_management_command(self: &Arc<Self>, command: &Command, config: &ResumptionConfig) -> Result<(), StreamError> {
         let mut state = self.state.lock();
         let state = &mut *state;
-        let (accepted, is_behind) = (state.window.accepted(), state.window.len() > 0);
+        let (accepted, has_unaccepted) = (state.window.accepted(), state.window.len() > 0);
         match (command, &mut state.management) {
             (Command::Enable { resume, max }, None) => {
                 if state.enable(self, config.grant(*resume, *max), config).is_none() {
@@ -49,11 +49,11 @@ impl Session {
                 }
             }
             (Command::Request, Some(management)) => {
-                let handled = management.requested(accepted, is_behind);
+                let handled = management.handle_ack_request(accepted, has_unaccepted);
                 state.outgoing.push(|out| management::write_answer(out, handled));
             }
             (Command::Answer { handled }, Some(management)) => {
-                management.answered(*handled, state.received)?;
+                management.handle_ack(*handled, state.received)?;
                 state.delivered = management.acknowledged();
                 state.pump(self);
             }
@@ -83,10 +83,10 @@ impl Session {
             resumable
         };
         std::future::poll_fn(|cx| {
-            self.register(cx);
+            self.register_waker(cx);
             let state = self.state.lock();
             let is_waiting =
-                state.writes() && state.management.as_ref().is_some_and(|management| management.is_enabling());
+                state.is_writable() && state.management.as_ref().is_some_and(|management| management.is_enabling());
             if is_waiting { Poll::Pending } else { Poll::Ready(()) }
         })
         .await;
@@ -94,7 +94,7 @@ impl Session {
     }
 
     /// Appends a final ack with the number of handled stanzas, if the client enabled stream management.
-    pub(crate) fn write_last_answer(&self, out: &mut Vec<u8>) {
+    pub(crate) fn write_final_ack(&self, out: &mut Vec<u8>) {
         let state = self.state.lock();
         if let Some(management) = &state.management {
             management::write_answer(out, management.handled(state.window.accepted()));
@@ -109,22 +109,22 @@ impl Session {
             state.pump(self);
         }
         let received = state.received;
-        if state.writes() && state.management.as_mut().is_some_and(|management| management.asks_at_last(received)) {
+        if state.is_writable() && state.management.as_mut().is_some_and(|management| management.should_request_ack_at_sweep(received)) {
             state.outgoing.push(management::write_request);
             state.wake();
         }
     }
 
     /// Whether the session is detached and its shard's leader has been told.
-    pub(crate) fn is_parked(&self) -> bool {
-        self.state.lock().phase == (Phase::Detached { is_told: true })
+    pub(crate) fn is_detach_reported(&self) -> bool {
+        self.state.lock().phase == (Phase::Detached { is_reported: true })
     }
 
     /// Whether a detached session is long past its resumption timeout.
-    pub(crate) fn is_forgotten(&self, now_s: u32) -> bool {
+    pub(crate) fn is_long_expired(&self, now_s: u32) -> bool {
         let state = self.state.lock();
         let seconds = state.management.as_ref().and_then(|management| management.resumable_for()).unwrap_or(0);
-        matches!(state.phase, Phase::Detached { .. }) && self.silent_s(now_s) > seconds.saturating_add(FORGET_AFTER_S)
+        matches!(state.phase, Phase::Detached { .. }) && self.idle_seconds(now_s) > seconds.saturating_add(FORGET_AFTER_S)
     }
 }
 
@@ -137,17 +137,17 @@ impl State {
         resumable_for: Option<u32>,
         config: &ResumptionConfig,
     ) -> Option<Resumable> {
-        let place = self.window.last();
+        let sequence = self.window.last();
         let Some(max) = resumable_for else {
-            self.management = Some(Box::new(Management::new(place, self.received, Resumption::Never)));
+            self.management = Some(Box::new(StreamManagement::new(sequence, self.received, Resumption::Never)));
             return None;
         };
         let (id, digest) = resumption::issue(session.id);
         let resumable = Resumable { id, max, location: config.location.clone() };
         // The `Resumable` frame gets the next sequence number.
-        let place = Sequence(place.0 + 1);
-        let resumption = Resumption::Asked(place, Box::new(resumable.clone()));
-        self.management = Some(Box::new(Management::new(place, self.received, resumption)));
+        let sequence = Sequence(sequence.0 + 1);
+        let resumption = Resumption::Requested(sequence, Box::new(resumable.clone()));
+        self.management = Some(Box::new(StreamManagement::new(sequence, self.received, resumption)));
         self.outgoing.hold();
         self.window.push(Inbound::Resumable(attach::Resumable { digest, seconds: max, sent_before: self.received }));
         self.pump(session);
@@ -155,14 +155,14 @@ impl State {
     }
 
     /// Sends the client any ack or resumption grant that it is owed, after the router has accepted more of its input.
-    pub(super) fn tell_accepted(&mut self) {
+    pub(super) fn notify_accepted(&mut self) {
         if self.phase != Phase::Live {
             return;
         }
-        let (accepted, is_behind) = (self.window.accepted(), self.window.len() > 0);
+        let (accepted, has_unaccepted) = (self.window.accepted(), self.window.len() > 0);
         let Some(management) = &mut self.management else { return };
-        let granted = management.granted(accepted);
-        let handled = management.accepted(accepted, is_behind);
+        let granted = management.take_resumption_grant(accepted);
+        let handled = management.handle_accepted(accepted, has_unaccepted);
         if granted.is_none() && handled.is_none() {
             return;
         }
@@ -189,12 +189,12 @@ impl State {
     }
 
     /// Whether unacked stanzas remain to be restored to a router.
-    pub(super) fn restores(&self) -> bool {
-        self.management.as_ref().is_some_and(|management| management.restores())
+    pub(super) fn is_restoring(&self) -> bool {
+        self.management.as_ref().is_some_and(|management| management.is_restoring())
     }
 
     /// The next chunk of unacked stanzas to restore.
-    pub(super) fn next_piece(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
-        self.management.as_mut()?.next_piece()
+    pub(super) fn next_restore_chunk(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
+        self.management.as_mut()?.next_restore_chunk()
     }
 }

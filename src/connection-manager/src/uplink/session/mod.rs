@@ -9,7 +9,7 @@
 
 mod activity;
 mod backpressure;
-mod got;
+mod received;
 mod managed;
 
 use std::sync::Arc;
@@ -26,10 +26,10 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, FullJid, MessageType, StanzaType, StreamError};
 
 use super::link::{NoPermit, RouterLink};
-use super::management::{Management, Resumption};
+use super::management::{StreamManagement, Resumption};
 use super::outgoing::{Batch, Outgoing, OutgoingLimits};
 use super::window::Window;
-use got::Got;
+use received::ReceivedMessages;
 pub(crate) use managed::ResumptionConfig;
 
 /// A bound session, shared by its connection's task and the link tasks.
@@ -44,7 +44,7 @@ pub(crate) struct Session {
     /// The stream's id, once the connection has taken over the session.
     stream: AtomicU64,
     /// When the client last sent data, in seconds of the manager's clock.
-    heard_s: AtomicU32,
+    last_contact_s: AtomicU32,
     state: Mutex<State>,
 }
 
@@ -55,20 +55,20 @@ struct State {
     outgoing: Outgoing,
     /// The last frame received from a router.
     received: Sequence,
-    got: Got,
+    received_messages: ReceivedMessages,
     /// The last frame delivered to the client: acknowledged by it or, without XEP-0198, written to its socket.
     delivered: Sequence,
     /// The last frame reported to the router as delivered.
-    acknowledged: Sequence,
+    reported_delivered: Sequence,
     /// Wakes the connection's task.
     waker: Option<Waker>,
     /// The reason and error that end the connection. Set once.
-    ending: Option<Box<Ending>>,
+    close_cause: Option<Box<CloseCause>>,
     phase: Phase,
     /// When the last whitespace keepalive was sent, in seconds of the manager's clock.
-    pinged_s: u32,
+    last_ping_s: u32,
     /// The XEP-0198 state, once the client has enabled stream management.
-    management: Option<Box<Management>>,
+    management: Option<Box<StreamManagement>>,
     activity: Activity,
 }
 
@@ -81,7 +81,7 @@ enum Activity {
     BecameActive,
     /// Inactive, and not yet reported to the router. `is_repeated` means that the state is sent again after an announcement.
     BecameInactive {
-        since_before: bool,
+        is_repeated: bool,
     },
     Inactive,
 }
@@ -111,11 +111,11 @@ impl Attachment {
 
     /// Whether to accept frames that the leader of `term` sends over `link`. A leader numbers its frames from the position in the
     /// session's announcement, so frames still in flight from another leader would collide with those numbers.
-    fn hears(&self, link: &Arc<RouterLink>, term: Term) -> bool {
+    fn accepts_frames_from(&self, link: &Arc<RouterLink>, term: Term) -> bool {
         match self {
             Attachment::Detached | Attachment::ToAnnounce(_) => true,
             Attachment::Announced(to) => to.1 == term,
-            Attachment::Attached(on) => Arc::ptr_eq(on, link),
+            Attachment::Attached(current) => Arc::ptr_eq(current, link),
         }
     }
 }
@@ -127,17 +127,17 @@ enum Phase {
     /// The connection is lost. The client can resume the session at this or any other manager.
     Detached {
         /// Whether the router that leads its shard has been told.
-        is_told: bool,
+        is_reported: bool,
     },
     /// The connection has ended, but the router has not accepted the end yet.
     Ended,
     /// The router no longer knows the session.
-    Gone,
+    Removed,
 }
 
 /// The reason and error that end a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Ending {
+pub(crate) struct CloseCause {
     /// The reason reported to the router.
     pub(crate) reason: EndReason,
     /// The error sent to the client.
@@ -148,11 +148,11 @@ pub(crate) struct Ending {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Delivery {
     /// The frame is queued for the client.
-    Taken,
+    Queued,
     /// The frame is a duplicate, or belongs to another epoch of the session.
     Ignored,
     /// The session has ended, but the router does not know yet.
-    Over,
+    SessionEnded,
     /// The session has since been announced to another leader, which must send the frame.
     Refused,
     /// An earlier frame is missing.
@@ -166,7 +166,7 @@ pub(super) enum Delivery {
 
 /// A session's queue sizes, for the gauges.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Waiting {
+pub(crate) struct QueueSizes {
     /// Stanzas that no router has accepted.
     pub(crate) unaccepted: usize,
     /// Bytes to be written to the client.
@@ -181,7 +181,7 @@ pub(crate) struct Waiting {
 impl Session {
     /// Creates a session that `link`'s router has bound.
     pub(super) fn new(bound: BoundSession, link: &Arc<RouterLink>, now_s: u32) -> Arc<Self> {
-        Self::with(bound, State { attachment: Attachment::Attached(link.clone()), ..State::default() }, now_s)
+        Self::with_state(bound, State { attachment: Attachment::Attached(link.clone()), ..State::default() }, now_s)
     }
 
     /// Creates a session that `link`'s router has resumed on a new stream.
@@ -193,22 +193,22 @@ impl Session {
             attachment: Attachment::Attached(link.clone()),
             window: Window::from(accepted),
             received: delivered,
-            got: Got::new(received_messages, high_water_marks),
+            received_messages: ReceivedMessages::new(received_messages, high_water_marks),
             delivered,
-            acknowledged: delivered,
-            management: Some(Box::new(Management::counting(counters, Resumption::Granted(seconds)))),
+            reported_delivered: delivered,
+            management: Some(Box::new(StreamManagement::with_counters(counters, Resumption::Granted(seconds)))),
             ..State::default()
         };
-        Self::with(bound, state, now_s)
+        Self::with_state(bound, state, now_s)
     }
 
-    fn with(bound: BoundSession, state: State, now_s: u32) -> Arc<Self> {
+    fn with_state(bound: BoundSession, state: State, now_s: u32) -> Arc<Self> {
         Arc::new(Self {
             id: bound.session,
             epoch: bound.epoch,
             jid: bound.jid,
             stream: AtomicU64::new(0),
-            heard_s: AtomicU32::new(now_s),
+            last_contact_s: AtomicU32::new(now_s),
             state: Mutex::new(state),
         })
     }
@@ -226,28 +226,28 @@ impl Session {
         if target.epoch != self.epoch {
             return Delivery::Ignored;
         }
-        if !state.takes_frames() {
-            return Delivery::Over;
+        if !state.accepts_frames() {
+            return Delivery::SessionEnded;
         }
-        if !state.attachment.hears(link, term) {
+        if !state.attachment.accepts_frames_from(link, term) {
             return Delivery::Refused;
         }
         if target.sequence <= state.received {
             // The router missed our ack, so send it again.
-            state.acknowledged = Sequence(state.acknowledged.0.min(target.sequence.0.saturating_sub(1)));
+            state.reported_delivered = Sequence(state.reported_delivered.0.min(target.sequence.0.saturating_sub(1)));
             return Delivery::Ignored;
         }
         if target.sequence.0 != state.received.0 + 1 {
-            let is_news = matches!(state.attachment, Attachment::Attached(_));
-            return if is_news { Delivery::Gap } else { Delivery::Refused };
+            let is_attached = matches!(state.attachment, Attachment::Attached(_));
+            return if is_attached { Delivery::Gap } else { Delivery::Refused };
         }
-        let is_written = state.writes();
+        let is_written = state.is_writable();
         let overflows = is_written && !state.outgoing.has_room(limits);
         if overflows {
             // The client may resume the session once it reads again.
             let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
             state.end_with(EndReason::Lost, error);
-            if !state.takes_frames() {
+            if !state.accepts_frames() {
                 return Delivery::Overflow { is_kept: false };
             }
         }
@@ -256,8 +256,8 @@ impl Session {
             state.wake();
         }
         if let Some(management) = &mut state.management {
-            management.keep(stanza.clone());
-            if is_written && !overflows && management.asks_in_between(target.sequence) {
+            management.push_unacked(stanza.clone());
+            if is_written && !overflows && management.should_request_ack_mid_batch(target.sequence) {
                 state.outgoing.push(management::write_request);
             }
         }
@@ -265,8 +265,8 @@ impl Session {
             state.window.fail_trace(stanza);
         }
         state.received = target.sequence;
-        state.got.hear(stanza, entry);
-        if overflows { Delivery::Overflow { is_kept: true } } else { Delivery::Taken }
+        state.received_messages.record(stanza, entry);
+        if overflows { Delivery::Overflow { is_kept: true } } else { Delivery::Queued }
     }
 
     /// Marks the client's input up to `sequence` as accepted. Returns whether this finishes the session.
@@ -281,7 +281,7 @@ impl Session {
         latency: &Histogram,
     ) -> bool {
         let mut state = self.state.lock();
-        let is_attached = matches!(&state.attachment, Attachment::Attached(on) if Arc::ptr_eq(on, link));
+        let is_attached = matches!(&state.attachment, Attachment::Attached(current) if Arc::ptr_eq(current, link));
         if epoch != self.epoch || !is_attached {
             return false;
         }
@@ -298,7 +298,7 @@ impl Session {
     }
 
     /// Handles the router's answer to an announcement. Returns whether this finishes the session.
-    pub(super) fn announced(
+    pub(super) fn handle_announce_reply(
         self: &Arc<Self>,
         epoch: Epoch,
         outcome: Announced,
@@ -315,16 +315,16 @@ impl Session {
                 state.window.end_traces(accepted, latency);
                 state.accept(accepted);
                 state.window.rewind();
-                state.acknowledged = Sequence(0);
+                state.reported_delivered = Sequence(0);
                 let received = state.received;
                 if let Some(management) = &mut state.management {
                     management.restore(needs_restore.then_some(received));
                 }
                 if state.activity == Activity::Inactive {
-                    state.activity = Activity::BecameInactive { since_before: true };
+                    state.activity = Activity::BecameInactive { is_repeated: true };
                 }
-                if let Phase::Detached { is_told } = &mut state.phase {
-                    *is_told = false;
+                if let Phase::Detached { is_reported } = &mut state.phase {
+                    *is_reported = false;
                 }
                 state.attachment = Attachment::Attached(link.clone());
                 state.pump(self);
@@ -333,7 +333,7 @@ impl Session {
             }
             Announced::Unknown => {
                 let error = StreamError::new(StreamCondition::Reset).with_text("the session was lost");
-                state.gone(EndReason::Lost, error);
+                state.mark_removed(EndReason::Lost, error);
                 true
             }
             Announced::NotLeader(_) => {
@@ -344,8 +344,8 @@ impl Session {
     }
 
     /// Handles a `Close` frame: the router has ended the session.
-    pub(super) fn closed(&self, error: StreamError) {
-        self.state.lock().gone(EndReason::Failed, error);
+    pub(super) fn handle_close(&self, error: StreamError) {
+        self.state.lock().mark_removed(EndReason::Failed, error);
     }
 }
 
@@ -355,14 +355,14 @@ impl Session {
     /// Announces the session on that link, unless it is already attached there and `force` is false.
     pub(super) fn attach(self: &Arc<Self>, force: bool, route: impl FnOnce() -> Option<(Arc<RouterLink>, Term)>) {
         let mut state = self.state.lock();
-        if state.phase == Phase::Gone {
+        if state.phase == Phase::Removed {
             return;
         }
         let Some((link, term)) = route() else {
             state.attachment = Attachment::Detached;
             return;
         };
-        if force || !state.attachment.link().is_some_and(|on| Arc::ptr_eq(on, &link)) {
+        if force || !state.attachment.link().is_some_and(|current| Arc::ptr_eq(current, &link)) {
             state.attachment = Attachment::ToAnnounce(Box::new((link, term)));
             state.pump(self);
         }
@@ -396,9 +396,9 @@ impl Session {
         state.waker = None;
         state.outgoing = Outgoing::default();
         if state.phase == Phase::Live {
-            let reason = state.ending.as_ref().map_or(reason, |ending| ending.reason);
+            let reason = state.close_cause.as_ref().map_or(reason, |ending| ending.reason);
             if state.is_resumable_after(reason) {
-                state.phase = Phase::Detached { is_told: false };
+                state.phase = Phase::Detached { is_reported: false };
             } else {
                 state.management = None;
                 state.window.push(Inbound::Ended(reason));
@@ -406,7 +406,7 @@ impl Session {
             }
             state.pump(self);
         }
-        state.phase == Phase::Gone
+        state.phase == Phase::Removed
     }
 
     /// Whether another stanza may be read from the client. The window must have room, and fewer than `outgoing_bytes` may be queued for
@@ -418,7 +418,7 @@ impl Session {
     }
 
     /// Registers the task's waker for the session's next event.
-    pub(crate) fn register(&self, cx: &Context<'_>) {
+    pub(crate) fn register_waker(&self, cx: &Context<'_>) {
         let mut state = self.state.lock();
         if !state.waker.as_ref().is_some_and(|waker| waker.will_wake(cx.waker())) {
             state.waker = Some(cx.waker().clone());
@@ -429,7 +429,7 @@ impl Session {
     pub(crate) fn take_outgoing(&self) -> Option<Batch> {
         let mut state = self.state.lock();
         let last = state.received;
-        if state.management.as_mut().is_some_and(|management| management.asks(last)) {
+        if state.management.as_mut().is_some_and(|management| management.should_request_ack(last)) {
             state.outgoing.push(management::write_request);
         }
         let bytes = state.outgoing.take()?;
@@ -437,28 +437,28 @@ impl Session {
     }
 
     /// Records that a batch was written, and reports the delivery to the router.
-    pub(crate) fn written(self: &Arc<Self>, last: Sequence) {
+    pub(crate) fn mark_written(self: &Arc<Self>, last: Sequence) {
         let mut state = self.state.lock();
-        state.outgoing.written();
-        let got = state.management.as_ref().map_or(last, |management| last.min(management.acknowledged()));
-        state.delivered = state.delivered.max(got);
+        state.outgoing.mark_written();
+        let confirmed = state.management.as_ref().map_or(last, |management| last.min(management.acknowledged()));
+        state.delivered = state.delivered.max(confirmed);
         state.pump(self);
     }
 
     /// The reason and error to end the connection with, if it must end.
-    pub(crate) fn ending(&self) -> Option<Ending> {
-        self.state.lock().ending.as_deref().cloned()
+    pub(crate) fn close_cause(&self) -> Option<CloseCause> {
+        self.state.lock().close_cause.as_deref().cloned()
     }
 
     /// Whether the session has a stream that was not asked to end.
     pub(crate) fn is_live(&self) -> bool {
-        self.state.lock().writes()
+        self.state.lock().is_writable()
     }
 
     /// Whether this manager is done with the session: the router has accepted its end, or has resumed it elsewhere.
-    pub(crate) fn is_over(&self) -> bool {
+    pub(crate) fn is_finished(&self) -> bool {
         let state = self.state.lock();
-        state.phase == Phase::Gone || state.phase == Phase::Ended && state.window.len() == 0
+        state.phase == Phase::Removed || state.phase == Phase::Ended && state.window.len() == 0
     }
 
     /// Asks the connection to end. The first caller's reason and error win.
@@ -467,31 +467,31 @@ impl Session {
     }
 
     /// Records that the client sent data.
-    pub(crate) fn heard(&self, now_s: u32) {
-        self.heard_s.store(now_s, Ordering::Relaxed);
+    pub(crate) fn record_contact(&self, now_s: u32) {
+        self.last_contact_s.store(now_s, Ordering::Relaxed);
     }
 
     /// Seconds since the client last sent data.
-    pub(crate) fn silent_s(&self, now_s: u32) -> u32 {
-        now_s.saturating_sub(self.heard_s.load(Ordering::Relaxed))
+    pub(crate) fn idle_seconds(&self, now_s: u32) -> u32 {
+        now_s.saturating_sub(self.last_contact_s.load(Ordering::Relaxed))
     }
 
     /// Sends a whitespace keepalive, unless output is already queued or one was sent less than `every_s` ago.
     pub(crate) fn ping(&self, now_s: u32, every_s: u32) {
         let mut state = self.state.lock();
         let is_quiet = state.outgoing.bytes() == 0;
-        if is_quiet && state.phase == Phase::Live && now_s.saturating_sub(state.pinged_s) >= every_s {
-            state.pinged_s = now_s;
+        if is_quiet && state.phase == Phase::Live && now_s.saturating_sub(state.last_ping_s) >= every_s {
+            state.last_ping_s = now_s;
             state.outgoing.push(|out| out.push(b' '));
             state.wake();
         }
     }
 
     /// The queue sizes in both directions.
-    pub(crate) fn waiting(&self) -> Waiting {
+    pub(crate) fn queue_sizes(&self) -> QueueSizes {
         let state = self.state.lock();
         let detached = usize::from(matches!(state.phase, Phase::Detached { .. }));
-        Waiting {
+        QueueSizes {
             unaccepted: state.window.len(),
             outgoing_bytes: state.outgoing.bytes(),
             outgoing_stanzas: state.outgoing.stanzas(),
@@ -512,34 +512,34 @@ impl State {
         let before = self.window.accepted();
         self.window.accept(sequence);
         if self.window.accepted() > before {
-            self.tell_accepted();
+            self.notify_accepted();
         }
     }
 
     /// Whether frames for the client are written to its connection.
-    fn writes(&self) -> bool {
-        self.phase == Phase::Live && self.ending.is_none()
+    fn is_writable(&self) -> bool {
+        self.phase == Phase::Live && self.close_cause.is_none()
     }
 
     /// Whether frames for the client are accepted, either to be written or to be kept for resumption.
-    fn takes_frames(&self) -> bool {
-        let is_kept = match (self.phase, &self.ending) {
+    fn accepts_frames(&self) -> bool {
+        let is_kept = match (self.phase, &self.close_cause) {
             (Phase::Detached { .. }, _) => true,
             (Phase::Live, Some(ending)) => self.is_resumable_after(ending.reason),
             _ => false,
         };
-        is_kept || self.writes()
+        is_kept || self.is_writable()
     }
 
     fn end_with(&mut self, reason: EndReason, error: StreamError) {
-        if self.ending.is_none() {
-            self.ending = Some(Box::new(Ending { reason, error }));
+        if self.close_cause.is_none() {
+            self.close_cause = Some(Box::new(CloseCause { reason, error }));
             self.wake();
         }
     }
 
-    fn gone(&mut self, reason: EndReason, error: StreamError) {
-        self.phase = Phase::Gone;
+    fn mark_removed(&mut self, reason: EndReason, error: StreamError) {
+        self.phase = Phase::Removed;
         self.attachment = Attachment::Detached;
         self.window.clear();
         self.end_with(reason, error);
@@ -563,10 +563,10 @@ impl State {
             Attachment::Detached | Attachment::Announced(_) => false,
             Attachment::ToAnnounce(_) => true,
             Attachment::Attached(_) => {
-                self.delivered > self.acknowledged
+                self.delivered > self.reported_delivered
                     || self.may_send_event()
-                    || self.restores()
-                    || self.has_news_of_activity()
+                    || self.is_restoring()
+                    || self.has_activity_change()
                     || self.may_send_detached()
             }
         }
@@ -576,7 +576,7 @@ impl State {
         if let Attachment::ToAnnounce(to) = &self.attachment {
             let (to, term) = (to.clone(), to.1);
             self.attachment = Attachment::Announced(to);
-            let (received_messages, heard) = self.got.told();
+            let (received_messages, marks) = self.received_messages.snapshot();
             return ToRouter::Announce {
                 term,
                 session: session.id,
@@ -591,11 +591,11 @@ impl State {
                 high_water_marks: marks,
             };
         }
-        if self.delivered > self.acknowledged {
-            self.acknowledged = self.delivered;
+        if self.delivered > self.reported_delivered {
+            self.reported_delivered = self.delivered;
             return ToRouter::Delivered { session: session.id, epoch: session.epoch, sequence: self.delivered };
         }
-        if let Some((last, stanzas)) = self.next_piece() {
+        if let Some((last, stanzas)) = self.next_restore_chunk() {
             return ToRouter::Restore { session: session.id, epoch: session.epoch, last, stanzas };
         }
         if self.may_send_event()
@@ -603,10 +603,10 @@ impl State {
         {
             return ToRouter::Inbound { session: session.id, epoch: session.epoch, sequence, event };
         }
-        if let Some((state, is_repeated)) = self.news_of_activity() {
+        if let Some((state, is_repeated)) = self.take_activity_change() {
             return ToRouter::State { session: session.id, epoch: session.epoch, state, is_repeated };
         }
-        self.phase = Phase::Detached { is_told: true };
+        self.phase = Phase::Detached { is_reported: true };
         ToRouter::Detached { session: session.id, epoch: session.epoch }
     }
 }

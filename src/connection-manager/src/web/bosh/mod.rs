@@ -26,7 +26,7 @@ use vesta_xmpp::hash::HashMap;
 use self::body::{Body, Condition};
 use self::reading::Refusal;
 use self::session::{Reply, Session, WAIT_MAX};
-use super::{Failure, Request, Web};
+use super::{HttpError, Request, Web};
 use crate::connection::{Encryption, Transport};
 use crate::metrics::TransportLabel;
 use crate::random;
@@ -40,10 +40,10 @@ const PIPE_BYTES: usize = 64 * 1024;
 const QUEUE_LENGTH: usize = 8;
 /// The first byte of a relayed request that asks for a session's account. The session id follows. Neither XML nor a bytestream request
 /// starts with this byte. The response is this byte followed by the account, if any, and is empty if the session does not exist.
-const ASK_LOGIN: u8 = 2;
+const LOGIN_QUERY_TAG: u8 = 2;
 /// The first byte of a relayed notice that a request's HTTP connection has closed. An 8-byte request id and the session id follow.
 /// A manager of release 0.1.1 ignores the notice.
-const ABANDON: u8 = 3;
+const ABANDON_TAG: u8 = 3;
 /// The longest time from a request to its response.
 const RESPONSE_TIMEOUT: Duration = WAIT_MAX.saturating_add(Duration::from_secs(5));
 
@@ -66,22 +66,22 @@ enum Event {
 
 /// A request extension whose token is cancelled when the request's HTTP connection closes.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Closed(pub(super) CancellationToken);
+pub(super) struct ConnectionClosed(pub(super) CancellationToken);
 
 /// Tells the session if a request is dropped before it has its response.
-struct Unanswered<'a> {
+struct AbandonGuard<'a> {
     web: &'a Arc<Web>,
     /// The session id. `None` once the request is answered.
     sid: Option<String>,
     rid: u64,
 }
 
-impl Drop for Unanswered<'_> {
+impl Drop for AbandonGuard<'_> {
     fn drop(&mut self) {
         let Some(sid) = self.sid.take() else { return };
         let Some(manager) = other_manager(self.web, &sid) else { return abandon(self.web, &sid, self.rid) };
         let (uplink, notice) =
-            (self.web.shared.uplink.clone(), [&[ABANDON][..], &self.rid.to_be_bytes(), sid.as_bytes()].concat());
+            (self.web.shared.uplink.clone(), [&[ABANDON_TAG][..], &self.rid.to_be_bytes(), sid.as_bytes()].concat());
         self.web.spawn(async move {
             if !matches!(timeout(RESPONSE_TIMEOUT, uplink.relay(manager, notice.into())).await, Ok(Ok(_))) {
                 tracing::debug!("cannot tell another connection manager that a BOSH request was closed");
@@ -97,7 +97,7 @@ fn abandon(web: &Web, sid: &str, rid: u64) {
 }
 
 /// Whether a session has logged in.
-enum Login {
+enum LoginState {
     Account(String),
     Pending,
     NoSession,
@@ -105,8 +105,8 @@ enum Login {
     Unknown,
 }
 
-pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) -> Result<Response, Failure> {
-    let Closed(closed) = request.extensions().get().cloned().unwrap_or_default();
+pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) -> Result<Response, HttpError> {
+    let ConnectionClosed(closed) = request.extensions().get().cloned().unwrap_or_default();
     let bytes =
         timeout(web.shared.limits.authentication_timeout, reading::read(web, client, request.into_body())).await;
     let response = match bytes.map_err(|_| reading::incomplete())? {
@@ -120,7 +120,7 @@ pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) ->
         Err(Refusal::Http(failure)) => return Err(failure),
     };
     // XEP-0124 §14.3: after an HTTP error, the client sends the same request again.
-    let response = response.ok_or_else(|| Failure::new(StatusCode::SERVICE_UNAVAILABLE, "Repeat the request."))?;
+    let response = response.ok_or_else(|| HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "Repeat the request."))?;
     // A form on another site could make a browser display the response.
     let headers = [
         (header::CONTENT_TYPE, "text/xml; charset=utf-8"),
@@ -133,7 +133,7 @@ pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) ->
 async fn route(web: &Arc<Web>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
     let Some(body) = Body::parse(&bytes) else { return Some(Condition::BadRequest.response()) };
     let Some(sid) = body.attribute("sid") else { return create(web, client, body).await };
-    let mut unanswered = Unanswered { web, sid: Some(sid.to_owned()), rid: body.rid };
+    let mut unanswered = AbandonGuard { web, sid: Some(sid.to_owned()), rid: body.rid };
     let response = match other_manager(web, sid) {
         None => submit(web, body).await,
         Some(manager) => match web.shared.uplink.relay(manager, bytes).await {
@@ -152,31 +152,31 @@ fn other_manager(web: &Web, sid: &str) -> Option<u64> {
     manager.filter(|manager| ![web.shared.uplink.incarnation(), Relay::ROUTER].contains(manager))
 }
 
-async fn login_of(web: &Web, sid: &str) -> Login {
+async fn login_state(web: &Web, sid: &str) -> LoginState {
     let answer = match other_manager(web, sid) {
-        None => Ok(answer_login(web, sid)),
-        Some(manager) => web.shared.uplink.relay(manager, [&[ASK_LOGIN], sid.as_bytes()].concat().into()).await,
+        None => Ok(answer_login_query(web, sid)),
+        Some(manager) => web.shared.uplink.relay(manager, [&[LOGIN_QUERY_TAG], sid.as_bytes()].concat().into()).await,
     };
     match answer.as_deref() {
-        Ok([ASK_LOGIN]) => Login::Pending,
-        Ok([ASK_LOGIN, account @ ..]) => Login::Account(String::from_utf8_lossy(account).into()),
-        Ok([]) | Err(RelayError::UnknownPeer) => Login::NoSession,
-        Ok(_) | Err(RelayError::NoRouter) => Login::Unknown,
+        Ok([LOGIN_QUERY_TAG]) => LoginState::Pending,
+        Ok([LOGIN_QUERY_TAG, account @ ..]) => LoginState::Account(String::from_utf8_lossy(account).into()),
+        Ok([]) | Err(RelayError::UnknownPeer) => LoginState::NoSession,
+        Ok(_) | Err(RelayError::NoRouter) => LoginState::Unknown,
     }
 }
 
-fn answer_login(web: &Web, sid: &str) -> Bytes {
+fn answer_login_query(web: &Web, sid: &str) -> Bytes {
     let account =
-        |session: &Handle| [&[ASK_LOGIN], session.account.get().map_or("", |it| it.as_str()).as_bytes()].concat();
+        |session: &Handle| [&[LOGIN_QUERY_TAG], session.account.get().map_or("", |it| it.as_str()).as_bytes()].concat();
     web.bosh.0.lock().get(sid).map(account).unwrap_or_default().into()
 }
 
 /// Answers a request that another manager has relayed for a session of this manager.
 pub(super) async fn answer_relayed(web: &Arc<Web>, request: &Bytes) -> Bytes {
-    if let [ASK_LOGIN, sid @ ..] = &request[..] {
-        return answer_login(web, &String::from_utf8_lossy(sid));
+    if let [LOGIN_QUERY_TAG, sid @ ..] = &request[..] {
+        return answer_login_query(web, &String::from_utf8_lossy(sid));
     }
-    if let Some((rid, sid)) = request.strip_prefix(&[ABANDON]).and_then(<[u8]>::split_first_chunk) {
+    if let Some((rid, sid)) = request.strip_prefix(&[ABANDON_TAG]).and_then(<[u8]>::split_first_chunk) {
         abandon(web, &String::from_utf8_lossy(sid), u64::from_be_bytes(*rid));
         return Bytes::new();
     }
@@ -208,14 +208,14 @@ async fn create(web: &Arc<Web>, client: IpAddr, body: Body) -> Option<Bytes> {
     let sid = format!("{:0MANAGER_DIGITS$x}{}", shared.uplink.incarnation(), random::hex(&random::bytes::<16>()));
     let (reply, response) = oneshot::channel();
     let session = Session::new(&sid, &body, reply, Instant::now());
-    let (near, far) = tokio::io::duplex(PIPE_BYTES);
-    let account = admitted.future_account();
-    shared.serve(Transport::Memory(far), admitted, Encryption::External);
+    let (session_end, stream_end) = tokio::io::duplex(PIPE_BYTES);
+    let account = admitted.account_cell();
+    shared.serve(Transport::Memory(stream_end), admitted, Encryption::External);
     let (sender, requests) = mpsc::channel(QUEUE_LENGTH);
     web.bosh.0.lock().insert(sid.clone(), Handle { requests: sender, account });
     let task = web.clone();
     web.spawn(async move {
-        run(session, requests, near).await;
+        run(session, requests, session_end).await;
         task.bosh.0.lock().remove(&sid);
     });
     response.await.ok()
@@ -225,7 +225,7 @@ async fn create(web: &Arc<Web>, client: IpAddr, body: Body) -> Option<Bytes> {
 async fn run(mut session: Session, mut requests: mpsc::Receiver<Event>, pipe: DuplexStream) {
     let (mut reader, mut writer) = tokio::io::split(pipe);
     let mut output = BytesMut::new();
-    while !session.is_over() {
+    while !session.is_finished() {
         let (deadline, has_capacity) = (session.deadline(), session.has_capacity());
         tokio::select! {
             biased;
@@ -237,9 +237,9 @@ async fn run(mut session: Session, mut requests: mpsc::Receiver<Event>, pipe: Du
                 Event::Abandoned(rid) => session.abandon(rid, Instant::now()),
             },
             read = reader.read_buf(&mut output), if has_capacity => match read {
-                Ok(0) | Err(_) => session.stream_ended(Instant::now()),
+                Ok(0) | Err(_) => session.handle_stream_end(Instant::now()),
                 Ok(_) => {
-                    let count = session.stream_wrote(&output, Instant::now());
+                    let count = session.handle_stream_output(&output, Instant::now());
                     output.advance(count);
                 }
             },

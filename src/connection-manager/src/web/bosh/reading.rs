@@ -8,35 +8,35 @@ use http_body_util::BodyExt;
 use hyper::body::{Body as _, Incoming};
 
 use super::body::{Body, Condition};
-use super::{Login, login_of};
-use crate::web::{Failure, Web};
+use super::{LoginState, login_state};
+use crate::web::{HttpError, Web};
 
 /// Allowance for the `<body/>` wrapper on top of the stanza size limit, before and after login.
-const WRAPPER_BYTES_BEFORE: usize = 4 * 1024;
-const WRAPPER_BYTES_AFTER: usize = 16 * 1024;
+const WRAPPER_BYTES_BEFORE_LOGIN: usize = 4 * 1024;
+const WRAPPER_BYTES_AFTER_LOGIN: usize = 16 * 1024;
 
 pub(super) enum Refusal {
     /// The session ends.
     Terminal(Condition),
     /// The client may repeat the request.
-    Http(Failure),
+    Http(HttpError),
 }
 
-pub(super) fn incomplete() -> Failure {
-    Failure::new(StatusCode::BAD_REQUEST, "The request is incomplete.")
+pub(super) fn incomplete() -> HttpError {
+    HttpError::new(StatusCode::BAD_REQUEST, "The request is incomplete.")
 }
 
 pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Result<Bytes, Refusal> {
     let (limits, admission) = (&web.shared.limits, &web.shared.admission);
     let (small, large) =
-        (limits.stanza_bytes_before + WRAPPER_BYTES_BEFORE, limits.stanza_bytes_after + WRAPPER_BYTES_AFTER);
-    let over_share =
-        |whose| Refusal::Http(web.over_share(format!("Too many requests of this {whose} are incomplete.")));
+        (limits.stanza_bytes_before_auth + WRAPPER_BYTES_BEFORE_LOGIN, limits.stanza_bytes_after_auth + WRAPPER_BYTES_AFTER_LOGIN);
+    let over_quota =
+        |scope| Refusal::Http(web.over_quota(format!("Too many requests of this {scope} are incomplete.")));
     let length = body.size_hint().exact();
     if length.is_some_and(|length| length > large as u64) {
         return Err(Refusal::Terminal(Condition::PolicyViolation));
     }
-    let (mut bytes, mut of_address, mut of_account) = (Vec::new(), None, None);
+    let (mut bytes, mut address_permit, mut account_permit) = (Vec::new(), None, None);
     while let Some(frame) = body.frame().await {
         let Ok(data) = frame.map_err(|_| Refusal::Http(incomplete()))?.into_data() else { continue };
         // Copied, because a few bytes could otherwise keep a whole receive buffer alive.
@@ -45,25 +45,25 @@ pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Resul
         if bytes.len() > large {
             return Err(Refusal::Terminal(Condition::PolicyViolation));
         }
-        if bytes.len() > small && of_account.is_none() {
+        if bytes.len() > small && account_permit.is_none() {
             // Charge the bytes to the client's address during the login lookup, which may have to ask another manager.
-            let permit = admission.budgets.small_requests.try_take(admission.party(client), bytes.len() as u64);
-            let _asking = permit.ok_or_else(|| over_share("address"))?;
+            let permit = admission.budgets.small_requests.try_take(admission.share_key(client), bytes.len() as u64);
+            let _lookup_permit = permit.ok_or_else(|| over_quota("address"))?;
             let sid = Body::session_id(&bytes).ok_or(Refusal::Terminal(Condition::PolicyViolation))?;
-            let party = match login_of(web, &sid).await {
-                Login::Account(account) => account,
-                Login::Pending => return Err(Refusal::Terminal(Condition::PolicyViolation)),
-                Login::NoSession => return Err(Refusal::Terminal(Condition::ItemNotFound)),
-                Login::Unknown => vesta_common::client_address::network_of(client).to_string(),
+            let party = match login_state(web, &sid).await {
+                LoginState::Account(account) => account,
+                LoginState::Pending => return Err(Refusal::Terminal(Condition::PolicyViolation)),
+                LoginState::NoSession => return Err(Refusal::Terminal(Condition::ItemNotFound)),
+                LoginState::Unknown => vesta_common::client_address::network_of(client).to_string(),
             };
             let permit = admission.budgets.large_requests.try_take(Some(party), length.unwrap_or(large as u64));
-            (of_address, of_account) = (None, Some(permit.ok_or_else(|| over_share("account"))?));
+            (address_permit, account_permit) = (None, Some(permit.ok_or_else(|| over_quota("account"))?));
         }
         // A request that arrives in one piece is not buffered, so it needs no permit and is never refused.
-        if of_address.is_none() && of_account.is_none() && !body.is_end_stream() {
+        if address_permit.is_none() && account_permit.is_none() && !body.is_end_stream() {
             let amount = length.map_or(small as u64, |length| length.min(small as u64));
-            let permit = admission.budgets.small_requests.try_take(admission.party(client), amount);
-            of_address = Some(permit.ok_or_else(|| over_share("address"))?);
+            let permit = admission.budgets.small_requests.try_take(admission.share_key(client), amount);
+            address_permit = Some(permit.ok_or_else(|| over_quota("address"))?);
         }
     }
     Ok(bytes.into())

@@ -23,7 +23,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// Limits on the unacked responses kept for a client that sends acks (§9.2): their number and their total bytes.
 const UNACKED_MAX: (usize, usize) = (16, 1 << 20);
 /// The maximum number of simultaneous requests. At most one of them is held.
-const REQUESTS: usize = 2;
+const REQUESTS_MAX: usize = 2;
 /// Reads from the stream pause while this many bytes of output wait for a request.
 const OUTPUT_BYTES_MAX: usize = 256 * 1024;
 
@@ -43,13 +43,13 @@ impl Request {
         self.attempts > 0 && !self.reply.is_closed()
     }
 
-    fn repeat(&mut self, reply: Reply) {
+    fn record_retransmission(&mut self, reply: Reply) {
         (self.reply, self.attempts) = (reply, self.attempts.saturating_add(1));
     }
 }
 
 #[derive(Debug)]
-struct Sent {
+struct SentResponse {
     rid: u64,
     response: Bytes,
     /// The XML elements inside the response.
@@ -65,15 +65,15 @@ pub(super) struct Session {
     pub(super) input: BytesMut,
     stream_start: Vec<u8>,
     /// The attributes of the session creation response, until it is sent.
-    creation: Vec<(&'static str, String)>,
+    creation_attributes: Vec<(&'static str, String)>,
     wait: Duration,
     next_rid: u64,
     /// The held request, and the deadline for answering it.
     held: Option<(Request, Instant)>,
     /// A request that arrived before its predecessor.
-    early: Option<(Body, Request)>,
+    out_of_order: Option<(Body, Request)>,
     /// The last responses, for retransmission.
-    sent: VecDeque<Sent>,
+    sent: VecDeque<SentResponse>,
     /// The id of the last response that the client has acked. `None` if the client does not send acks.
     acked: Option<u64>,
     inactivity: Duration,
@@ -82,7 +82,7 @@ pub(super) struct Session {
     /// Why the session ends, once the stream has an error or has ended.
     condition: Option<Condition>,
     has_stream_ended: bool,
-    is_over: bool,
+    is_finished: bool,
     last_response: Instant,
 }
 
@@ -92,12 +92,12 @@ impl Session {
         // §12: a polling session holds no request.
         let hold = body.number("hold").unwrap_or(1).min(1);
         let wait = body.number("wait").map_or(WAIT_MAX, Duration::from_secs).min(WAIT_MAX);
-        let creation = vec![
+        let creation_attributes = vec![
             ("xmlns:xmpp", ns::XBOSH.to_owned()),
             ("sid", sid.to_owned()),
             ("wait", wait.as_secs().to_string()),
             ("hold", hold.to_string()),
-            ("requests", REQUESTS.to_string()),
+            ("requests", REQUESTS_MAX.to_string()),
             ("inactivity", INACTIVITY.as_secs().to_string()),
             ("maxpause", PAUSE_MAX.as_secs().to_string()),
             ("ack", body.rid.to_string()),
@@ -112,24 +112,24 @@ impl Session {
         Self {
             input: stream_start[..].into(),
             stream_start,
-            creation,
+            creation_attributes,
             wait: wait * hold as u32,
             next_rid: body.rid + 1,
             held: Some((Request { rid: body.rid, reply, attempts: 1 }, now + WAIT_MAX)),
-            early: None,
+            out_of_order: None,
             sent: VecDeque::new(),
             acked: body.number("ack").map(|_| 0),
             inactivity: INACTIVITY,
             output: Vec::new(),
             condition: None,
             has_stream_ended: false,
-            is_over: false,
+            is_finished: false,
             last_response: now,
         }
     }
 
-    pub(super) fn is_over(&self) -> bool {
-        self.is_over && self.input.is_empty()
+    pub(super) fn is_finished(&self) -> bool {
+        self.is_finished && self.input.is_empty()
     }
 
     /// Whether to read from the stream.
@@ -159,14 +159,14 @@ impl Session {
             sent.attempts = sent.attempts.saturating_add(1);
             send(reply, sent.response.clone());
         } else if let Some(request) = self.pending(body.rid) {
-            request.repeat(reply);
+            request.record_retransmission(reply);
             self.flush(now);
         } else if body.rid == self.next_rid + 1 {
             let request = Request { rid: body.rid, reply, attempts: 1 };
-            self.early = Some((body, request));
+            self.out_of_order = Some((body, request));
         } else if body.rid == self.next_rid {
             self.process(&body, Request { rid: body.rid, reply, attempts: 1 }, now);
-            if let Some((body, request)) = self.early.take() {
+            if let Some((body, request)) = self.out_of_order.take() {
                 self.process(&body, request, now);
             }
         } else {
@@ -177,7 +177,7 @@ impl Session {
 
     fn pending(&mut self, rid: u64) -> Option<&mut Request> {
         let held = self.held.as_mut().map(|(request, _)| request);
-        held.into_iter().chain(self.early.as_mut().map(|(_, request)| request)).find(|request| request.rid == rid)
+        held.into_iter().chain(self.out_of_order.as_mut().map(|(_, request)| request)).find(|request| request.rid == rid)
     }
 
     /// Handles a request whose connection closed before its response was written. Any undelivered payload is queued again.
@@ -224,15 +224,15 @@ impl Session {
     }
 
     /// Consumes the complete XML parts at the start of the stream's output `bytes`, and returns their length.
-    pub(super) fn stream_wrote(&mut self, bytes: &[u8], now: Instant) -> usize {
+    pub(super) fn handle_stream_output(&mut self, bytes: &[u8], now: Instant) -> usize {
         let mut rest = bytes;
         while let Some(part) = framing::next_part(&mut rest) {
             match part {
-                Part::Open(_) if !self.creation.is_empty() => {
+                Part::Open(_) if !self.creation_attributes.is_empty() => {
                     let header = part.header();
                     let value = |name| header.as_ref()?.attribute(name).map(str::to_owned);
-                    self.creation.extend(value("from").map(|from| ("from", from)));
-                    self.creation.extend(value("id").map(|id| ("authid", id)));
+                    self.creation_attributes.extend(value("from").map(|from| ("from", from)));
+                    self.creation_attributes.extend(value("id").map(|id| ("authid", id)));
                 }
                 Part::Element(element) => {
                     if element.starts_with(b"<stream:error") {
@@ -249,7 +249,7 @@ impl Session {
     }
 
     /// Handles a stream that ended without its end tag.
-    pub(super) fn stream_ended(&mut self, now: Instant) {
+    pub(super) fn handle_stream_end(&mut self, now: Instant) {
         self.has_stream_ended = true;
         self.condition.get_or_insert(Condition::RemoteConnectionFailed);
         self.flush(now);
@@ -266,26 +266,26 @@ impl Session {
     fn respond(&mut self, mut attributes: Vec<(&'static str, String)>, now: Instant) {
         let Some((request, _)) = self.held.take() else { return };
         let payload = if request.is_connected() { std::mem::take(&mut self.output) } else { Vec::new() };
-        attributes.append(&mut self.creation);
+        attributes.append(&mut self.creation_attributes);
         // §9.1: acknowledge the later requests that have already arrived.
         attributes.extend((self.next_rid - 1 > request.rid).then(|| ("ack", (self.next_rid - 1).to_string())));
         if request.is_connected() && (self.has_stream_ended || self.condition.is_some()) {
             attributes.push(("type", "terminate".into()));
             attributes.extend(self.condition.map(|condition| ("condition", condition.name().into())));
-            self.is_over = true;
+            self.is_finished = true;
         }
         let response = body::response(attributes.iter().map(|(name, value)| (*name, value.as_str())), &payload);
         let Request { rid, reply, attempts } = request;
         let payload = body::payload_of(&response, payload.len());
-        self.sent.push_back(Sent { rid, response: response.clone(), payload, attempts, at: now });
-        self.forget_responses();
+        self.sent.push_back(SentResponse { rid, response: response.clone(), payload, attempts, at: now });
+        self.prune_responses();
         self.last_response = now;
         send(reply, response);
     }
 
     /// Drops old responses. Keeps one per simultaneous request, plus unacked ones up to [`UNACKED_MAX`].
-    fn forget_responses(&mut self) {
-        while self.sent.len() > REQUESTS {
+    fn prune_responses(&mut self) {
+        while self.sent.len() > REQUESTS_MAX {
             let bytes: usize = self.sent.iter().map(|sent| sent.response.len()).sum();
             let is_unacked = self.acked.is_some_and(|acked| self.sent[0].rid > acked);
             if is_unacked && self.sent.len() <= UNACKED_MAX.0 && bytes <= UNACKED_MAX.1 {
@@ -296,9 +296,9 @@ impl Session {
     }
 
     fn fail(&mut self, condition: Condition) {
-        let pending = [self.held.take().map(|(request, _)| request), self.early.take().map(|(_, request)| request)];
+        let pending = [self.held.take().map(|(request, _)| request), self.out_of_order.take().map(|(_, request)| request)];
         pending.into_iter().flatten().for_each(|request| send(request.reply, condition.response()));
-        self.is_over = true;
+        self.is_finished = true;
     }
 }
 
@@ -334,7 +334,7 @@ mod tests {
     fn session_with(attributes: &str) -> Session {
         let (reply, mut response) = oneshot::channel();
         let mut session = Session::new("sid", &body_with(1, attributes), reply, Instant::now());
-        session.stream_wrote(b"<stream:stream from='a' id='b'><stream:features/>", Instant::now());
+        session.handle_stream_output(b"<stream:stream from='a' id='b'><stream:features/>", Instant::now());
         assert!(text(&mut response).contains(&format!("authid='b' xmlns:stream='{}'><stream:features", ns::STREAM)));
         session.input.clear();
         session
@@ -359,7 +359,7 @@ mod tests {
         assert_eq!(&session.input[..], b" <a/> <b/>");
         assert!(text(&mut second).ends_with("'></body>"));
         assert_eq!(text(&mut third), "");
-        assert_eq!(session.stream_wrote(b"<iq/><mess", Instant::now()), 5);
+        assert_eq!(session.handle_stream_output(b"<iq/><mess", Instant::now()), 5);
         assert!(text(&mut third).contains("<iq xmlns='jabber:client'/>"));
     }
 
@@ -367,9 +367,9 @@ mod tests {
     fn retransmitted_request_gets_the_same_response_and_is_not_processed_again() {
         let mut session = session();
         drop(request(&mut session, 2, "<a/>"));
-        let mut again = request(&mut session, 2, "<a/>");
-        session.stream_wrote(b"<iq/>", Instant::now());
-        assert_eq!(text(&mut request(&mut session, 2, "<a/>")), text(&mut again));
+        let mut retransmitted = request(&mut session, 2, "<a/>");
+        session.handle_stream_output(b"<iq/>", Instant::now());
+        assert_eq!(text(&mut request(&mut session, 2, "<a/>")), text(&mut retransmitted));
         assert_eq!(&session.input[..], b" <a/>");
     }
 
@@ -378,7 +378,7 @@ mod tests {
         for rid in [0, 4] {
             let mut session = session();
             assert!(text(&mut request(&mut session, rid, "")).contains("item-not-found"));
-            assert!(session.is_over());
+            assert!(session.is_finished());
         }
     }
 
@@ -388,17 +388,17 @@ mod tests {
         let mut held = request(&mut session, 2, "");
         let waited = session.deadline();
         session.expire(waited);
-        assert!(text(&mut held).ends_with("'></body>") && !session.is_over());
+        assert!(text(&mut held).ends_with("'></body>") && !session.is_finished());
         assert_eq!(session.deadline(), waited + INACTIVITY);
         session.expire(session.deadline());
-        assert!(session.is_over());
+        assert!(session.is_finished());
     }
 
     #[test]
     fn stream_error_waits_for_the_next_request() {
         let mut session = session();
-        session.stream_wrote(b"<stream:error><conflict/></stream:error></stream:stream>", Instant::now());
-        assert!(!session.is_over());
+        session.handle_stream_output(b"<stream:error><conflict/></stream:error></stream:stream>", Instant::now());
+        assert!(!session.is_finished());
         let response = text(&mut request(&mut session, 2, ""));
         assert!(
             response.contains("condition='remote-stream-error'") && response.contains("<stream:error"),
@@ -407,14 +407,14 @@ mod tests {
     }
 
     #[test]
-    fn a_stanza_waits_for_the_next_page_whenever_the_closed_request_is_noticed() {
+    fn payload_of_an_abandoned_request_goes_to_the_next_request() {
         for is_noticed_first in [true, false] {
             let mut session = session();
             let _relayed = request(&mut session, 2, "");
             if is_noticed_first {
                 session.abandon(2, Instant::now());
             }
-            session.stream_wrote(b"<message/>", Instant::now());
+            session.handle_stream_output(b"<message/>", Instant::now());
             if !is_noticed_first {
                 session.abandon(2, Instant::now());
             }
@@ -424,19 +424,19 @@ mod tests {
     }
 
     #[test]
-    fn a_late_notice_takes_nothing_from_a_retransmission() {
+    fn late_abandon_does_not_affect_a_retransmitted_request() {
         let mut session = session();
-        let (_first, mut again) = (request(&mut session, 2, ""), request(&mut session, 2, ""));
-        session.stream_wrote(b"<message/>", Instant::now());
+        let (_first, mut retransmitted) = (request(&mut session, 2, ""), request(&mut session, 2, ""));
+        session.handle_stream_output(b"<message/>", Instant::now());
         session.abandon(2, Instant::now());
-        assert!(text(&mut again).contains("<message"));
+        assert!(text(&mut retransmitted).contains("<message"));
         assert_eq!(text(&mut request(&mut session, 3, "")), "");
     }
 
     #[test]
     fn a_pause_is_answered_at_once_without_payload_and_extends_the_inactivity() {
         let (mut session, start) = (session(), Instant::now());
-        session.stream_wrote(b"<message/>", start);
+        session.handle_stream_output(b"<message/>", start);
         assert!(text(&mut request_with(&mut session, 2, "pause='200'")).ends_with("'></body>"));
         assert!(session.deadline() >= start + Duration::from_secs(200));
         assert!(text(&mut request(&mut session, 3, "")).contains("<message"));
@@ -447,7 +447,7 @@ mod tests {
     fn requests_are_acknowledged_and_a_missing_response_is_reported_and_kept() {
         let mut session = session_with("to='a' ack='1'");
         let _lost = request(&mut session, 2, "");
-        session.stream_wrote(b"<message/>", Instant::now());
+        session.handle_stream_output(b"<message/>", Instant::now());
         for rid in 3..7 {
             assert!(text(&mut request_with(&mut session, rid, "ack='1'")).contains("report='2' time="));
         }

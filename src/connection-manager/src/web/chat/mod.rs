@@ -7,10 +7,10 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use http::{StatusCode, header};
 use tower_http::services::ServeDir;
 
-use super::{Failure, Request, Web, caller};
+use super::{HttpError, Request, Web, caller};
 use crate::tls::certificates::server_name;
 
-const POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; \
+const CONTENT_SECURITY_POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; \
     connect-src * data: blob:; img-src * data: blob:; media-src * blob:; font-src 'self' data:; object-src 'none'; \
     base-uri 'none'; frame-ancestors 'none'";
 
@@ -19,8 +19,8 @@ pub fn is_installed(directory: &Path) -> bool {
     directory.join("dist/converse.min.js").exists()
 }
 
-pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response, Failure> {
-    let chat = web.config.chat.as_ref().ok_or_else(Failure::not_found)?;
+pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response, HttpError> {
+    let chat = web.config.chat.as_ref().ok_or_else(HttpError::not_found)?;
     match request.uri().path() {
         // The redirect is relative, so that it also works under a proxy's path prefix.
         "/" | "/chat" => {
@@ -34,7 +34,7 @@ pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response,
         "/chat/" => {
             let page = include_str!("page.html").replace("{domain}", &escape(&domain(web, &request)));
             let page = page.replace("{registration}", &web.shared.offer().registration.to_string());
-            let headers = [(header::CONTENT_SECURITY_POLICY, POLICY), (header::REFERRER_POLICY, "no-referrer")];
+            let headers = [(header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY), (header::REFERRER_POLICY, "no-referrer")];
             Ok((headers, Html(page)).into_response())
         }
         "/chat/start.js" => Ok(([(header::CONTENT_TYPE, "text/javascript")], include_str!("start.js")).into_response()),
@@ -42,9 +42,9 @@ pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response,
             // The OMEMO library looks for this file beside the page.
             let path =
                 if path == "/chat/curve25519_compiled.wasm" { "/chat/dist/curve25519_compiled.wasm" } else { path };
-            *request.uri_mut() = path["/chat".len()..].parse().map_err(|_| Failure::not_found())?;
+            *request.uri_mut() = path["/chat".len()..].parse().map_err(|_| HttpError::not_found())?;
             let file = ServeDir::new(&chat.directory).append_index_html_on_directories(false).try_call(request).await;
-            Ok(file.map_err(|_| Failure::not_found())?.map(Body::new))
+            Ok(file.map_err(|_| HttpError::not_found())?.map(Body::new))
         }
     }
 }

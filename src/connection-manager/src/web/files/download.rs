@@ -12,10 +12,10 @@ use object_store::GetOptions;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{File, storage_failure};
-use crate::web::{Failure, Web};
+use crate::web::{HttpError, Web};
 
 /// The media types that browsers may display. All others are downloads.
-const INLINE: &[&str] = &[
+const INLINE_MEDIA_TYPES: &[&str] = &[
     "audio/aac",
     "audio/flac",
     "audio/mp4",
@@ -35,14 +35,14 @@ const INLINE: &[&str] = &[
     "video/webm",
 ];
 
-pub(in crate::web) async fn download(web: &Web, client: IpAddr, request: Parts) -> Result<Response, Failure> {
-    let files = web.files.as_ref().ok_or_else(Failure::not_found)?;
+pub(in crate::web) async fn download(web: &Web, client: IpAddr, request: Parts) -> Result<Response, HttpError> {
+    let files = web.files.as_ref().ok_or_else(HttpError::not_found)?;
     let admission = &web.shared.admission;
-    let permit = admission.budgets.downloads.try_take(admission.party(client), 1);
-    let permit = permit.ok_or_else(|| web.over_share("Too many downloads are in progress from this address."))?;
+    let permit = admission.budgets.downloads.try_take(admission.share_key(client), 1);
+    let permit = permit.ok_or_else(|| web.over_quota("Too many downloads are in progress from this address."))?;
     let file = File::resolve(web, &request.uri, None).await?;
-    let record = file.call(web, file.request("get")).await?.ok_or_else(Failure::not_found)?;
-    let size: u64 = record.attribute("size").and_then(|size| size.parse().ok()).ok_or_else(Failure::not_found)?;
+    let record = file.call(web, file.request("get")).await?.ok_or_else(HttpError::not_found)?;
+    let size: u64 = record.attribute("size").and_then(|size| size.parse().ok()).ok_or_else(HttpError::not_found)?;
     let Ok(part) = requested_range(&request.headers, size) else {
         return Ok(
             (StatusCode::RANGE_NOT_SATISFIABLE, [(header::CONTENT_RANGE, format!("bytes */{size}"))]).into_response()
@@ -59,7 +59,7 @@ pub(in crate::web) async fn download(web: &Web, client: IpAddr, request: Parts) 
             counter.inc_by(bytes.len() as u64);
         }))
     };
-    let (media_type, disposition) = presentation(record.attribute("type").unwrap_or_default());
+    let (media_type, disposition) = content_headers(record.attribute("type").unwrap_or_default());
     let name = utf8_percent_encode(&file.name, NON_ALPHANUMERIC);
     let headers = [
         (header::CONTENT_TYPE, media_type),
@@ -75,9 +75,9 @@ pub(in crate::web) async fn download(web: &Web, client: IpAddr, request: Parts) 
 }
 
 /// The `Content-Type` and the `Content-Disposition` for a declared media type.
-fn presentation(declared: &str) -> (&'static str, &'static str) {
+fn content_headers(declared: &str) -> (&'static str, &'static str) {
     let essence = declared.split(';').next().unwrap_or_default().trim();
-    match INLINE.iter().find(|safe| safe.eq_ignore_ascii_case(essence)) {
+    match INLINE_MEDIA_TYPES.iter().find(|safe| safe.eq_ignore_ascii_case(essence)) {
         Some(&"text/plain") => ("text/plain; charset=utf-8", "inline"),
         Some(safe) => (safe, "inline"),
         None => ("application/octet-stream", "attachment"),

@@ -20,7 +20,7 @@ use vesta_xmpp::{Element, StanzaError};
 pub(super) use self::download::download;
 pub(super) use self::sweep::sweep;
 pub(super) use self::upload::upload;
-use super::{Failure, FilesConfig, S3Config, Storage, Web};
+use super::{HttpError, FilesConfig, S3Config, Storage, Web};
 
 pub(super) const PREFIX: &str = "/upload/";
 
@@ -92,16 +92,16 @@ struct File {
 
 impl File {
     /// Asks a router to verify the URL `/upload/HOST/TOKEN/NAME` and, for an upload, its signature.
-    async fn resolve(web: &Web, uri: &Uri, signature: Option<&str>) -> Result<Self, Failure> {
+    async fn resolve(web: &Web, uri: &Uri, signature: Option<&str>) -> Result<Self, HttpError> {
         let decode = |segment| percent_decode_str(segment).decode_utf8().ok().filter(|it| is_xml_text(it));
         let segments: Option<Vec<_>> = uri.path()[PREFIX.len()..].split('/').map(decode).collect();
-        let Some([host, token, name]) = segments.as_deref() else { return Err(Failure::not_found()) };
+        let Some([host, token, name]) = segments.as_deref() else { return Err(HttpError::not_found()) };
         let offer = web.shared.offer();
-        let host = offer.hosts.iter().find(|known| *known == host).ok_or_else(Failure::not_found)?;
+        let host = offer.hosts.iter().find(|known| *known == host).ok_or_else(HttpError::not_found)?;
         let request = Element::new(NAMESPACE, "resolve").with("token", token).with_optional("signature", signature);
-        let file = web.shared.uplink.call((None, SUBDOMAIN, host), &request).await?;
+        let file = web.shared.uplink.call_service((None, SUBDOMAIN, host), &request).await?;
         let attribute = |name| Some(file.as_ref()?.attribute(name)?.to_owned());
-        let (owner, id) = attribute("owner").zip(attribute("id")).ok_or_else(Failure::not_found)?;
+        let (owner, id) = attribute("owner").zip(attribute("id")).ok_or_else(HttpError::not_found)?;
         Ok(Self { host: host.clone(), owner, id, name: name.to_string() })
     }
 
@@ -110,11 +110,11 @@ impl File {
     }
 
     async fn call(&self, web: &Web, request: Element) -> Result<Option<Element>, StanzaError> {
-        web.shared.uplink.call((Some(&self.owner), SUBDOMAIN, &self.host), &request).await
+        web.shared.uplink.call_service((Some(&self.owner), SUBDOMAIN, &self.host), &request).await
     }
 
     /// The owner's bare JID, to which the upload's resource use is charged.
-    fn party(&self) -> String {
+    fn quota_key(&self) -> String {
         format!("{}@{}", self.owner, self.host)
     }
 
@@ -127,7 +127,7 @@ fn is_xml_text(text: &str) -> bool {
     !text.contains(|character: char| character.is_control() || matches!(character, '\u{fffe}' | '\u{ffff}'))
 }
 
-fn storage_failure(error: impl std::fmt::Display) -> Failure {
+fn storage_failure(error: impl std::fmt::Display) -> HttpError {
     tracing::error!(%error, "cannot use the storage for uploaded files; check [files] and its free space");
-    Failure::new(StatusCode::SERVICE_UNAVAILABLE, "The file storage is unavailable.")
+    HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "The file storage is unavailable.")
 }

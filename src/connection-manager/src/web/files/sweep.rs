@@ -21,7 +21,7 @@ pub(in crate::web) async fn sweep(web: Arc<Web>) {
     let Some(files) = &web.files else { return };
     loop {
         tokio::time::sleep(files.sweep_interval.min(LEASE_INTERVAL)).await;
-        match SharedState::of(&web.shared).lease("file sweep", files.sweep_interval).await {
+        match SharedState::new(&web.shared).try_lease("file sweep", files.sweep_interval).await {
             Ok(true) => {}
             Ok(false) => continue,
             Err(error) => {
@@ -45,7 +45,7 @@ async fn sweep_host(web: &Web, files: &Files, host: &str) -> Result<usize, Error
         // List the objects first. A record is created before its object, so the records listed next cover every object that must stay.
         let objects = files.store.list_with_delimiter(Some(&owner)).await?.objects;
         let list = Element::new(NAMESPACE, "list");
-        let list = web.shared.uplink.call((owner.filename(), SUBDOMAIN, host), &list).await?;
+        let list = web.shared.uplink.call_service((owner.filename(), SUBDOMAIN, host), &list).await?;
         let list = list.ok_or("the router sent no list")?;
         let live: HashSet<_> = list.children().filter_map(|file| file.attribute("id")).collect();
         for object in objects.iter().filter(|it| it.location.filename().is_some_and(|id| !live.contains(id))) {

@@ -14,38 +14,38 @@ use tokio::time::timeout;
 use super::{File, Files, STALL_TIMEOUT, storage_failure};
 use crate::budgets::UPLOADS_PER_ACCOUNT;
 use crate::random;
-use crate::web::{Failure, Request, Web};
+use crate::web::{HttpError, Request, Web};
 
 /// How long an upload may wait for buffer space. The account's earlier uploads, which can be large, may be using it.
 const BUFFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30 * 60);
 
-pub(in crate::web) async fn upload(web: &Arc<Web>, request: Request) -> Result<Response, Failure> {
+pub(in crate::web) async fn upload(web: &Arc<Web>, request: Request) -> Result<Response, HttpError> {
     // In a task, so that the slot is released even if the client disconnects.
     let (sender, outcome) = oneshot::channel();
     let task = web.clone();
     web.spawn(async move {
         let _ = sender.send(Box::pin(receive(&task, request)).await);
     });
-    outcome.await.map_err(|_| Failure::new(StatusCode::SERVICE_UNAVAILABLE, "The server is stopping."))??;
+    outcome.await.map_err(|_| HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "The server is stopping."))??;
     Ok(StatusCode::CREATED.into_response())
 }
 
-async fn receive(web: &Web, request: Request) -> Result<(), Failure> {
-    let files = web.files.as_ref().ok_or_else(Failure::not_found)?;
+async fn receive(web: &Web, request: Request) -> Result<(), HttpError> {
+    let files = web.files.as_ref().ok_or_else(HttpError::not_found)?;
     let (head, body) = request.into_parts();
     let value = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
     let size = value(header::CONTENT_LENGTH).and_then(|length| length.parse::<u64>().ok());
-    let size = size.ok_or_else(|| Failure::new(StatusCode::LENGTH_REQUIRED, "The upload needs a Content-Length."))?;
-    let forbidden = |failure: Failure| match failure.0 {
-        StatusCode::NOT_FOUND => Failure::new(StatusCode::FORBIDDEN, "The slot is invalid or has expired."),
+    let size = size.ok_or_else(|| HttpError::new(StatusCode::LENGTH_REQUIRED, "The upload needs a Content-Length."))?;
+    let forbidden = |failure: HttpError| match failure.0 {
+        StatusCode::NOT_FOUND => HttpError::new(StatusCode::FORBIDDEN, "The slot is invalid or has expired."),
         _ => failure,
     };
     let file = File::resolve(web, &head.uri, Some(head.uri.query().unwrap_or_default())).await.map_err(forbidden)?;
-    let Some(_upload) = web.shared.admission.budgets.uploads.try_take(Some(file.party()), 1) else {
+    let Some(_upload) = web.shared.admission.budgets.uploads.try_take(Some(file.quota_key()), 1) else {
         let text = format!(
             "An account can have {UPLOADS_PER_ACCOUNT} uploads in progress, and fewer while the server is busy."
         );
-        return Err(web.over_share(text));
+        return Err(web.over_quota(text));
     };
     let attempt = random::hex(&random::bytes::<8>());
     let step = |verb| file.request(verb).with("attempt", &attempt);
@@ -62,12 +62,12 @@ async fn receive(web: &Web, request: Request) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn store(web: &Web, files: &Files, file: &File, body: Incoming, size: u64) -> Result<(), Failure> {
+async fn store(web: &Web, files: &Files, file: &File, body: Incoming, size: u64) -> Result<(), HttpError> {
     // One part is being filled while another is written.
     let buffers =
-        web.shared.admission.budgets.upload_buffers.take(Some(file.party()), size.min(2 * files.part_bytes as u64));
+        web.shared.admission.budgets.upload_buffers.take(Some(file.quota_key()), size.min(2 * files.part_bytes as u64));
     let Ok(_buffers) = timeout(BUFFER_TIMEOUT, buffers).await else {
-        return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "Too many uploads are in progress."));
+        return Err(HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "Too many uploads are in progress."));
     };
     let mut writer =
         BufWriter::with_capacity(files.store.clone(), file.path(), files.part_bytes).with_max_concurrency(1);
@@ -80,13 +80,13 @@ async fn store(web: &Web, files: &Files, file: &File, body: Incoming, size: u64)
     writer.shutdown().await.map_err(storage_failure)
 }
 
-async fn copy(web: &Web, mut body: Incoming, size: u64, writer: &mut BufWriter) -> Result<(), Failure> {
-    let wrong_length = || Failure::new(StatusCode::BAD_REQUEST, format!("The upload must have {size} bytes."));
+async fn copy(web: &Web, mut body: Incoming, size: u64, writer: &mut BufWriter) -> Result<(), HttpError> {
+    let wrong_length = || HttpError::new(StatusCode::BAD_REQUEST, format!("The upload must have {size} bytes."));
     let counter = web.shared.metrics.file_bytes.get_or_create_owned(&[("direction", "in")]);
     let mut missing = size;
     loop {
         let frame = timeout(STALL_TIMEOUT, body.frame()).await;
-        let frame = frame.map_err(|_| Failure::new(StatusCode::REQUEST_TIMEOUT, "The upload has stalled."))?;
+        let frame = frame.map_err(|_| HttpError::new(StatusCode::REQUEST_TIMEOUT, "The upload has stalled."))?;
         let Some(frame) = frame.transpose().map_err(|_| wrong_length())? else {
             return if missing == 0 { Ok(()) } else { Err(wrong_length()) };
         };

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use tempfile::TempDir;
 use tokio::io::DuplexStream;
 use tokio::task::JoinSet;
-use vesta_connection_manager::{Config, ConnectionManager, Handle, Leaving, Metrics};
+use vesta_connection_manager::{Config, ConnectionManager, Handle, DrainTiming, Metrics};
 use vesta_wire::attach::RouterInfo;
 use vesta_wire::link::{AttachDialer, LinkError, ManagerLink};
 
@@ -48,7 +48,7 @@ impl Managers {
         };
         // A reload would read the files on another thread, whose timing the seed does not control.
         config.tls.reload_every = NEVER;
-        config.resumption.within = self.resume_timeout;
+        config.resumption.timeout = self.resume_timeout;
         let dialer = Arc::new(Dialer { name, network: self.network.clone() });
         self.handles.push(Some(ConnectionManager::start(config, dialer, None, Metrics::default()).expect("it starts")));
     }
@@ -70,11 +70,11 @@ impl Managers {
     }
 
     /// Drains and stops a manager, as an operator would.
-    pub(super) fn drain(&mut self, number: usize, within: Duration) {
-        let timing = Leaving { within, settle: Duration::ZERO };
+    pub(super) fn drain(&mut self, number: usize, timeout: Duration) {
+        let timing = DrainTiming { timeout, delay: Duration::ZERO };
         let (manager, network) = (self.handles[number].take().expect("it runs"), self.network.clone());
         self.stopping.spawn(async move {
-            manager.leave(timing).await;
+            manager.drain(timing).await;
             network.partition(&manager_name(number));
         });
     }

@@ -22,7 +22,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use aws_lc_rs::digest::{SHA256, digest};
 use redis::{AsyncCommands, RedisError};
-use vesta_connection_manager::reputation::{Failures, News, Reputation, Unavailable};
+use vesta_connection_manager::reputation::{Failures, ClusterReport, ReputationStore, Unavailable};
 use vesta_xmpp::BareJid;
 
 use self::connection::{Connection, Connector};
@@ -128,26 +128,26 @@ fn milliseconds(duration: Duration) -> i64 {
 }
 
 #[async_trait]
-impl Reputation for RedisReputation {
+impl ReputationStore for RedisReputation {
     async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
         let call = self.connector.run(|mut redis| async move {
             let keys = failed(&redis, address, account);
             redis.mget(&keys[..]).await
         });
         let counts: (Option<u32>, Option<u32>) = call.await.map_err(unavailable)?;
-        Ok(Failures { at_account: counts.0.unwrap_or(0), of_address: counts.1.unwrap_or(0) })
+        Ok(Failures { per_account: counts.0.unwrap_or(0), per_address: counts.1.unwrap_or(0) })
     }
 
-    async fn failed(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
+    async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
         let call = self.connector.run(|mut redis| async move {
             let mut count = eval(COUNT_FAILURE, &failed(&redis, address, account));
             count.arg(milliseconds(self.forgotten_after)).query_async(&mut redis).await
         });
-        let (at_account, of_address) = call.await.map_err(unavailable)?;
-        Ok(Failures { at_account, of_address })
+        let (per_account, per_address) = call.await.map_err(unavailable)?;
+        Ok(Failures { per_account, per_address })
     }
 
-    async fn succeeded(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable> {
+    async fn record_success(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable> {
         let call = self.connector.run(|mut redis| async move {
             let [at_account, _] = failed(&redis, address, account);
             redis.del(at_account).await
@@ -155,7 +155,7 @@ impl Reputation for RedisReputation {
         call.await.map_err(unavailable)
     }
 
-    async fn exchange(&self, here: &[(IpAddr, u32)]) -> Result<News, Unavailable> {
+    async fn exchange(&self, here: &[(IpAddr, u32)]) -> Result<ClusterReport, Unavailable> {
         let word: String = here.iter().map(|(address, connections)| format!(" {address} {connections}")).collect();
         let call = self.connector.run(|mut redis| async move {
             let mut exchange = eval(EXCHANGE, &[redis.key(CONNECTIONS), redis.key(BANS)]);
@@ -164,7 +164,7 @@ impl Reputation for RedisReputation {
         let (now, others, bans): (i64, Vec<String>, Vec<(String, f64)>) = call.await.map_err(unavailable)?;
         let left = |until: f64| Duration::from_millis((until as i64).saturating_sub(now).max(0) as u64);
         let bans = bans.into_iter().filter_map(|(address, until)| Some((address.parse().ok()?, left(until))));
-        Ok(News { connections: sum(&others), bans: bans.collect() })
+        Ok(ClusterReport { connections: sum(&others), bans: bans.collect() })
     }
 
     async fn ban(&self, address: IpAddr, lasts: Duration) -> Result<(), Unavailable> {
@@ -178,7 +178,7 @@ impl Reputation for RedisReputation {
         call.await.map_err(unavailable)
     }
 
-    async fn lift(&self, address: IpAddr) -> Result<(), Unavailable> {
+    async fn lift_ban(&self, address: IpAddr) -> Result<(), Unavailable> {
         let call =
             self.connector.run(|mut redis| async move { redis.zrem(redis.key(BANS), address.to_string()).await });
         call.await.map_err(unavailable)

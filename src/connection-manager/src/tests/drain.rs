@@ -8,10 +8,10 @@ use vesta_wire::attach::{EndReason, Inbound, ToManager, ToRouter};
 use vesta_xmpp::stream_error::StreamCondition;
 
 use super::client::{Client, PLAIN};
-use super::resumption::resumable;
+use super::resumption::resumable_client;
 use super::router::session;
 use super::{HOSTS, World, run};
-use crate::drain::Leaving;
+use crate::drain::DrainTiming;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -21,19 +21,19 @@ fn drain_closes_all_streams_with_system_shutdown_and_finishes_early() {
         let world = World::start();
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
-        let mut half_way = Client::tcp(world.starttls()).await;
-        half_way.open(HOSTS[0]).await;
-        let address = world.starttls();
-        let left = world.manager.leave(Leaving { within: MINUTE, settle: Duration::ZERO });
+        let mut unauthenticated = Client::tcp(world.starttls_address()).await;
+        unauthenticated.open(HOSTS[0]).await;
+        let address = world.starttls_address();
+        let drain = world.manager.drain(DrainTiming { timeout: MINUTE, delay: Duration::ZERO });
         let clients = async {
-            for client in [&mut juliet, &mut half_way] {
-                let all = client.rest().await;
+            for client in [&mut juliet, &mut unauthenticated] {
+                let all = client.read_to_end().await;
                 assert!(all.contains("<system-shutdown ") && all.ends_with("</stream:stream>"), "{all}");
             }
-            assert!(matches!(router.inbound(7).await, (1, Inbound::Ended(EndReason::Draining))));
+            assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Draining))));
             router.accept(7, 1).await;
         };
-        tokio::join!(left, clients);
+        tokio::join!(drain, clients);
         assert!(TcpStream::connect(address).await.is_err());
     });
 }
@@ -44,8 +44,8 @@ fn drain_keeps_a_resumable_session_detached_until_it_resumes_elsewhere() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let (mut juliet, ..) = resumable(&world, &mut router).await;
-        let left = world.manager.leave(Leaving { within: MINUTE, settle: Duration::ZERO });
+        let (mut juliet, ..) = resumable_client(&world, &mut router).await;
+        let drain = world.manager.drain(DrainTiming { timeout: MINUTE, delay: Duration::ZERO });
         let elsewhere = async {
             juliet.expect("</stream:stream>").await;
             juliet.send("</stream:stream>").await;
@@ -53,8 +53,8 @@ fn drain_keeps_a_resumable_session_detached_until_it_resumes_elsewhere() {
             let error = StreamCondition::Conflict.into();
             router.send(ToManager::Close { session: session(7), epoch: Epoch(1), error }).await;
         };
-        tokio::join!(left, elsewhere);
-        assert!(router.is_quiet(), "the session must not be reported as ended");
+        tokio::join!(drain, elsewhere);
+        assert!(router.received_only_pings(), "the session must not be reported as ended");
     });
 }
 
@@ -65,8 +65,8 @@ fn drain_accepts_new_clients_while_load_balancers_catch_up() {
         let mut router = world.router().await;
         let is_ready = world.manager.readiness();
         assert!(is_ready());
-        let address = world.starttls();
-        let left = world.manager.leave(Leaving { within: Duration::from_secs(4), settle: MINUTE });
+        let address = world.starttls_address();
+        let drain = world.manager.drain(DrainTiming { timeout: Duration::from_secs(4), delay: MINUTE });
         let client = async {
             while is_ready() {
                 tokio::task::yield_now().await;
@@ -74,10 +74,10 @@ fn drain_accepts_new_clients_while_load_balancers_catch_up() {
             let mut late = Client::tcp(address).await;
             late.open(HOSTS[0]).await;
             late.send("</stream:stream>").await;
-            late.rest().await;
+            late.read_to_end().await;
         };
-        tokio::join!(left, client);
-        assert!(router.is_quiet());
+        tokio::join!(drain, client);
+        assert!(router.received_only_pings());
     });
 }
 
@@ -86,23 +86,23 @@ fn drain_accepts_new_clients_while_load_balancers_catch_up() {
 fn clients_are_disconnected_when_their_shard_leader_is_unreachable() {
     run(async {
         let world = World::start_with(|config| {
-            config.leader_patience = Duration::ZERO;
+            config.leader_timeout = Duration::ZERO;
             // Long enough that the test cannot pass through this timeout.
             config.request_timeout = 60 * MINUTE;
         });
         let mut router = world.router().await;
         let is_ready = world.manager.readiness();
-        let (mut juliet, ..) = resumable(&world, &mut router).await;
+        let (mut juliet, ..) = resumable_client(&world, &mut router).await;
         assert!(is_ready());
         drop(router);
         juliet.expect("<system-shutdown ").await;
         juliet.expect("</stream:stream>").await;
         juliet.send("</stream:stream>").await;
         assert!(!is_ready());
-        let mut back = Client::direct_tls(&world, HOSTS[0]).await;
-        back.open(HOSTS[0]).await;
-        back.send(PLAIN).await;
-        back.expect("<temporary-auth-failure").await;
+        let mut reconnected = Client::direct_tls(&world, HOSTS[0]).await;
+        reconnected.open(HOSTS[0]).await;
+        reconnected.send(PLAIN).await;
+        reconnected.expect("<temporary-auth-failure").await;
 
         let mut router = world.dialer.accept("verona").await;
         router.welcome(1, &["verona"]).await;

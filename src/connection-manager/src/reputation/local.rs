@@ -9,30 +9,30 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use vesta_xmpp::BareJid;
 
-use super::guesses::Guesses;
-use super::{FORGOTTEN_AFTER, Failures, News, Reputation, Unavailable};
+use super::failed_logins::FailedLogins;
+use super::{FAILURES_TTL, Failures, ClusterReport, ReputationStore, Unavailable};
 
 /// The longest ban: ten years.
 const BAN_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 /// An in-memory reputation store. Its operations never fail.
 #[derive(Debug)]
-pub struct OwnReputation {
-    pub(super) guesses: Guesses,
+pub struct LocalReputation {
+    pub(super) failed_logins: FailedLogins,
     /// The expiry of each ban. The size is bounded by operator actions and by the number of failures needed for a ban.
     bans: Mutex<HashMap<IpAddr, Instant>>,
 }
 
-impl Default for OwnReputation {
+impl Default for LocalReputation {
     fn default() -> Self {
-        Self::new(FORGOTTEN_AFTER)
+        Self::new(FAILURES_TTL)
     }
 }
 
-impl OwnReputation {
+impl LocalReputation {
     /// Creates an empty store whose failed logins expire `ttl` after the first one.
-    pub fn new(forgotten_after: Duration) -> Self {
-        Self { guesses: Guesses::new(forgotten_after), bans: Mutex::default() }
+    pub fn new(ttl: Duration) -> Self {
+        Self { failed_logins: FailedLogins::new(ttl), bans: Mutex::default() }
     }
 
     /// Whether an address is banned.
@@ -48,8 +48,8 @@ impl OwnReputation {
         bans.iter().map(|(address, until)| (*address, *until - now)).collect()
     }
 
-    pub(super) fn set_ban(&self, address: IpAddr, lasts: Duration) {
-        self.bans.lock().insert(address, Instant::now() + lasts.min(BAN_MAX));
+    pub(super) fn set_ban(&self, address: IpAddr, duration: Duration) {
+        self.bans.lock().insert(address, Instant::now() + duration.min(BAN_MAX));
     }
 
     /// Replaces all bans with `bans`.
@@ -60,32 +60,32 @@ impl OwnReputation {
 }
 
 #[async_trait]
-impl Reputation for OwnReputation {
+impl ReputationStore for LocalReputation {
     async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
-        Ok(self.guesses.failures(address, account, Instant::now()))
+        Ok(self.failed_logins.failures(address, account, Instant::now()))
     }
 
-    async fn failed(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
+    async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
         let now = Instant::now();
-        self.guesses.failed(address, account, now);
-        Ok(self.guesses.failures(address, account, now))
+        self.failed_logins.record_failure(address, account, now);
+        Ok(self.failed_logins.failures(address, account, now))
     }
 
-    async fn succeeded(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable> {
-        self.guesses.succeeded(address, account);
+    async fn record_success(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable> {
+        self.failed_logins.record_success(address, account);
         Ok(())
     }
 
-    async fn exchange(&self, _: &[(IpAddr, u32)]) -> Result<News, Unavailable> {
-        Ok(News { connections: HashMap::new(), bans: self.bans() })
+    async fn exchange(&self, _: &[(IpAddr, u32)]) -> Result<ClusterReport, Unavailable> {
+        Ok(ClusterReport { connections: HashMap::new(), bans: self.bans() })
     }
 
-    async fn ban(&self, address: IpAddr, lasts: Duration) -> Result<(), Unavailable> {
+    async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), Unavailable> {
         self.set_ban(address, lasts);
         Ok(())
     }
 
-    async fn lift(&self, address: IpAddr) -> Result<(), Unavailable> {
+    async fn lift_ban(&self, address: IpAddr) -> Result<(), Unavailable> {
         self.bans.lock().remove(&address);
         Ok(())
     }

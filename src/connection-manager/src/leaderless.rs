@@ -16,35 +16,35 @@ use crate::connection::Shared;
 use crate::drain;
 
 /// How often to check for shards without a reachable leader.
-const EVERY: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// A shard's clients are disconnected in this many waves, to avoid a burst of reconnects at the other managers.
 const WAVES: u32 = 10;
 
 /// A shard without a leader.
 #[derive(Debug)]
-struct Away {
+struct LeaderlessShard {
     since: Instant,
     waves_left: u32,
 }
 
 /// Disconnects clients whose shard has had no reachable leader for `time_limit`. Runs until `stop`.
 pub(crate) async fn run(shared: Arc<Shared>, time_limit: Duration, stop: CancellationToken) {
-    let mut ticks = tokio::time::interval(EVERY);
-    let mut away: HashMap<ShardId, Away> = HashMap::default();
+    let mut ticks = tokio::time::interval(CHECK_INTERVAL);
+    let mut leaderless: HashMap<ShardId, LeaderlessShard> = HashMap::default();
     while stop.run_until_cancelled(ticks.tick()).await.is_some() {
         let now = Instant::now();
-        let unled = shared.uplink.unled_shards();
-        away.retain(|shard, _| unled.contains(shard));
-        for shard in unled {
-            away.entry(shard).or_insert(Away { since: now, waves_left: WAVES });
+        let unreachable = shared.uplink.leaderless_shards();
+        leaderless.retain(|shard, _| unreachable.contains(shard));
+        for shard in unreachable {
+            leaderless.entry(shard).or_insert(LeaderlessShard { since: now, waves_left: WAVES });
         }
-        let is_overdue = |away: &Away| now.duration_since(away.since) >= time_limit;
+        let is_overdue = |leaderless: &LeaderlessShard| now.duration_since(leaderless.since) >= time_limit;
         // Mark the shards first, because a disconnected client may reconnect immediately.
-        shared.uplink.give_up(away.iter().filter(|(_, away)| is_overdue(away)).map(|(shard, _)| *shard).collect());
+        shared.uplink.set_unreachable_shards(leaderless.iter().filter(|(_, leaderless)| is_overdue(leaderless)).map(|(shard, _)| *shard).collect());
         let mut asked = 0;
-        for (shard, away) in away.iter_mut().filter(|(_, away)| is_overdue(away)) {
-            asked += drain::ask_idlest(&shared, *shard, away.waves_left);
-            away.waves_left = away.waves_left.saturating_sub(1).max(1);
+        for (shard, leaderless) in leaderless.iter_mut().filter(|(_, leaderless)| is_overdue(leaderless)) {
+            asked += drain::disconnect_idlest(&shared, *shard, leaderless.waves_left);
+            leaderless.waves_left = leaderless.waves_left.saturating_sub(1).max(1);
         }
         if asked > 0 {
             tracing::warn!(

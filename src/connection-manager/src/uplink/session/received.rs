@@ -6,27 +6,27 @@ use vesta_xmpp::Envelope;
 
 /// The received messages to the session's account, and its per-room high-water marks. It is pointer-sized until the first message arrives.
 #[derive(Debug, Default)]
-pub(super) struct Got(Option<Box<(ReceivedMessages, HighWaterMarks)>>);
+pub(super) struct ReceivedMessages(Option<Box<(ReceivedMessages, HighWaterMarks)>>);
 
-impl Got {
+impl ReceivedMessages {
     /// Restores the state of a resumed session.
-    pub(super) fn new(entries: ReceivedMessages, heard: HighWaterMarks) -> Self {
-        Self(Some(Box::new((entries, heard))))
+    pub(super) fn new(entries: ReceivedMessages, marks: HighWaterMarks) -> Self {
+        Self(Some(Box::new((entries, marks))))
     }
 
     /// Records a received stanza. `entry` is its entry in its room's message store, if it has one.
-    pub(super) fn hear(&mut self, stanza: &Envelope, entry: Option<BroadcastEntry>) {
+    pub(super) fn record(&mut self, stanza: &Envelope, entry: Option<BroadcastEntry>) {
         if stanza.can_be_deduplicated() {
-            let (entries, heard) = &mut **self.0.get_or_insert_default();
+            let (entries, marks) = &mut **self.0.get_or_insert_default();
             match entry {
-                Some(entry) => heard.record_stanza(stanza, entry),
+                Some(entry) => marks.record_stanza(stanza, entry),
                 None => entries.record_stanza(stanza),
             }
         }
     }
 
     /// The state to report to a leader.
-    pub(super) fn told(&self) -> (ReceivedMessages, HighWaterMarks) {
+    pub(super) fn snapshot(&self) -> (ReceivedMessages, HighWaterMarks) {
         self.0.as_deref().cloned().unwrap_or_default()
     }
 }
