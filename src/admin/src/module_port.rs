@@ -58,11 +58,11 @@ impl Server for Port {
         self.caller.account.as_ref().zip(self.caller.generation)
     }
 
-    async fn check_outranks(&self, account: &BareJid) -> Result<()> {
+    async fn check_may_manage(&self, account: &BareJid) -> Result<()> {
         self.admin.check_outranks(&self.caller, account).await
     }
 
-    async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+    async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         self.admin.ask(to, is_set, payload).await
     }
 

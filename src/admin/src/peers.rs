@@ -34,7 +34,7 @@ impl Admin {
     /// Sends a request to all routers, including this one, and returns their answers.
     pub(crate) async fn gather<T: DeserializeOwned>(&self, request: Request) -> Result<Vec<T>> {
         let unreadable = |error: serde_json::Error| {
-            ErrorKind::Unavailable.because(format!("cannot read a router's answer: {error}"))
+            ErrorKind::Unavailable.with_detail(format!("cannot read a router's answer: {error}"))
         };
         let others = self.router.call_peers(json!(request).to_string().into());
         let (own, others) = tokio::join!(self.answer(request), others);

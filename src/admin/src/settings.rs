@@ -208,7 +208,7 @@ impl Admin {
         let adds = entries.len() > kept;
         if adds && entries.len() > ROWS_MAX {
             return Err(
-                ErrorKind::Conflict.because(format!("there can be at most {ROWS_MAX} domains, settings and bans"))
+                ErrorKind::Conflict.with_detail(format!("there can be at most {ROWS_MAX} domains, settings and bans"))
             );
         }
         // If the stored settings are already invalid, allow any deletion, so that they can be repaired.
@@ -216,7 +216,7 @@ impl Admin {
             self.configuration.describe(&entries, None).map_err(invalid)?;
             self.configuration
                 .check_addresses(&before, &entries)
-                .map_err(|cause| ErrorKind::Conflict.because(cause))?;
+                .map_err(|cause| ErrorKind::Conflict.with_detail(cause))?;
         }
         for &(key, value) in changes {
             self.store.put_setting(scope, key, value, now()).await?;

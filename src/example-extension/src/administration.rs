@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use vesta_server::extension::async_trait;
 use vesta_server::extension::engine::hooks::Context;
 use vesta_server::extension::engine::store::Change;
-use vesta_server::extension::management::personal_data::{Export, Part, PersonalData};
+use vesta_server::extension::management::personal_data::{Export, ExportPart, PersonalData};
 use vesta_server::extension::management::request::{Request, Respond};
 use vesta_server::extension::management::types::OneDomain;
 use vesta_server::extension::management::{Call, Database, Declarations, Result, Role};
@@ -77,6 +77,6 @@ struct Drafts;
 impl PersonalData for Drafts {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let Some(draft) = database.data(account, DRAFT).await? else { return Ok(()) };
-        export.add(Part::Element(Element::new(NAMESPACE, "draft").with_text(String::from_utf8_lossy(&draft)))).await
+        export.add(ExportPart::Element(Element::new(NAMESPACE, "draft").with_text(String::from_utf8_lossy(&draft)))).await
     }
 }

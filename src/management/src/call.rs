@@ -30,11 +30,11 @@ pub trait Server: Send + Sync {
     fn issuer(&self) -> Option<(&BareJid, Generation)>;
 
     /// Fails if the account has more privileges than the caller, or would have them once it is created.
-    async fn check_outranks(&self, account: &BareJid) -> Result<()>;
+    async fn check_may_manage(&self, account: &BareJid) -> Result<()>;
 
     /// Sends an IQ with full privileges to the shard leader of an account, service or entity. An empty result is returned as an empty
     /// element.
-    async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element>;
+    async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element>;
 
     /// Removes an account.
     async fn remove_account(&self, account: &BareJid) -> Result<()>;
@@ -78,26 +78,26 @@ impl Call {
     pub fn service(&self, module: &str, domain: &str) -> Result<BareJid> {
         self.services(module, domain)?.into_iter().next().ok_or_else(|| {
             let host = self.engine().host_of(domain).unwrap_or(domain).to_owned();
-            ErrorKind::Conflict.because(format!("modules.{module} is disabled at {host}"))
+            ErrorKind::Conflict.with_detail(format!("modules.{module} is disabled at {host}"))
         })
     }
 
     /// Sends an IQ to an account on behalf of the account's own user.
-    pub async fn ask_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
-        self.ask(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
+    pub async fn send_iq_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        self.send_iq(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
     }
 
     /// The administrators' notes on an account or entity.
-    pub async fn properties(&self, of: &BareJid) -> Result<Properties> {
-        let text = self.database().properties(of).await?.unwrap_or_else(|| "{}".into());
+    pub async fn properties(&self, owner: &BareJid) -> Result<Properties> {
+        let text = self.database().properties(owner).await?.unwrap_or_else(|| "{}".into());
         serde_json::from_str(&text).map_err(|error| invalid(format!("the stored properties are corrupt: {error}")))
     }
 
     /// Replaces the administrators' notes on an account or entity.
-    pub async fn set_properties(&self, of: &BareJid, properties: &Properties) -> Result<()> {
-        if let Some(wrong) = properties.properties.iter().find(|property| !property.contains('=')) {
-            return Err(invalid(format!("{wrong:?} is not written KEY=VALUE")));
+    pub async fn set_properties(&self, owner: &BareJid, properties: &Properties) -> Result<()> {
+        if let Some(malformed) = properties.properties.iter().find(|property| !property.contains('=')) {
+            return Err(invalid(format!("{malformed:?} is not written KEY=VALUE")));
         }
-        Ok(self.database().put_properties(of, &serde_json::json!(properties).to_string()).await?)
+        Ok(self.database().put_properties(owner, &serde_json::json!(properties).to_string()).await?)
     }
 }

@@ -34,7 +34,7 @@ pub enum Effect {
 
 /// A declared command, whose handler takes a context `C` along with its input.
 #[non_exhaustive]
-pub struct Declared<C> {
+pub struct DeclaredCommand<C> {
     /// `subject.verb`, which are also its words in `vesta ctl`.
     pub name: &'static str,
     /// The HTTP method, and the path below `/api/v1`.
@@ -42,7 +42,7 @@ pub struct Declared<C> {
     /// The lowest role that may run the command.
     pub role: Role,
     /// The help text: a title, then a full stop and the details.
-    pub text: &'static str,
+    pub description: &'static str,
     /// By default a GET reads, a DELETE is destructive, and the other methods change something.
     pub effect: Effect,
     /// The JSON schema of its input.
@@ -58,13 +58,13 @@ fn schema<T: JsonSchema>(settings: SchemaSettings) -> Value {
     settings.into_generator().into_root_schema_for::<T>().to_value()
 }
 
-impl<C: Send + 'static> Declared<C> {
+impl<C: Send + 'static> DeclaredCommand<C> {
     /// Declares a command with a typed handler. The doc comments of `I`'s fields become the help texts.
     pub fn new<I, O, F>(
         name: &'static str,
         route: &'static str,
         role: Role,
-        text: &'static str,
+        description: &'static str,
         function: fn(C, I) -> F,
     ) -> Self
     where
@@ -81,19 +81,19 @@ impl<C: Send + 'static> Declared<C> {
             Box::pin(async move {
                 let input = serde_json::from_value(input.into()).map_err(|error| invalid(error.to_string()))?;
                 let output = function(call, input).await?;
-                serde_json::to_value(output).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
+                serde_json::to_value(output).map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
             })
         });
         let input_schema = schema::<I>(SchemaSettings::draft2020_12());
         let output_schema = schema::<O>(SchemaSettings::draft2020_12().for_serialize());
-        Self { name, route, role, text, effect, input_schema, output_schema, handler }
+        Self { name, route, role, description, effect, input_schema, output_schema, handler }
     }
 
     /// Adapts the command to the context type `D`, which `convert` turns into a `C`.
-    pub fn adapted<D: 'static>(self, convert: fn(D) -> C) -> Declared<D> {
-        let Self { name, route, role, text, effect, input_schema, output_schema, handler } = self;
+    pub fn map_context<D: 'static>(self, convert: fn(D) -> C) -> DeclaredCommand<D> {
+        let Self { name, route, role, description, effect, input_schema, output_schema, handler } = self;
         let handler = Box::new(move |call, input| handler(convert(call), input));
-        Declared { name, route, role, text, effect, input_schema, output_schema, handler }
+        DeclaredCommand { name, route, role, description, effect, input_schema, output_schema, handler }
     }
 }
 
@@ -104,14 +104,14 @@ impl Declarations {
         name: &'static str,
         route: &'static str,
         role: Role,
-        text: &'static str,
+        description: &'static str,
         function: fn(Call, I) -> F,
-    ) -> &mut Declared<Call>
+    ) -> &mut DeclaredCommand<Call>
     where
         I: DeserializeOwned + JsonSchema + Send + 'static,
         O: Serialize + JsonSchema,
         F: Future<Output = Result<O>> + Send + 'static,
     {
-        self.commands.push_mut(Declared::new(name, route, role, text, function))
+        self.commands.push_mut(DeclaredCommand::new(name, route, role, description, function))
     }
 }

@@ -28,14 +28,14 @@ pub struct Item {
     /// The item's key.
     pub key: String,
     /// The first bytes of its value.
-    pub head: Vec<u8>,
+    pub value_prefix: Vec<u8>,
 }
 
 /// Queries for administration. Use the inherited [`Store`] only to read: a shard's leader is the only writer of its accounts.
 #[async_trait]
 pub trait Database: Store {
     /// Up to `limit` accounts or entities of a domain that have a value under `key` and an address in `range`.
-    async fn values_at(
+    async fn values_in_domain(
         &self,
         domain: &str,
         key: &str,
@@ -47,10 +47,10 @@ pub trait Database: Store {
     async fn next_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError>;
 
     /// All accounts and entities that have a value under `key`. Each comes with its value under `preferred`, or else the one under `key`.
-    async fn holders_of(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError>;
+    async fn owners_with_value(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError>;
 
     /// A domain's accounts that have a value under `key` and were created before the time `before`.
-    async fn older_accounts_with(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError>;
+    async fn accounts_created_before(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError>;
 
     /// The next page of items across all collections, each with the first `head_bytes` of its value. Empty if `after` was the last item.
     async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError>;

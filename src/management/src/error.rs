@@ -40,19 +40,19 @@ pub type Result<T> = std::result::Result<T, Error>;
 
 impl ErrorKind {
     /// A failure of this kind.
-    pub fn because(self, detail: impl Into<String>) -> Error {
+    pub fn with_detail(self, detail: impl Into<String>) -> Error {
         Error { kind: self, detail: detail.into() }
     }
 }
 
 /// An [`ErrorKind::Invalid`] error, for wrong input.
 pub fn invalid(detail: impl Into<String>) -> Error {
-    ErrorKind::Invalid.because(detail)
+    ErrorKind::Invalid.with_detail(detail)
 }
 
 /// An [`ErrorKind::NotFound`] error with the text "there is no `subject`".
 pub fn missing(subject: impl std::fmt::Display) -> Error {
-    ErrorKind::NotFound.because(format!("there is no {subject}"))
+    ErrorKind::NotFound.with_detail(format!("there is no {subject}"))
 }
 
 /// Turns "not found" into `None`.
@@ -73,13 +73,13 @@ impl std::error::Error for Error {}
 
 impl From<StoreError> for Error {
     fn from(error: StoreError) -> Self {
-        ErrorKind::Unavailable.because(error.to_string())
+        ErrorKind::Unavailable.with_detail(error.to_string())
     }
 }
 
 impl From<PayloadError> for Error {
     fn from(error: PayloadError) -> Self {
-        ErrorKind::Unavailable.because(format!("cannot read a module's answer: {error}"))
+        ErrorKind::Unavailable.with_detail(format!("cannot read a module's answer: {error}"))
     }
 }
 

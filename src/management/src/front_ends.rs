@@ -47,6 +47,6 @@ impl From<AdministrationError> for Error {
             AdministrationError::Invalid(_) => ErrorKind::Invalid,
             AdministrationError::NoLeader | AdministrationError::Unavailable(_) => ErrorKind::Unavailable,
         };
-        kind.because(error.to_string())
+        kind.with_detail(error.to_string())
     }
 }

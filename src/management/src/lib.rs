@@ -33,7 +33,7 @@ pub use role::Role;
 #[derive(Default)]
 pub struct Declarations {
     /// The commands added with [`Declarations::command`].
-    pub commands: Vec<command::Declared<Call>>,
+    pub commands: Vec<command::DeclaredCommand<Call>>,
     /// The jobs added with [`Declarations::job`].
     pub jobs: Vec<job::Job>,
     /// The modules' personal data handlers. Export and erasure run them in this order.

@@ -52,32 +52,32 @@ impl<T> FromIterator<T> for Page<T> {
 
 impl Paging {
     /// How many items to fetch: one more than a page, which is the first of the next page.
-    pub fn fetch(&self) -> u64 {
+    pub fn fetch_limit(&self) -> u64 {
         u64::from(self.limit.unwrap_or(50).clamp(1, 1000)) + 1
     }
 
     /// The smallest key that the page may contain.
-    pub fn start(&self) -> &str {
+    pub fn start_key(&self) -> &str {
         self.cursor.as_deref().unwrap_or_default()
     }
 
     /// The cursor of a list that is ordered by a descending number.
     pub fn start_number(&self) -> Result<u64> {
-        self.number().map(|number| number.unwrap_or(u64::MAX))
+        self.numeric_cursor().map(|number| number.unwrap_or(u64::MAX))
     }
 
     /// The cursor as an offset, for a list that is paginated by position.
     pub fn offset(&self) -> Result<u64> {
-        self.number().map(|number| number.unwrap_or(0).min(u32::MAX.into()))
+        self.numeric_cursor().map(|number| number.unwrap_or(0).min(u32::MAX.into()))
     }
 
-    fn number(&self) -> Result<Option<u64>> {
+    fn numeric_cursor(&self) -> Result<Option<u64>> {
         self.cursor.as_deref().map(str::parse).transpose().map_err(|_| invalid("invalid cursor"))
     }
 
     /// Builds a page from items that start at the cursor.
     pub fn page<T>(&self, mut items: Vec<T>, cursor_of: impl Fn(&T) -> String) -> Page<T> {
-        let length = self.fetch() as usize - 1;
+        let length = self.fetch_limit() as usize - 1;
         let next = items.get(length).map(cursor_of);
         items.truncate(length);
         Page { items, next, total: None }
@@ -85,7 +85,7 @@ impl Paging {
 
     /// Builds a page from items that start at [`Paging::offset`].
     pub fn page_at_offset<T>(&self, items: Vec<T>, total: u64) -> Result<Page<T>> {
-        let next = self.offset()? + self.fetch() - 1;
+        let next = self.offset()? + self.fetch_limit() - 1;
         Ok(Page { total: Some(total), ..self.page(items, |_| next.to_string()) })
     }
 
@@ -93,7 +93,7 @@ impl Paging {
     pub fn select<T>(&self, items: impl IntoIterator<Item = T>, key: impl Fn(&T) -> String) -> Page<T> {
         let mut items = Vec::from_iter(items);
         let total = Some(items.len() as u64);
-        items.retain(|item| key(item).as_str() >= self.start());
+        items.retain(|item| key(item).as_str() >= self.start_key());
         items.sort_by_cached_key(&key);
         Page { total, ..self.page(items, key) }
     }
@@ -106,14 +106,14 @@ impl Listing {
     }
 
     /// Whether `text` contains the search term.
-    pub fn finds(&self, text: &str) -> bool {
+    pub fn matches_search(&self, text: &str) -> bool {
         matches(self.search.as_deref(), text)
     }
 
     /// Whether an address contains the search term. The domain is searched only if the term contains `@`.
-    pub fn finds_address(&self, address: &str) -> bool {
+    pub fn matches_address(&self, address: &str) -> bool {
         let has_domain = self.search.as_ref().is_some_and(|search| search.contains('@'));
-        self.finds(address.split_once('@').filter(|_| !has_domain).map_or(address, |(name, _)| name))
+        self.matches_search(address.split_once('@').filter(|_| !has_domain).map_or(address, |(name, _)| name))
     }
 
     /// Filters a whole list by the search term, and returns the requested page. `name` is the searched text and the default sort key.
@@ -122,11 +122,11 @@ impl Listing {
         items: impl IntoIterator<Item = T>,
         name: impl Fn(&T) -> String,
     ) -> Result<Page<T>> {
-        self.arrange(items.into_iter().filter(|item| self.finds(&name(item))), &name)
+        self.sort_and_page(items.into_iter().filter(|item| self.matches_search(&name(item))), &name)
     }
 
     /// Sorts items that are already filtered, and returns the requested page. `key` must be unique, and is the default sort key.
-    pub fn arrange<T: Serialize + JsonSchema>(
+    pub fn sort_and_page<T: Serialize + JsonSchema>(
         &self,
         items: impl IntoIterator<Item = T>,
         key: impl Fn(&T) -> String,
@@ -141,7 +141,7 @@ impl Listing {
 
     /// Like [`Listing::select`], for a short list that keeps its own order by default. Without a `limit`, it returns a single page.
     pub fn select_all<T: Serialize + JsonSchema>(&self, items: Vec<T>, name: impl Fn(&T) -> &str) -> Result<Page<T>> {
-        let items = self.sorted(items.into_iter().filter(|item| self.finds(name(item))).collect())?;
+        let items = self.sorted(items.into_iter().filter(|item| self.matches_search(name(item))).collect())?;
         match self.paging {
             Paging { cursor: None, limit: None } => Ok(Page::from_iter(items)),
             _ => self.page_of(items),

@@ -38,13 +38,13 @@ pub trait PersonalData: Send + Sync {
 
 /// A part of an export.
 #[derive(Debug)]
-pub enum Part {
+pub enum ExportPart {
     /// The account belongs to a group, room or node.
     Membership {
         /// `group`, for example.
         kind: &'static str,
         /// The entity.
-        of: String,
+        entity: String,
         /// The stored details of the membership.
         details: Option<Element>,
     },
@@ -67,12 +67,12 @@ pub enum Part {
 }
 
 /// The sink to which modules add the parts of an export.
-pub struct Export(mpsc::Sender<Part>);
+pub struct Export(mpsc::Sender<ExportPart>);
 
 impl Export {
     /// Waits until the part can be written.
-    pub async fn add(&mut self, part: Part) -> Result<()> {
-        self.0.send(part).await.map_err(|_| ErrorKind::Unavailable.because("the export was cancelled"))
+    pub async fn add(&mut self, part: ExportPart) -> Result<()> {
+        self.0.send(part).await.map_err(|_| ErrorKind::Unavailable.with_detail("the export was cancelled"))
     }
 
     /// Adds a membership for each entity that has a value under `key`. Its details are the entity's value under `details`, or else the
@@ -84,8 +84,8 @@ impl Export {
         key: &str,
         details: &str,
     ) -> Result<()> {
-        for (of, value) in database.holders_of(key, details).await? {
-            self.add(Part::Membership { kind, of, details: Element::parse(&value).ok() }).await?;
+        for (entity, value) in database.owners_with_value(key, details).await? {
+            self.add(ExportPart::Membership { kind, entity, details: Element::parse(&value).ok() }).await?;
         }
         Ok(())
     }
@@ -97,7 +97,7 @@ impl Declarations {
         &'a self,
         database: &'a dyn Database,
         account: &'a BareJid,
-    ) -> impl Stream<Item = Result<Part>> + 'a {
+    ) -> impl Stream<Item = Result<ExportPart>> + 'a {
         let (sender, parts) = mpsc::channel(16);
         let run = async move {
             let mut export = Export(sender);
@@ -136,7 +136,7 @@ impl Erasure {
 
     /// Records the outcome of a request that deletes data. A refusal does not stop the erasure, because it may be permanent: a disabled
     /// module refuses every request.
-    pub fn note<T>(&mut self, to: &BareJid, outcome: Result<T>) -> Result<()> {
+    pub fn record_outcome<T>(&mut self, to: &BareJid, outcome: Result<T>) -> Result<()> {
         match optional(outcome) {
             Err(error) if error.kind == ErrorKind::Unavailable => return Err(error),
             Err(error) => {

@@ -40,9 +40,9 @@ fn encode(namespace: &str, value: &impl Serialize) -> Element {
 impl Call {
     /// Sends a request to a virtual host, an account, a service or an entity.
     pub async fn send<R: Request>(&self, to: &BareJid, request: R) -> Result<R::Response> {
-        let response = self.ask(to, true, encode(R::NAME, &request)).await?;
+        let response = self.send_iq(to, true, encode(R::NAME, &request)).await?;
         serde_json::from_str(&response.text())
-            .map_err(|error| ErrorKind::Unavailable.because(format!("cannot read a module's answer: {error}")))?
+            .map_err(|error| ErrorKind::Unavailable.with_detail(format!("cannot read a module's answer: {error}")))?
     }
 }
 

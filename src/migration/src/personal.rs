@@ -13,7 +13,7 @@ use futures_util::StreamExt;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
 use vesta_management::Declarations;
-use vesta_management::personal_data::Part;
+use vesta_management::personal_data::ExportPart;
 use vesta_xmpp::{BareJid, Element};
 use zip::write::{SimpleFileOptions, StreamWriter, ZipWriter};
 
@@ -92,12 +92,12 @@ fn elsewhere(
     writeln!(out, "<elsewhere xmlns='{OWN}'>")?;
     while let Some(part) = exporter.runtime.block_on(parts.next()) {
         let element = match part.map_err(std::io::Error::other)? {
-            Part::Membership { kind, of, details } => {
-                Element::new(OWN, "membership").with("kind", kind).with("in", of).with_children(details)
+            ExportPart::Membership { kind, entity, details } => {
+                Element::new(OWN, "membership").with("kind", kind).with("in", entity).with_children(details)
             }
-            Part::Message { archive, message } => Exporter::archived(&archive, &message)?,
-            Part::Element(element) => element,
-            Part::File { object, name } => {
+            ExportPart::Message { archive, message } => Exporter::archived(&archive, &message)?,
+            ExportPart::Element(element) => element,
+            ExportPart::File { object, name } => {
                 uploads.push(Upload { object, name });
                 continue;
             }

@@ -49,7 +49,7 @@ impl Module for AccessLists {
     }
 }
 
-fn covers(entry: &str, jid: &Jid) -> bool {
+fn entry_matches(entry: &str, jid: &Jid) -> bool {
     let entry = entry.to_lowercase();
     entry == jid.bare_str()
         || jid.domain().strip_suffix(&entry).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
@@ -59,8 +59,8 @@ impl AccessLists {
     fn check(&self, context: &Context<'_>, stanza: &Envelope) -> Flow {
         let Config { blocked, allowed, .. } = &self.0;
         let is_allowed = |jid: &Jid| {
-            let listed = |list: &[String]| list.iter().any(|entry| covers(entry, jid));
-            !listed(blocked) && (allowed.is_empty() || listed(allowed) || covers(&context.host.domain, jid))
+            let listed = |list: &[String]| list.iter().any(|entry| entry_matches(entry, jid));
+            !listed(blocked) && (allowed.is_empty() || listed(allowed) || entry_matches(&context.host.domain, jid))
         };
         match stanza.from.iter().chain(&stanza.to).all(is_allowed) {
             true => Flow::Continue,
@@ -86,21 +86,21 @@ checks!(OutboundMessage, InboundMessage, InboundSubscription);
 
 #[cfg(test)]
 mod tests {
-    use crate::transcript::{chat, gets, users, world};
+    use crate::transcript::{send_chat, assert_receives, online_users, world};
 
     #[test]
     fn listed_addresses_are_blocked_in_both_directions() {
         let world = world("[access_lists]\nblocked = ['Tybalt@example.com']\nallowed = ['verona.example']");
-        let [romeo, juliet, tybalt] = users(&world, ["romeo", "juliet", "tybalt"]);
+        let [romeo, juliet, tybalt] = online_users(&world, ["romeo", "juliet", "tybalt"]);
         world.remote_domain("mantua.example");
         world.forget_received();
         for (sender, to) in
             [(&romeo, "tybalt@example.com"), (&tybalt, "romeo@example.com"), (&romeo, "a@mantua.example")]
         {
-            chat(sender, to);
-            gets(sender, &["policy-violation"]);
+            send_chat(sender, to);
+            assert_receives(sender, &["policy-violation"]);
         }
-        chat(&romeo, "juliet@example.com");
-        gets(&juliet, &["words"]);
+        send_chat(&romeo, "juliet@example.com");
+        assert_receives(&juliet, &["words"]);
     }
 }

@@ -11,7 +11,7 @@ use vesta_engine::module::{Module, Spec};
 use vesta_engine::store::Change;
 use vesta_xmpp::{Element, Envelope, Flags, MessageType, StanzaType, ns};
 
-use crate::entity::hashed;
+use crate::entity::hash_name;
 use crate::xep0012_last_activity;
 
 /// The store key for the hash of the last message of the day that the account received. If it exists, the account has been welcomed.
@@ -70,11 +70,11 @@ impl Hook<SessionAvailable> for Announcements {
 
 impl Announcements {
     async fn announce(&self, context: &mut Context<'_>, event: &SessionAvailable) -> Result<(), StoreError> {
-        let (seen, current) = (context.data(KEY).await?, hashed(&self.0.motd));
-        if seen.as_deref() == Some(current.as_bytes()) {
+        let (last_hash, current) = (context.data(KEY).await?, hash_name(&self.0.motd));
+        if last_hash.as_deref() == Some(current.as_bytes()) {
             return Ok(());
         }
-        let is_new = seen.is_none() && context.data(xep0012_last_activity::KEY).await?.is_none();
+        let is_new = last_hash.is_none() && context.data(xep0012_last_activity::KEY).await?.is_none();
         context.write(vec![Change::DataPut { key: KEY.into(), value: current.into() }]).await?;
         for text in is_new.then_some(&self.0.welcome).into_iter().chain([&self.0.motd]).filter(|it| !it.is_empty()) {
             let mut message =

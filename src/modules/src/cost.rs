@@ -9,21 +9,21 @@ use vesta_xmpp::ns;
 use crate::transcript::{world, xml};
 
 /// The limits on peak memory and on each written or stored stanza, as (factor of the input size, constant in bytes).
-const PEAK: (u64, u64) = (150, 256 << 10);
-const WRITTEN: (u64, u64) = (7, 4 << 10);
+const PEAK_MEMORY_LIMIT: (u64, u64) = (150, 256 << 10);
+const OUTPUT_SIZE_LIMIT: (u64, u64) = (7, 4 << 10);
 
 const ROOM: &str = "den@rooms.example.com";
 const JULIET: &str = "juliet@example.com";
 
 /// The attributes and children of a generated stanza, as XML.
 #[derive(Clone, Debug)]
-struct Shape {
+struct StanzaShape {
     attributes: String,
     children: String,
 }
 
 /// Generates the most expensive content for its size: tiny elements in long namespaces, and characters that must be escaped.
-fn shapes() -> impl Strategy<Value = Shape> {
+fn expensive_shapes() -> impl Strategy<Value = StanzaShape> {
     let units = [
         "<x/>",
         "<x/>.",
@@ -48,12 +48,12 @@ fn shapes() -> impl Strategy<Value = Shape> {
             let children: String = runs.into_iter().map(|(unit, count)| unit.repeat(count)).collect();
             let children = if is_wrapped { format!("<w xmlns='w{b}'>{children}</w>") } else { children };
             let attributes = format!("xmlns:a='a{a}' xmlns:b='b{b}' xmlns:u='{}'", ns::MUC_USER);
-            Shape { attributes, children: children + marker }
+            StanzaShape { attributes, children: children + marker }
         },
     )
 }
 
-fn stanzas(Shape { attributes, children }: &Shape) -> [String; 7] {
+fn stanzas(StanzaShape { attributes, children }: &StanzaShape) -> [String; 7] {
     let message = |to: &str, kind: &str| {
         format!("<message to='{to}' type='{kind}' {attributes}><body>.</body>{children}</message>")
     };
@@ -91,15 +91,15 @@ fn set_up(world: &World) -> [Actor<'_>; 2] {
 }
 
 /// Runs `step`, checks its cost, and returns how many stanzas were written.
-fn check(world: &World, actors: &[Actor<'_>], size: u64, what: &str, step: impl FnOnce()) -> usize {
+fn check_cost(world: &World, actors: &[Actor<'_>], size: u64, label: &str, step: impl FnOnce()) -> usize {
     let cost = allocation_counter::measure(step);
-    assert!(cost.bytes_max <= PEAK.0 * size + PEAK.1, "{what}: a peak of {} bytes for {size}", cost.bytes_max);
+    assert!(cost.bytes_max <= PEAK_MEMORY_LIMIT.0 * size + PEAK_MEMORY_LIMIT.1, "{label}: a peak of {} bytes for {size}", cost.bytes_max);
     let received = actors.iter().flat_map(|actor| std::iter::from_fn(|| actor.takes()));
     let written = Vec::from_iter(received.chain(std::iter::from_fn(|| world.remote_takes())).map(|it| xml(&it)));
     for stanza in &written {
         assert!(
-            stanza.len() as u64 <= WRITTEN.0 * size + WRITTEN.1,
-            "{what}: {} bytes written for {size}",
+            stanza.len() as u64 <= OUTPUT_SIZE_LIMIT.0 * size + OUTPUT_SIZE_LIMIT.1,
+            "{label}: {} bytes written for {size}",
             stanza.len()
         );
     }
@@ -110,21 +110,21 @@ proptest! {
     #![proptest_config(Config { cases: 24, rng_seed: RngSeed::Fixed(7), failure_persistence: None, max_shrink_iters: 0, ..Config::default() })]
 
     #[test]
-    fn memory_and_output_are_proportional_to_the_stanza(shape in shapes()) {
+    fn memory_and_output_are_proportional_to_the_stanza(shape in expensive_shapes()) {
         let (world, stanzas) = (world(""), stanzas(&shape));
         let (actors, size) = (set_up(&world), (shape.attributes.len() + shape.children.len()) as u64);
         for stanza in &stanzas {
-            let written = check(&world, &actors, size, &stanza[..50], || actors[0].sends(stanza));
+            let written = check_cost(&world, &actors, size, &stanza[..50], || actors[0].sends(stanza));
             prop_assert!(written > 0 || stanza.contains("nurse@"), "{}", &stanza[..50]);
         }
         // Stanzas that are read back from the store must meet the same limits.
         let items = format!("<pubsub xmlns='{}'><items node='n'/></pubsub>", ns::PUBSUB);
         let archive = format!("<query xmlns='{}'/>", ns::ARCHIVE);
         for (to, kind, query) in [(JULIET, "set", &archive), (ROOM, "set", &archive), ("pubsub.example.com", "get", &items)] {
-            let written = check(&world, &actors, size, to, || actors[1].sends(&format!("<iq type='{kind}' id='q' to='{to}'>{query}</iq>")));
+            let written = check_cost(&world, &actors, size, to, || actors[1].sends(&format!("<iq type='{kind}' id='q' to='{to}'>{query}</iq>")));
             prop_assert!(written > 0, "{to}");
         }
         let nurse = world.connect("nurse@example.com/n");
-        prop_assert!(check(&world, &[nurse], size, "offline", || nurse.sends("<presence/>")) >= 2);
+        prop_assert!(check_cost(&world, &[nurse], size, "offline", || nurse.sends("<presence/>")) >= 2);
     }
 }

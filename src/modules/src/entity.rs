@@ -12,7 +12,7 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 }
 
 /// Hashes any name into a valid localpart or key: the first 128 bits of its SHA-256, in hexadecimal.
-pub(crate) fn hashed(name: &str) -> String {
+pub(crate) fn hash_name(name: &str) -> String {
     hex(&Hash::Sha256.of(name.as_bytes())[..16])
 }
 
@@ -22,16 +22,16 @@ pub(crate) fn address(local: Option<&str>, subdomain: &str, host: &str) -> Optio
 }
 
 /// Reads the value under `key` of every account or entity in a domain, sorted by address.
-pub(crate) async fn scan(
+pub(crate) async fn values_by_account(
     context: &Context<'_>,
     domain: &str,
     key: &str,
 ) -> Result<Vec<(BareJid, bytes::Bytes)>, StoreError> {
-    const PAGE: u32 = 1_000;
+    const PAGE_SIZE: u32 = 1_000;
     let mut all: Vec<(BareJid, bytes::Bytes)> = Vec::new();
     loop {
-        let page = context.store().data_by_account(domain, key, all.last().map(|(last, _)| last), PAGE).await?;
-        let is_last = page.len() < PAGE as usize;
+        let page = context.store().data_by_account(domain, key, all.last().map(|(last, _)| last), PAGE_SIZE).await?;
+        let is_last = page.len() < PAGE_SIZE as usize;
         all.extend(page);
         if is_last {
             return Ok(all);
@@ -40,12 +40,12 @@ pub(crate) async fn scan(
 }
 
 /// Parses XML that a module has stored.
-pub(crate) fn stored(value: &[u8]) -> Result<Element, StoreError> {
+pub(crate) fn parse_stored_xml(value: &[u8]) -> Result<Element, StoreError> {
     Element::parse(value).map_err(|error| StoreError::Broken(format!("a stored value is not XML: {error}")))
 }
 
 /// Parses a required attribute as a JID.
-pub(crate) fn jid_of(element: &Element, name: &str) -> Result<Jid, StanzaError> {
+pub(crate) fn jid_attribute(element: &Element, name: &str) -> Result<Jid, StanzaError> {
     let missing = || {
         StanzaError::new(Condition::BadRequest).with_text(format!("<{}/> needs the attribute {name}.", element.name()))
     };
@@ -54,7 +54,7 @@ pub(crate) fn jid_of(element: &Element, name: &str) -> Result<Jid, StanzaError> 
 }
 
 /// Parses an XML Schema boolean.
-pub(crate) fn boolean(text: &str) -> Option<bool> {
+pub(crate) fn parse_boolean(text: &str) -> Option<bool> {
     match text.trim() {
         "1" | "true" => Some(true),
         "0" | "false" => Some(false),
@@ -63,7 +63,7 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
 }
 
 /// Removes a child from a stanza, and returns it.
-pub(crate) fn without_child(stanza: &mut Envelope, namespace: &str, name: &str) -> Option<Element> {
+pub(crate) fn take_child(stanza: &mut Envelope, namespace: &str, name: &str) -> Option<Element> {
     let (child, flags, mut is_first) = (stanza.to_element().ok()?.take_child(namespace, name)?, stanza.flags, true);
     stanza
         .remove_children(|its_namespace, its_name| {
@@ -82,6 +82,6 @@ pub(crate) fn inviter(stanza: &Envelope) -> Option<Jid> {
 }
 
 /// An attribute's value, or an empty string if it is missing.
-pub(crate) fn attribute(element: &Element, name: &str) -> String {
+pub(crate) fn attribute_or_empty(element: &Element, name: &str) -> String {
     element.attribute(name).unwrap_or_default().to_owned()
 }

@@ -6,22 +6,22 @@ use vesta_management::personal_data::Erasure;
 use vesta_management::{Call, Result};
 use vesta_xmpp::{BareJid, Element, Jid};
 
-use crate::entity::stored;
+use crate::entity::parse_stored_xml;
 
 /// The number of values per database query.
-const PAGE: u32 = 200;
+const PAGE_SIZE: u32 = 200;
 
 /// Builds the request that removes the erased account from a stored value. Returns `None` if the value does not mention the account.
 type Eraser = fn(&Element, &BareJid) -> Option<Element>;
 
 /// Whether an attribute holds the account's bare JID, or one of its full JIDs.
-pub(crate) fn names(element: &Element, attribute: &str, account: &BareJid) -> bool {
+pub(crate) fn refers_to(element: &Element, attribute: &str, account: &BareJid) -> bool {
     let jid = element.attribute(attribute).and_then(|jid| Jid::parse(jid).ok());
     jid.is_some_and(|jid| jid.bare_str() == account.as_str())
 }
 
 /// Sends `eraser`'s request to each owner of a value under `key`, in all domains of the given `kind`.
-pub(crate) async fn ask_holders(
+pub(crate) async fn erase_from_values(
     call: &Call,
     erasure: &mut Erasure,
     kind: DomainKind,
@@ -32,10 +32,10 @@ pub(crate) async fn ask_holders(
     for domain in domains {
         let mut after = None;
         loop {
-            let mut page = call.database().data_by_account(&domain, key, after.as_ref(), PAGE).await?;
+            let mut page = call.database().data_by_account(&domain, key, after.as_ref(), PAGE_SIZE).await?;
             for (owner, value) in &page {
-                if let Some(request) = eraser(&stored(value)?, &erasure.account) {
-                    erasure.note(owner, call.ask(owner, true, request).await)?;
+                if let Some(request) = eraser(&parse_stored_xml(value)?, &erasure.account) {
+                    erasure.record_outcome(owner, call.send_iq(owner, true, request).await)?;
                 }
             }
             let Some((last, _)) = page.pop() else { break };

@@ -40,13 +40,13 @@ pub(crate) fn settings(form: &Form, prefix: &str, with_password: bool) -> Page<S
 }
 
 /// Builds a submitted form from `NAME=VALUE` lines. A repeated name gives several values.
-pub(crate) fn submit(form_type: &str, prefix: &str, lines: &[String]) -> Result<Form> {
+pub(crate) fn parse_setting_lines(form_type: &str, prefix: &str, lines: &[String]) -> Result<Form> {
     let mut fields = BTreeMap::<String, Vec<&str>>::new();
     for line in lines {
         // The rest of the line may be a password, and the error goes to the audit log.
-        let start = || String::from_iter(line.chars().take_while(|it| it.is_alphanumeric() || "_#".contains(*it)));
+        let safe_prefix = || String::from_iter(line.chars().take_while(|it| it.is_alphanumeric() || "_#".contains(*it)));
         let (name, value) =
-            line.split_once('=').ok_or_else(|| invalid(format!("{:?} is not written NAME=VALUE", start())))?;
+            line.split_once('=').ok_or_else(|| invalid(format!("{:?} is not written NAME=VALUE", safe_prefix())))?;
         fields.entry(if name.contains('#') { name.into() } else { [prefix, name].concat() }).or_default().push(value);
     }
     Ok(fields
@@ -55,7 +55,7 @@ pub(crate) fn submit(form_type: &str, prefix: &str, lines: &[String]) -> Result<
 }
 
 /// Formats one setting as `NAME=VALUE` lines, one per line of `value`.
-pub(crate) fn lines(name: &str, value: Option<&str>) -> Vec<String> {
+pub(crate) fn setting_lines(name: &str, value: Option<&str>) -> Vec<String> {
     value.unwrap_or_default().split('\n').map(|line| format!("{name}={line}")).collect()
 }
 
@@ -103,7 +103,7 @@ impl FormValue for Vec<String> {
 
 impl FormValue for bool {
     fn read(values: &[String]) -> Self {
-        crate::entity::boolean(&values.concat()) == Some(true)
+        crate::entity::parse_boolean(&values.concat()) == Some(true)
     }
 
     fn write(&self) -> Vec<String> {

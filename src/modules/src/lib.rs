@@ -54,7 +54,7 @@ mod account;
 pub mod announcements;
 #[cfg(test)]
 mod cost;
-mod elsewhere;
+mod core_specs;
 mod entity;
 mod erasure;
 mod forms;
@@ -204,13 +204,13 @@ pub struct Config {
 
 /// The modules that `config` enables, in run order. `started_at` is when this process started serving, for uptime queries.
 pub fn all(config: &Config, started_at: Timestamp) -> Vec<Arc<dyn Module>> {
-    list(config, started_at).into_iter().filter_map(|(enabled, module)| enabled.then_some(module)).collect()
+    all_with_enabled_flag(config, started_at).into_iter().filter_map(|(enabled, module)| enabled.then_some(module)).collect()
 }
 
 /// Returns one module that registers all modules that `config` disables with [`Hooks::disabled`].
 pub fn disabled(config: &Config) -> Arc<dyn Module> {
-    let modules = list(config, Timestamp::default()).into_iter();
-    Arc::new(Disabled(modules.filter_map(|(enabled, module)| (!enabled).then_some(module)).collect()))
+    let modules = all_with_enabled_flag(config, Timestamp::default()).into_iter();
+    Arc::new(DisabledModules(modules.filter_map(|(enabled, module)| (!enabled).then_some(module)).collect()))
 }
 
 /// Declares the modules' admin commands, jobs and personal data.
@@ -227,9 +227,9 @@ pub fn declare(declarations: &mut vesta_management::Declarations) {
     xep0175_anonymous::declare(declarations);
 }
 
-struct Disabled(Vec<Arc<dyn Module>>);
+struct DisabledModules(Vec<Arc<dyn Module>>);
 
-impl Module for Disabled {
+impl Module for DisabledModules {
     fn name(&self) -> &'static str {
         "disabled"
     }
@@ -245,22 +245,22 @@ impl Module for Disabled {
 
 /// Every specification that this server implements, in modules or elsewhere, sorted by number.
 pub fn supported() -> Vec<Spec> {
-    let modules = list(&Config::default(), Timestamp::default());
-    let of_modules = modules.iter().flat_map(|(_, module)| module.specs());
-    let mut specs: Vec<Spec> = of_modules.chain(elsewhere::ELSEWHERE).copied().collect();
+    let modules = all_with_enabled_flag(&Config::default(), Timestamp::default());
+    let module_specs = modules.iter().flat_map(|(_, module)| module.specs());
+    let mut specs: Vec<Spec> = module_specs.chain(core_specs::CORE_SPECS).copied().collect();
     specs.sort_by_key(|spec| spec.number);
     specs
 }
 
 /// Every module, paired with whether it is enabled.
-fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> {
+fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> {
     let last_activity = xep0012_last_activity::LastActivity::new(&config.last_activity, started_at);
     let caps = Arc::new(xep0115_caps::Capabilities::default());
     let mut conversions = xep0163_pep::Conversions::default();
     let extensions: [(bool, fn(&mut _)); 3] = [
-        (config.avatars.enabled, xep0398_avatars::extend),
-        (config.bookmarks.enabled, xep0402_bookmarks::extend),
-        (config.displayed.enabled, xep0490_displayed::extend),
+        (config.avatars.enabled, xep0398_avatars::add_conversions),
+        (config.bookmarks.enabled, xep0402_bookmarks::add_conversions),
+        (config.displayed.enabled, xep0490_displayed::add_conversions),
     ];
     extensions.into_iter().filter(|(enabled, _)| *enabled).for_each(|(_, extend)| extend(&mut conversions));
     let pep = xep0163_pep::Pep::new(&config.pep, config.caps.enabled.then(|| caps.clone()), conversions);
@@ -268,11 +268,11 @@ fn list(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> 
     let (avatars, bookmarks) =
         (Arc::new(xep0398_avatars::Avatars(pep.clone())), Arc::new(xep0402_bookmarks::Bookmarks(pep.clone())));
     let search = Arc::new(xep0055_search::UserSearch(config.search.clone()));
-    let of_vcards =
+    let vcard_extensions =
         [with_pep(&config.avatars).then(|| avatars.clone() as _), config.search.enabled.then(|| search.clone() as _)];
-    let vcards = xep0054_vcard::VCards::new(&config.vcard).with(of_vcards.into_iter().flatten().collect());
+    let vcards = xep0054_vcard::VCards::new(&config.vcard).with_extensions(vcard_extensions.into_iter().flatten().collect());
     let private = xep0049_private::PrivateStorage::new(&config.private)
-        .with(with_pep(&config.bookmarks).then(|| bookmarks.clone() as _));
+        .with_provider(with_pep(&config.bookmarks).then(|| bookmarks.clone() as _));
     let reports = Arc::new(xep0377_spam_reports::SpamReports(config.spam_reports.clone()));
     let blocking =
         xep0191_blocking::Blocking(config.blocking.clone(), config.spam_reports.enabled.then(|| reports.clone()));

@@ -15,7 +15,7 @@ const BYTES_MAX: u64 = 1000 * 1024;
 const ITEM_BYTES: u64 = 128;
 
 /// The total size of `texts` after XML escaping.
-pub(crate) fn written_size<'a>(texts: impl IntoIterator<Item = &'a str>) -> u64 {
+pub(crate) fn escaped_size<'a>(texts: impl IntoIterator<Item = &'a str>) -> u64 {
     let mut written = Vec::new();
     texts.into_iter().for_each(|text| escape_into(&mut written, text));
     written.len() as u64
@@ -23,7 +23,7 @@ pub(crate) fn written_size<'a>(texts: impl IntoIterator<Item = &'a str>) -> u64 
 
 /// Selects the page that `query` requests. `describe` returns an item's id and the escaped size of its other content. The `<set/>` is
 /// returned if the request had one, or if the page is not the whole list.
-pub(crate) fn page<T>(
+pub(crate) fn select_page<T>(
     query: &Element,
     all: &[T],
     describe: impl Fn(&T) -> (&str, u64),
@@ -31,19 +31,19 @@ pub(crate) fn page<T>(
     let request = query.child(ns::RSM, "set").map(Request::parse).transpose()?;
     let max = request.as_ref().and_then(|it| it.max).map_or(ITEMS_MAX, |max| ITEMS_MAX.min(max as usize));
     let find = |id: &str| all.iter().position(|item| describe(item).0 == id).ok_or(Condition::ItemNotFound);
-    let fitting = |items: &mut dyn Iterator<Item = &T>| {
+    let count_fitting = |items: &mut dyn Iterator<Item = &T>| {
         let mut bytes = 0;
         items
             .take(max)
             .take_while(|item| {
                 let (is_first, (id, rest)) = (bytes == 0, describe(item));
-                bytes += ITEM_BYTES + written_size([id]) + rest;
+                bytes += ITEM_BYTES + escaped_size([id]) + rest;
                 is_first || bytes <= BYTES_MAX
             })
             .count()
     };
-    let from = |start: usize| start..start + fitting(&mut all[start..].iter());
-    let until = |end: usize| end - fitting(&mut all[..end].iter().rev())..end;
+    let from = |start: usize| start..start + count_fitting(&mut all[start..].iter());
+    let until = |end: usize| end - count_fitting(&mut all[..end].iter().rev())..end;
     let range = match request.as_ref().map(|it| &it.position) {
         None | Some(Position::First) => from(0),
         Some(Position::After(id)) => from(find(id)? + 1),
@@ -65,7 +65,7 @@ mod tests {
     #[test]
     fn a_page_is_cut_by_the_written_size_of_its_items() {
         let length =
-            |id: &str, bytes| page(&Element::new("", "query"), &[id; 2_000], |id| (id, bytes)).unwrap().0.len();
+            |id: &str, bytes| select_page(&Element::new("", "query"), &[id; 2_000], |id| (id, bytes)).unwrap().0.len();
         assert_eq!(
             [length("a", 0), length(&"'".repeat(1_000), 0), length("a", 200_000), length("a", 2 << 20)],
             [2_000, 167, 5, 1]

@@ -20,7 +20,7 @@ use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope};
 
-use crate::entity::{address, stored};
+use crate::entity::{address, parse_stored_xml};
 
 const SUBDOMAIN: &str = "shared-state";
 const NAMESPACE: &str = "urn:vesta:shared-state";
@@ -59,12 +59,12 @@ impl Service for SharedState {
 
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
         context.wait_for_fence().await?;
-        let current = context.store().data(&context.account.jid, KEY).await?.map(|it| stored(&it)).transpose()?;
+        let current = context.store().data(&context.account.jid, KEY).await?.map(|it| parse_stored_xml(&it)).transpose()?;
         match (request.name(), request.text()) {
             ("get", _) => return Ok(current),
             ("put", text) if text.is_empty() => context.remove_entity().await?,
             ("put", text) => put(context, &Element::new(NAMESPACE, "value").with_text(text)).await?,
-            ("lease", _) => return lease(context, request, current).await,
+            ("lease", _) => return acquire_lease(context, request, current).await,
             _ => return Err(Condition::BadRequest.into()),
         }
         Ok(None)
@@ -80,7 +80,7 @@ async fn put(context: &mut Context<'_>, value: &Element) -> Result<(), StoreErro
     context.write(vec![Change::DataPut { key: KEY.into(), value: value.to_bytes("") }]).await
 }
 
-async fn lease(context: &mut Context<'_>, request: &Element, current: Option<Element>) -> IqAnswer {
+async fn acquire_lease(context: &mut Context<'_>, request: &Element, current: Option<Element>) -> IqAnswer {
     let number = |element: &Element, name| element.attribute(name)?.parse::<u64>().ok();
     let (holder, seconds) = request.attribute("holder").zip(number(request, "seconds")).ok_or(Condition::BadRequest)?;
     let now = context.now().0 / 1000;
@@ -94,31 +94,31 @@ async fn lease(context: &mut Context<'_>, request: &Element, current: Option<Ele
 
 #[cfg(test)]
 mod tests {
-    use crate::transcript::{asks, call, users, world};
+    use crate::transcript::{assert_iq_response, call_service, online_users, world};
 
     const ENTITY: &str = "key@shared-state.example.com";
 
     #[test]
     fn value_is_stored_and_removed_and_no_client_can_read_it() {
         let world = world("");
-        call(&world, ENTITY, "<put xmlns='urn:vesta:shared-state'>secret</put>");
-        assert!(call(&world, ENTITY, "<get xmlns='urn:vesta:shared-state'/>").contains(">secret<"));
-        let [romeo] = users(&world, ["romeo"]);
+        call_service(&world, ENTITY, "<put xmlns='urn:vesta:shared-state'>secret</put>");
+        assert!(call_service(&world, ENTITY, "<get xmlns='urn:vesta:shared-state'/>").contains(">secret<"));
+        let [romeo] = online_users(&world, ["romeo"]);
         world.forget_received();
-        asks(&romeo, "get", ENTITY, "<get xmlns='urn:vesta:shared-state'/>", "service-unavailable !secret");
-        call(&world, ENTITY, "<put xmlns='urn:vesta:shared-state'/>");
-        assert!(!call(&world, ENTITY, "<get xmlns='urn:vesta:shared-state'/>").contains("secret"));
+        assert_iq_response(&romeo, "get", ENTITY, "<get xmlns='urn:vesta:shared-state'/>", "service-unavailable !secret");
+        call_service(&world, ENTITY, "<put xmlns='urn:vesta:shared-state'/>");
+        assert!(!call_service(&world, ENTITY, "<get xmlns='urn:vesta:shared-state'/>").contains("secret"));
     }
 
     #[test]
     fn lease_has_one_holder_until_it_expires() {
         let world = world("");
-        let takes = |holder| {
+        let acquires = |holder| {
             let request = format!("<lease xmlns='urn:vesta:shared-state' holder='{holder}' seconds='60'/>");
-            call(&world, ENTITY, &request).contains("granted")
+            call_service(&world, ENTITY, &request).contains("granted")
         };
-        assert_eq!([takes("a"), takes("b"), takes("a")], [true, false, true]);
+        assert_eq!([acquires("a"), acquires("b"), acquires("a")], [true, false, true]);
         world.advance(61_000);
-        assert_eq!([takes("b"), takes("a")], [true, false]);
+        assert_eq!([acquires("b"), acquires("a")], [true, false]);
     }
 }

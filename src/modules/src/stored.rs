@@ -44,7 +44,7 @@ pub fn personal_nodes(
     private: Option<&Element>,
 ) -> (Vec<Change>, Vec<String>) {
     let mut conversions = Conversions::default();
-    crate::xep0402_bookmarks::extend(&mut conversions);
+    crate::xep0402_bookmarks::add_conversions(&mut conversions);
     let items = |name: &str| nodes.iter().find(|node| node.name == name).map_or(&[][..], |node| &node.items);
     let in_pep = items(LEGACY).last().and_then(|item| item.payload.clone());
     let in_pep = in_pep.map(|storage| Element::new(ns::PRIVATE, "query").with_child(storage));

@@ -46,7 +46,7 @@ impl Module for Strangers {
 }
 
 impl Strangers {
-    async fn is_known(&self, context: &mut Context<'_>, sender: &Jid) -> Result<bool, StoreError> {
+    async fn is_known_sender(&self, context: &mut Context<'_>, sender: &Jid) -> Result<bool, StoreError> {
         let is_own_server =
             sender.as_str() == context.host.domain || context.domain_kind(sender.domain()) == Some(DomainKind::Service);
         let is_allowed = self.0.allowed_domains.iter().any(|domain| domain.eq_ignore_ascii_case(sender.domain()));
@@ -76,11 +76,11 @@ impl Strangers {
         Ok(!context.store().log_page(&context.account.jid, &query).await?.is_empty())
     }
 
-    async fn judge(&self, context: &mut Context<'_>, stanza: &Envelope) -> Flow {
+    async fn check_sender(&self, context: &mut Context<'_>, stanza: &Envelope) -> Flow {
         let Some(sender) = inviter(stanza).or_else(|| stanza.from.clone()).filter(|_| !stanza.kind.is_error()) else {
             return Flow::Continue;
         };
-        match self.is_known(context, &sender).await {
+        match self.is_known_sender(context, &sender).await {
             Ok(true) => Flow::Continue,
             Ok(false) if stanza.flags.is_chat_state_alone() || stanza.flags.has(Flags::MUC_USER) => Flow::Handled,
             Ok(false) => {
@@ -98,7 +98,7 @@ impl Strangers {
 #[async_trait]
 impl Hook<InboundMessage> for Strangers {
     async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
-        self.judge(context, &event.stanza).await
+        self.check_sender(context, &event.stanza).await
     }
 }
 
@@ -110,30 +110,30 @@ impl Hook<UndeliverableMessage> for Strangers {
     }
 
     async fn on(&self, context: &mut Context<'_>, event: &mut UndeliverableMessage) -> Flow {
-        self.judge(context, &event.stanza).await
+        self.check_sender(context, &event.stanza).await
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::transcript::{chat, gets, users, world};
+    use crate::transcript::{send_chat, assert_receives, online_users, world};
 
     #[test]
     fn stranger_is_refused_until_the_user_has_written() {
         let world = world("strangers = { enabled = true, allowed_domains = ['example.net'] }");
         world.befriend("juliet@example.com", "nurse@example.com");
         let ([juliet, romeo, nurse], allowed) =
-            (users(&world, ["juliet", "romeo", "nurse"]), world.online("friar@example.net/pc"));
+            (online_users(&world, ["juliet", "romeo", "nurse"]), world.online("friar@example.net/pc"));
         for to in ["juliet@example.com", "juliet@example.com/pc", "nobody@example.com"] {
-            chat(&romeo, to);
-            gets(&romeo, &["policy-violation"]);
+            send_chat(&romeo, to);
+            assert_receives(&romeo, &["policy-violation"]);
         }
-        chat(&nurse, "juliet@example.com");
-        chat(&allowed, "juliet@example.com");
+        send_chat(&nurse, "juliet@example.com");
+        send_chat(&allowed, "juliet@example.com");
         romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
-        gets(&juliet, &["nurse@", "friar@", "subscribe"]);
-        chat(&juliet, "romeo@example.com");
-        chat(&romeo, "juliet@example.com");
-        gets(&juliet, &["from='romeo@ words"]);
+        assert_receives(&juliet, &["nurse@", "friar@", "subscribe"]);
+        send_chat(&juliet, "romeo@example.com");
+        send_chat(&romeo, "juliet@example.com");
+        assert_receives(&juliet, &["from='romeo@ words"]);
     }
 }

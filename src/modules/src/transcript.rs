@@ -30,7 +30,7 @@ pub(crate) fn received(actor: &Actor<'_>) -> Vec<String> {
 }
 
 /// Whether `text` contains each word of `pattern`, and none of those that start with `!`.
-fn fits(text: &str, pattern: &str) -> bool {
+fn matches_pattern(text: &str, pattern: &str) -> bool {
     pattern
         .split(' ')
         .all(|word| word.strip_prefix('!').map_or_else(|| text.contains(word), |word| !text.contains(word)))
@@ -38,15 +38,15 @@ fn fits(text: &str, pattern: &str) -> bool {
 
 /// Asserts that the actor has received one stanza per pattern, and returns the last.
 #[track_caller]
-pub(crate) fn gets(actor: &Actor<'_>, patterns: &[&str]) -> String {
+pub(crate) fn assert_receives(actor: &Actor<'_>, patterns: &[&str]) -> String {
     let mut stanzas = received(actor);
-    let all_fit = stanzas.iter().zip(patterns).all(|(stanza, pattern)| fits(stanza, pattern));
-    assert!(stanzas.len() == patterns.len() && all_fit, "expected {patterns:?}, got {stanzas:#?}");
+    let all_match = stanzas.iter().zip(patterns).all(|(stanza, pattern)| matches_pattern(stanza, pattern));
+    assert!(stanzas.len() == patterns.len() && all_match, "expected {patterns:?}, got {stanzas:#?}");
     stanzas.pop().unwrap_or_default()
 }
 
 /// Sends an IQ, to the actor's own account if `to` is empty.
-pub(crate) fn iq(actor: &Actor<'_>, kind: &str, to: &str, payload: &str) {
+pub(crate) fn send_iq(actor: &Actor<'_>, kind: &str, to: &str, payload: &str) {
     let to = if to.is_empty() { String::new() } else { format!(" to='{to}'") };
     actor.sends(&format!("<iq type='{kind}' id='q'{to}>{payload}</iq>"));
 }
@@ -68,21 +68,21 @@ pub(crate) fn between<'a>(text: &'a str, start: &str, end: char) -> &'a str {
 
 /// Sends an IQ, and asserts that the actor receives only a response that matches `pattern`.
 #[track_caller]
-pub(crate) fn asks(actor: &Actor<'_>, kind: &str, to: &str, payload: &str, pattern: &str) -> String {
-    iq(actor, kind, to, payload);
-    gets(actor, &[pattern])
+pub(crate) fn assert_iq_response(actor: &Actor<'_>, kind: &str, to: &str, payload: &str, pattern: &str) -> String {
+    send_iq(actor, kind, to, payload);
+    assert_receives(actor, &[pattern])
 }
 
 /// Users of example.com who are online with the resource `pc`.
-pub(crate) fn users<'w, const N: usize>(world: &'w World, names: [&str; N]) -> [Actor<'w>; N] {
+pub(crate) fn online_users<'w, const N: usize>(world: &'w World, names: [&str; N]) -> [Actor<'w>; N] {
     names.map(|name| world.online(&format!("{name}@example.com/pc")))
 }
 
-pub(crate) fn chat(actor: &Actor<'_>, to: &str) {
+pub(crate) fn send_chat(actor: &Actor<'_>, to: &str) {
     actor.sends(&format!("<message type='chat' to='{to}'><body>words</body></message>"));
 }
 
 /// Sends a request to a service's entity as a connection manager would, and returns the response's XML.
-pub(crate) fn call(world: &World, entity: &str, payload: &str) -> String {
+pub(crate) fn call_service(world: &World, entity: &str, payload: &str) -> String {
     xml(&world.register(entity, "example.com", &format!("<iq type='set' id='call'>{payload}</iq>")))
 }

@@ -94,10 +94,10 @@ impl Module for LastActivity {
 impl IqHandler for LastActivity {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let last = match request.scope {
-            Scope::Server => Record { at: self.started_at, status: None }.told(context.now()),
-            Scope::OwnAccount => last_of_account(context).await?,
+            Scope::Server => Record { at: self.started_at, status: None }.into_response(context.now()),
+            Scope::OwnAccount => account_last_activity(context).await?,
             Scope::OtherAccount if context.presence_is_visible_to(request.from).await? => {
-                last_of_account(context).await?
+                account_last_activity(context).await?
             }
             Scope::OtherAccount => return Err(Condition::ServiceUnavailable.into()),
         };
@@ -112,7 +112,7 @@ impl Hook<SessionUnavailable> for LastActivity {
         if is_available(context) || context.account_exists().await == Ok(false) {
             return Flow::Continue;
         }
-        let status = status_of(&event.stanza).map(|status| cut(status, self.status_bytes_max));
+        let status = status_of(&event.stanza).map(|status| truncate(status, self.status_bytes_max));
         let record = Record { at: context.now(), status };
         let change = Change::DataPut { key: KEY.into(), value: record.to_bytes() };
         if let Err(error) = context.write(vec![change]).await {
@@ -123,13 +123,13 @@ impl Hook<SessionUnavailable> for LastActivity {
 }
 
 /// The account's last activity: 0 seconds while a resource is available (§3).
-async fn last_of_account(context: &Context<'_>) -> Result<last_activity::LastActivity, StanzaError> {
+async fn account_last_activity(context: &Context<'_>) -> Result<last_activity::LastActivity, StanzaError> {
     if is_available(context) {
         return Ok(last_activity::LastActivity { seconds: 0, status: None });
     }
     let stored = context.store().data(&context.account.jid, KEY).await?;
     let record = stored.and_then(|bytes| Record::from_bytes(&bytes)).ok_or(Condition::ItemNotFound)?;
-    Ok(record.told(context.now()))
+    Ok(record.into_response(context.now()))
 }
 
 fn is_available(context: &Context<'_>) -> bool {
@@ -145,14 +145,14 @@ fn status_of(presence: &Envelope) -> Option<String> {
 }
 
 /// Truncates `text` to at most `bytes_max` bytes, at a character boundary.
-fn cut(mut text: String, bytes_max: usize) -> String {
+fn truncate(mut text: String, bytes_max: usize) -> String {
     text.truncate(text.floor_char_boundary(bytes_max));
     text
 }
 
 impl Record {
     /// The response to a query at time `now`.
-    fn told(self, now: Timestamp) -> last_activity::LastActivity {
+    fn into_response(self, now: Timestamp) -> last_activity::LastActivity {
         last_activity::LastActivity { seconds: now.0.saturating_sub(self.at.0) / 1000, status: self.status }
     }
 
@@ -182,14 +182,14 @@ mod tests {
     use super::*;
     use crate::transcript::iq_error;
 
-    const QUESTION: &str = "<query xmlns='jabber:iq:last'/>";
+    const QUERY: &str = "<query xmlns='jabber:iq:last'/>";
 
     fn world() -> World {
         World::new(vec![Arc::new(LastActivity::new(&Config::default(), Timestamp(0)))])
     }
 
     fn get(to: &str) -> String {
-        format!("<iq type='get' id='last1' to='{to}'>{QUESTION}</iq>")
+        format!("<iq type='get' id='last1' to='{to}'>{QUERY}</iq>")
     }
 
     fn result(from: &str, query: &str) -> String {
@@ -198,7 +198,7 @@ mod tests {
 
     /// §5: the server reports its uptime.
     #[test]
-    fn the_server_tells_its_uptime() {
+    fn server_reports_its_uptime() {
         let world = world();
         let romeo = world.online("romeo@example.net/orchard");
         world.advance(123_456_000);
@@ -257,7 +257,7 @@ mod tests {
         world.online("juliet@example.com/balcony").disconnects();
         for to in ["juliet@example.com", "nobody@example.com"] {
             romeo.sends(&get(to));
-            romeo.receives(&iq_error(&format!("id='last1' from='{to}'"), QUESTION, "cancel", "service-unavailable"));
+            romeo.receives(&iq_error(&format!("id='last1' from='{to}'"), QUERY, "cancel", "service-unavailable"));
         }
     }
 
@@ -266,14 +266,14 @@ mod tests {
         let world = world();
         let juliet = world.connect("juliet@example.com/balcony");
         juliet.sends(&get("juliet@example.com"));
-        juliet.receives(&iq_error("id='last1' from='juliet@example.com'", QUESTION, "cancel", "item-not-found"));
+        juliet.receives(&iq_error("id='last1' from='juliet@example.com'", QUERY, "cancel", "item-not-found"));
     }
 
     #[test]
     fn status_is_truncated_at_a_character_boundary() {
-        assert_eq!(cut("añb".into(), 2), "a");
-        assert_eq!(cut("añb".into(), 3), "añ");
-        assert_eq!(cut("a".into(), 1024), "a");
+        assert_eq!(truncate("añb".into(), 2), "a");
+        assert_eq!(truncate("añb".into(), 3), "añ");
+        assert_eq!(truncate("a".into(), 1024), "a");
     }
 
     #[test]

@@ -40,10 +40,10 @@ const EXTENSIONS: Spec = Spec {
 pub struct ServiceDiscovery;
 
 /// Answers disco#info.
-struct AnswerInfo;
+struct InfoHandler;
 
 /// Answers disco#items.
-struct AnswerItems;
+struct ItemsHandler;
 
 impl Module for ServiceDiscovery {
     fn name(&self) -> &'static str {
@@ -61,21 +61,21 @@ impl Module for ServiceDiscovery {
             disco.feature(ns::DISCO_INFO).feature(ns::DISCO_ITEMS);
         }
         for scope in [Scope::Server, Scope::OwnAccount, Scope::OtherAccount] {
-            hooks.iq_get(ns::DISCO_INFO, "query", scope, Arc::new(AnswerInfo));
-            hooks.iq_get(ns::DISCO_ITEMS, "query", scope, Arc::new(AnswerItems));
+            hooks.iq_get(ns::DISCO_INFO, "query", scope, Arc::new(InfoHandler));
+            hooks.iq_get(ns::DISCO_ITEMS, "query", scope, Arc::new(ItemsHandler));
         }
     }
 }
 
 #[async_trait]
-impl IqHandler for AnswerInfo {
+impl IqHandler for InfoHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        let node = node(context, request).await?;
-        if let Node::Found(answer) = node {
+        let node = find_node(context, request).await?;
+        if let NodeLookup::Found(answer) = node {
             return Ok(Some(answer));
         }
-        let disco = what_is_told(context, request).await?.ok_or(Condition::ServiceUnavailable)?;
-        if let Node::Unknown = node {
+        let disco = visible_disco(context, request).await?.ok_or(Condition::ServiceUnavailable)?;
+        if let NodeLookup::Unknown = node {
             return Err(Condition::ItemNotFound.into());
         }
         Ok(Some(info(disco)))
@@ -83,18 +83,18 @@ impl IqHandler for AnswerInfo {
 }
 
 #[async_trait]
-impl IqHandler for AnswerItems {
+impl IqHandler for ItemsHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        let node = node(context, request).await?;
-        if let Node::Found(answer) = node {
+        let node = find_node(context, request).await?;
+        if let NodeLookup::Found(answer) = node {
             return Ok(Some(answer));
         }
         // §8: an account that does not exist has an empty list at every node, and a stranger must not see a difference.
-        let Some(disco) = what_is_told(context, request).await? else {
+        let Some(disco) = visible_disco(context, request).await? else {
             let node = request.payload()?.attribute("node").filter(|node| !node.is_empty()).map(str::to_owned);
             return Ok(Some(disco::Items { node, items: Vec::new() }.to_element()));
         };
-        if let Node::Unknown = node {
+        if let NodeLookup::Unknown = node {
             return Err(Condition::ItemNotFound.into());
         }
         let mut items = disco.items().to_vec();
@@ -115,7 +115,7 @@ impl IqHandler for AnswerItems {
 }
 
 /// The disco data of the addressed server or account; `None` if the sender may not see it.
-async fn what_is_told<'a>(
+async fn visible_disco<'a>(
     context: &mut Context<'a>,
     request: &IqRequest<'_>,
 ) -> Result<Option<&'a Disco>, StanzaError> {
@@ -150,29 +150,29 @@ fn available_resources(context: &Context<'_>) -> Vec<disco::Item> {
 }
 
 /// The result of looking up the node that a request names.
-enum Node {
+enum NodeLookup {
     None,
     /// No module has the node, or the requester may not see it.
     Unknown,
     Found(Element),
 }
 
-async fn node(context: &mut Context<'_>, request: &IqRequest<'_>) -> Result<Node, StanzaError> {
+async fn find_node(context: &mut Context<'_>, request: &IqRequest<'_>) -> Result<NodeLookup, StanzaError> {
     let query = request.payload()?;
     if query.attribute("node").is_none_or(str::is_empty) {
-        return Ok(Node::None);
+        return Ok(NodeLookup::None);
     }
     // Several modules contribute to the list of ad-hoc commands.
     let is_shared = query.namespace() == ns::DISCO_ITEMS && query.attribute("node") == Some(ns::COMMANDS);
     let mut found: Option<Element> = None;
     for nodes in &context.hooks.nodes {
         match nodes.node(context, request, &query).await? {
-            Some(answer) if !is_shared => return Ok(Node::Found(answer)),
+            Some(answer) if !is_shared => return Ok(NodeLookup::Found(answer)),
             Some(answer) => found = Some(answer.with_children(found.iter().flat_map(Element::children).cloned())),
             None => {}
         }
     }
-    Ok(found.map_or(Node::Unknown, Node::Found))
+    Ok(found.map_or(NodeLookup::Unknown, NodeLookup::Found))
 }
 
 #[cfg(test)]
@@ -203,7 +203,7 @@ mod tests {
 
     /// §3.1: the server reports its identity and features.
     #[test]
-    fn the_server_tells_its_identity_and_its_features() {
+    fn server_reports_its_identity_and_features() {
         let world = World::new(vec![Arc::new(ServiceDiscovery), Arc::new(crate::xep0202_time::Time)]);
         let romeo = world.online("romeo@example.net/orchard");
         romeo.sends(&get("example.com", INFO));
@@ -280,10 +280,10 @@ mod tests {
     #[test]
     fn a_stranger_gets_an_empty_list_at_any_node_whether_or_not_the_account_exists() {
         let world = crate::transcript::world("");
-        let [romeo, _juliet] = crate::transcript::users(&world, ["romeo", "juliet"]);
+        let [romeo, _juliet] = crate::transcript::online_users(&world, ["romeo", "juliet"]);
         for account in ["juliet@example.com", "nobody@example.com"] {
             let query = format!("<query xmlns='{}' node='n'/>", ns::DISCO_ITEMS);
-            crate::transcript::asks(&romeo, "get", account, &query, "'result' node='n'/>");
+            crate::transcript::assert_iq_response(&romeo, "get", account, &query, "'result' node='n'/>");
         }
     }
 }

@@ -52,12 +52,12 @@ impl Default for Config {
 /// The private XML storage module.
 pub struct PrivateStorage {
     config: Config,
-    view: Option<Arc<dyn View>>,
+    provider: Option<Arc<dyn ElementProvider>>,
 }
 
 /// Another module that provides the content of one private element, such as bookmarks.
 #[async_trait]
-pub(crate) trait View: Send + Sync {
+pub(crate) trait ElementProvider: Send + Sync {
     fn covers(&self, element: &Element) -> bool;
 
     async fn get(&self, context: &mut Context<'_>) -> Result<Element, StanzaError>;
@@ -68,50 +68,50 @@ pub(crate) trait View: Send + Sync {
 impl PrivateStorage {
     /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
-        Self { config: config.clone(), view: None }
+        Self { config: config.clone(), provider: None }
     }
 
-    pub(crate) fn with(self, view: Option<Arc<dyn View>>) -> Self {
-        Self { view, ..self }
+    pub(crate) fn with_provider(self, provider: Option<Arc<dyn ElementProvider>>) -> Self {
+        Self { provider, ..self }
     }
 
     /// The provider, if it is responsible for one of these elements.
-    fn view_of(&self, private: &Private) -> Option<&Arc<dyn View>> {
-        self.view.as_ref().filter(|view| private.elements.iter().any(|element| view.covers(element)))
+    fn provider_for(&self, private: &Private) -> Option<&Arc<dyn ElementProvider>> {
+        self.provider.as_ref().filter(|provider| private.elements.iter().any(|element| provider.covers(element)))
     }
 
-    async fn get(&self, context: &mut Context<'_>, asked: Private) -> IqAnswer {
-        if asked.elements.len() > self.config.elements_max {
+    async fn get(&self, context: &mut Context<'_>, requested: Private) -> IqAnswer {
+        if requested.elements.len() > self.config.elements_max {
             let text = format!("A request can name {} elements.", self.config.elements_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         // §2.3: one namespace at a time.
-        if asked.elements.windows(2).any(|pair| pair[0].namespace() != pair[1].namespace()) {
+        if requested.elements.windows(2).any(|pair| pair[0].namespace() != pair[1].namespace()) {
             return Err(Condition::BadRequest.into());
         }
         let mut stored = load(context).await?;
-        if let Some(view) = self.view_of(&asked) {
-            stored.elements.insert(0, view.get(context).await?);
+        if let Some(provider) = self.provider_for(&requested) {
+            stored.elements.insert(0, provider.get(context).await?);
         }
         let mut elements: Vec<Element> = Vec::new();
-        for asked in asked.elements {
+        for requested in requested.elements {
             // Return each element once, or a short request could produce a huge answer.
-            if !elements.iter().any(|element| same(element, &asked)) {
-                let found = stored.elements.iter().find(|element| same(element, &asked)).cloned();
-                elements.push(found.unwrap_or_else(|| asked.without_content()));
+            if !elements.iter().any(|element| has_same_name(element, &requested)) {
+                let found = stored.elements.iter().find(|element| has_same_name(element, &requested)).cloned();
+                elements.push(found.unwrap_or_else(|| requested.without_content()));
             }
         }
         Ok(Some(Private { elements }.to_element()))
     }
 
-    async fn set(&self, context: &mut Context<'_>, given: Private) -> IqAnswer {
-        if given.elements.len() > self.config.elements_max {
+    async fn set(&self, context: &mut Context<'_>, submitted: Private) -> IqAnswer {
+        if submitted.elements.len() > self.config.elements_max {
             return Err(too_large());
         }
-        let (mut stored, view) = (load(context).await?, self.view_of(&given));
-        let viewed = given.elements.iter().rfind(|element| view.is_some_and(|view| view.covers(element))).cloned();
-        for element in given.elements {
-            stored.elements.retain(|other| !same(other, &element));
+        let (mut stored, provider) = (load(context).await?, self.provider_for(&submitted));
+        let provided = submitted.elements.iter().rfind(|element| provider.is_some_and(|provider| provider.covers(element))).cloned();
+        for element in submitted.elements {
+            stored.elements.retain(|other| !has_same_name(other, &element));
             // An empty element reads the same as a missing one, so it is not stored.
             if element.nodes().is_empty() && element.attributes().next().is_none() {
                 continue;
@@ -119,16 +119,16 @@ impl PrivateStorage {
             stored.elements.push(element);
         }
         // A provider's element is stored here too, so that it counts towards the quota and survives if the provider is disabled.
-        let change = self.change(&stored)?;
-        if let Some((view, element)) = view.zip(viewed) {
-            view.set(context, element).await?;
+        let change = self.to_change(&stored)?;
+        if let Some((provider, element)) = provider.zip(provided) {
+            provider.set(context, element).await?;
         }
         context.write(vec![change]).await?;
         Ok(None)
     }
 
     /// The store change that writes `stored`. Fails if `stored` exceeds the quota.
-    fn change(&self, stored: &Private) -> Result<Change, StanzaError> {
+    fn to_change(&self, stored: &Private) -> Result<Change, StanzaError> {
         if stored.elements.is_empty() {
             return Ok(Change::DataRemove { key: KEY.into() });
         }
@@ -186,7 +186,7 @@ async fn load(context: &Context<'_>) -> Result<Private, StanzaError> {
     })
 }
 
-fn same(one: &Element, other: &Element) -> bool {
+fn has_same_name(one: &Element, other: &Element) -> bool {
     one.is(other.namespace(), other.name())
 }
 
@@ -205,7 +205,7 @@ mod tests {
     use super::*;
     use crate::transcript::iq_error;
 
-    const ASKED: &str = "<query xmlns='jabber:iq:private'><exodus xmlns='exodus:prefs'/></query>";
+    const QUERY: &str = "<query xmlns='jabber:iq:private'><exodus xmlns='exodus:prefs'/></query>";
     const PREFS: &str = "<query xmlns='jabber:iq:private'>\
          <exodus xmlns='exodus:prefs'><defaultnick>Hamlet</defaultnick></exodus></query>";
 
@@ -213,17 +213,17 @@ mod tests {
         World::new(vec![Arc::new(PrivateStorage::new(&config))])
     }
 
-    fn stores(actor: &Actor<'_>, payload: &str) {
+    fn assert_stores(actor: &Actor<'_>, payload: &str) {
         actor.sends(&format!("<iq type='set' id='s' to='hamlet@example.com'>{payload}</iq>"));
         actor.receives("<iq type='result' id='s' from='hamlet@example.com'/>");
     }
 
-    fn finds(actor: &Actor<'_>, asked: &str, expected: &str) {
-        actor.sends(&format!("<iq type='get' id='g' to='hamlet@example.com'>{asked}</iq>"));
+    fn assert_finds(actor: &Actor<'_>, requested: &str, expected: &str) {
+        actor.sends(&format!("<iq type='get' id='g' to='hamlet@example.com'>{requested}</iq>"));
         actor.receives(&format!("<iq type='result' id='g' from='hamlet@example.com'>{expected}</iq>"));
     }
 
-    fn is_refused(actor: &Actor<'_>, kind: &str, payload: &str, error: &str, condition: &str) {
+    fn assert_refused(actor: &Actor<'_>, kind: &str, payload: &str, error: &str, condition: &str) {
         actor.sends(&format!("<iq type='{kind}' id='r' to='hamlet@example.com'>{payload}</iq>"));
         actor.receives(&iq_error("id='r' from='hamlet@example.com'", payload, error, condition));
     }
@@ -233,34 +233,34 @@ mod tests {
     fn stored_element_is_readable_by_all_resources_of_the_account() {
         let world = world(Config::default());
         let denmark = world.online("hamlet@example.com/denmark");
-        finds(&denmark, ASKED, ASKED);
-        stores(&denmark, PREFS);
+        assert_finds(&denmark, QUERY, QUERY);
+        assert_stores(&denmark, PREFS);
         let england = world.connect("hamlet@example.com/england");
-        finds(&england, ASKED, PREFS);
+        assert_finds(&england, QUERY, PREFS);
         let other = "<query xmlns='jabber:iq:private'><storage xmlns='storage:bookmarks'/></query>";
-        finds(&england, other, other);
+        assert_finds(&england, other, other);
     }
 
     #[test]
     fn an_element_replaces_the_one_of_its_name_and_an_empty_one_removes_it() {
         let world = world(Config::default());
         let hamlet = world.online("hamlet@example.com/denmark");
-        stores(&hamlet, PREFS);
+        assert_stores(&hamlet, PREFS);
         let other = "<query xmlns='jabber:iq:private'><exodus xmlns='exodus:prefs'><a/></exodus></query>";
-        stores(&hamlet, other);
-        finds(&hamlet, ASKED, other);
-        stores(&hamlet, ASKED);
-        finds(&hamlet, ASKED, ASKED);
+        assert_stores(&hamlet, other);
+        assert_finds(&hamlet, QUERY, other);
+        assert_stores(&hamlet, QUERY);
+        assert_finds(&hamlet, QUERY, QUERY);
     }
 
     /// §2.3: a user cannot read or write another account's storage, or learn whether the account exists.
     #[test]
     fn another_accounts_private_storage_is_inaccessible() {
         let world = world(Config::default());
-        stores(&world.online("hamlet@example.com/denmark"), PREFS);
+        assert_stores(&world.online("hamlet@example.com/denmark"), PREFS);
         let macbeth = world.online("macbeth@example.com/scotland");
         for to in ["hamlet@example.com", "nobody@example.com"] {
-            for (kind, payload) in [("get", ASKED), ("set", PREFS)] {
+            for (kind, payload) in [("get", QUERY), ("set", PREFS)] {
                 macbeth.sends(&format!("<iq type='{kind}' id='x' to='{to}'>{payload}</iq>"));
                 macbeth.receives(&iq_error(&format!("id='x' from='{to}'"), payload, "cancel", "service-unavailable"));
             }
@@ -272,25 +272,25 @@ mod tests {
     fn invalid_private_storage_requests_are_rejected() {
         let world = world(Config::default());
         let hamlet = world.online("hamlet@example.com/denmark");
-        is_refused(&hamlet, "get", "<query xmlns='jabber:iq:private'/>", "modify", "bad-request");
+        assert_refused(&hamlet, "get", "<query xmlns='jabber:iq:private'/>", "modify", "bad-request");
         for reserved in ["vcard-temp", "jabber:iq:roster", "http://jabber.org/protocol/muc", ""] {
             let payload = format!("<query xmlns='jabber:iq:private'><x xmlns='{reserved}'><y/></x></query>");
-            is_refused(&hamlet, "set", &payload, "modify", "not-acceptable");
+            assert_refused(&hamlet, "set", &payload, "modify", "not-acceptable");
         }
         let two = "<query xmlns='jabber:iq:private'><a xmlns='a:a'/><b xmlns='b:b'/></query>";
-        is_refused(&hamlet, "get", two, "modify", "bad-request");
+        assert_refused(&hamlet, "get", two, "modify", "bad-request");
     }
 
     #[test]
     fn an_element_is_returned_once_however_often_it_is_named() {
         let world = world(Config::default());
         let hamlet = world.online("hamlet@example.com/denmark");
-        let asked = |count| {
+        let requested = |count| {
             format!("<query xmlns='jabber:iq:private'>{}</query>", "<exodus xmlns='exodus:prefs'/>".repeat(count))
         };
-        stores(&hamlet, PREFS);
-        finds(&hamlet, &asked(100), PREFS);
-        is_refused(&hamlet, "get", &asked(101), "modify", "policy-violation");
+        assert_stores(&hamlet, PREFS);
+        assert_finds(&hamlet, &requested(100), PREFS);
+        assert_refused(&hamlet, "get", &requested(101), "modify", "policy-violation");
     }
 
     /// T33: a request that exceeds the quota changes nothing.
@@ -303,10 +303,10 @@ mod tests {
         let too_many = "<query xmlns='jabber:iq:private'><b xmlns='b:b'><c/></b></query>";
         let world = world(Config { bytes_max: 300, elements_max: 1, ..Config::default() });
         let hamlet = world.online("hamlet@example.com/denmark");
-        stores(&hamlet, PREFS);
-        is_refused(&hamlet, "set", &too_long, "modify", "policy-violation");
-        is_refused(&hamlet, "set", too_many, "modify", "policy-violation");
-        finds(&hamlet, ASKED, PREFS);
+        assert_stores(&hamlet, PREFS);
+        assert_refused(&hamlet, "set", &too_long, "modify", "policy-violation");
+        assert_refused(&hamlet, "set", too_many, "modify", "policy-violation");
+        assert_finds(&hamlet, QUERY, PREFS);
     }
 
     #[test]
@@ -314,8 +314,8 @@ mod tests {
         let world = world(Config::default());
         let hamlet = world.online("hamlet@example.com/denmark");
         world.store().set_unavailable(true);
-        is_refused(&hamlet, "set", PREFS, "wait", "resource-constraint");
+        assert_refused(&hamlet, "set", PREFS, "wait", "resource-constraint");
         world.store().set_unavailable(false);
-        stores(&hamlet, PREFS);
+        assert_stores(&hamlet, PREFS);
     }
 }

@@ -18,7 +18,7 @@ use vesta_xmpp::payload::disco::{Identity, Info};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, StanzaError, StanzaType, ns};
 
-use crate::entity::{address, stored};
+use crate::entity::{address, parse_stored_xml};
 use crate::paging;
 use crate::refusal::{Refusal, respond};
 use crate::xep0054_vcard::{self, Extension};
@@ -35,7 +35,7 @@ pub const SPEC: Spec = Spec {
 
 const NAMESPACE: &str = "jabber:iq:search";
 const SUBDOMAIN: &str = "search";
-const CHANGED: &str = "search";
+const CHANGE_SIGNAL: &str = "search";
 const VALUE_CHARS_MAX: usize = 128;
 /// The searchable fields: name, label, and path in a vCard. The last field is offered only in the data form.
 const FIELDS: [(&str, &str, &[&str]); 5] = [
@@ -82,23 +82,23 @@ impl Module for UserSearch {
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         if let Some(service) = address(None, SUBDOMAIN, &hooks.host().domain) {
             hooks.server.item(DiscoItem { jid: service.clone().into(), node: None, name: Some("User search".into()) });
-            hooks.signal(CHANGED, self.clone());
+            hooks.signal(CHANGE_SIGNAL, self.clone());
             hooks.service(service.domain().to_owned(), self);
         }
     }
 }
 
-fn values(card: &Element) -> Values {
+fn searchable_values(card: &Element) -> Values {
     let text =
         |path: &[&str]| path.iter().try_fold(card, |parent, name| parent.child(ns::VCARD, name)).map(Element::text);
     FIELDS.map(|(.., path)| text(path).unwrap_or_default().trim().chars().take(VALUE_CHARS_MAX).collect())
 }
 
-fn announce(context: &Context<'_>, values: &Values) {
+fn signal_change(context: &Context<'_>, values: &Values) {
     let body =
         Element::new("", "values").with_children(values.iter().map(|value| Element::new("", "value").with_text(value)));
     context.signal(
-        CHANGED,
+        CHANGE_SIGNAL,
         "",
         body.to_bytes(""),
         address(None, SUBDOMAIN, &context.host.domain).map(Into::into).as_slice(),
@@ -107,8 +107,8 @@ fn announce(context: &Context<'_>, values: &Values) {
 
 #[async_trait]
 impl Extension for UserSearch {
-    async fn saving(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
-        announce(context, &values(card));
+    async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
+        signal_change(context, &searchable_values(card));
         Ok(())
     }
 }
@@ -116,7 +116,7 @@ impl Extension for UserSearch {
 #[async_trait]
 impl Hook<Signal> for UserSearch {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
-        if let (Ok(body), Some(mut directory)) = (stored(&signal.body), context.account.take_cached::<Directory>()) {
+        if let (Ok(body), Some(mut directory)) = (parse_stored_xml(&signal.body), context.account.take_cached::<Directory>()) {
             let mut texts = body.children().map(Element::text);
             directory.0.insert(signal.from.clone(), FIELDS.map(|_| texts.next().unwrap_or_default()));
             context.account.cache(directory);
@@ -135,7 +135,7 @@ async fn load(context: &mut Context<'_>) -> Result<Directory, StoreError> {
             context.store().data_by_account(&context.host.domain, xep0054_vcard::KEY, after.as_ref(), 100).await?;
         let Some((last, _)) = page.last() else { return Ok(Directory(directory)) };
         after = Some(last.clone());
-        directory.extend(page.into_iter().filter_map(|(account, card)| Some((account, values(&stored(&card).ok()?)))));
+        directory.extend(page.into_iter().filter_map(|(account, card)| Some((account, searchable_values(&parse_stored_xml(&card).ok()?)))));
     }
 }
 
@@ -195,8 +195,8 @@ impl UserSearch {
         context.account.cache(directory);
         context.account.keep_cached();
         found.truncate(self.0.results_max);
-        let (range, set) = paging::page(query, &found, |(account, values)| {
-            (account.as_str(), 256 + paging::written_size(values.iter().map(String::as_str)))
+        let (range, set) = paging::select_page(query, &found, |(account, values)| {
+            (account.as_str(), 256 + paging::escaped_size(values.iter().map(String::as_str)))
         })?;
         Ok(results(&found[range], form.is_some()).with_children(set))
     }
@@ -262,19 +262,19 @@ impl Service for UserSearch {
     }
 
     async fn account_removed(&self, context: &Context<'_>, _: &str) -> Result<(), AccountError> {
-        announce(context, &Values::default());
+        signal_change(context, &Values::default());
         Ok(())
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::transcript::{asks, form, users, world};
+    use crate::transcript::{assert_iq_response, form, online_users, world};
 
     #[test]
     fn finds_user_names_and_current_vcards_only_when_enabled() {
         let search = |actor: &_, fields: &str, pattern| {
-            asks(
+            assert_iq_response(
                 actor,
                 "set",
                 "search.example.com",
@@ -283,12 +283,12 @@ mod tests {
             )
         };
         let (off, world) = (world(""), world("search.enabled = true"));
-        search(&users(&off, ["juliet"])[0], "<nick>j</nick>", "'error'");
-        let [juliet, romeo] = users(&world, ["juliet", "romeo"]);
+        search(&online_users(&off, ["juliet"])[0], "<nick>j</nick>", "'error'");
+        let [juliet, romeo] = online_users(&world, ["juliet", "romeo"]);
         let card = |family| format!("<vCard xmlns='vcard-temp'><N><FAMILY>{family}</FAMILY></N></vCard>");
-        asks(&juliet, "set", "", &card("Capulet"), "result");
+        assert_iq_response(&juliet, "set", "", &card("Capulet"), "result");
         search(&romeo, "<last>CAPU*</last>", "jid='juliet@example.com' !jid='romeo");
-        asks(&juliet, "set", "", &card("Montague"), "result");
+        assert_iq_response(&juliet, "set", "", &card("Montague"), "result");
         search(&romeo, "<last>capu</last>", "result !<item");
         search(&juliet, &form("", "search=rom"), "<reported <value>romeo@example.com");
         search(&juliet, "<last>*</last>", "bad-request");

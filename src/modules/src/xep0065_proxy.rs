@@ -34,7 +34,7 @@ pub const SPEC: Spec = Spec {
     note: "a TCP proxy, off by default",
 };
 
-const PAIRING_MS: u64 = 60_000;
+const PAIRING_TIMEOUT_MS: u64 = 60_000;
 /// The most streams that wait for their activation at one router (P7).
 const PAIRINGS_MAX: usize = 10_000;
 
@@ -53,7 +53,7 @@ struct Pairing {
     first: Element,
     has_second: bool,
     is_active: bool,
-    until: u64,
+    expires_ms: u64,
 }
 
 /// The SOCKS5 bytestreams proxy module.
@@ -165,8 +165,8 @@ impl Service for Proxy {
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
         let (stream, now, mut pairings) =
             (context.account.jid.local().ok_or(Condition::BadRequest)?, context.now().0, self.pairings());
-        if pairings.len() >= PAIRINGS_MAX || pairings.get(stream).is_some_and(|it| it.until <= now) {
-            pairings.retain(|_, it| it.until > now);
+        if pairings.len() >= PAIRINGS_MAX || pairings.get(stream).is_some_and(|it| it.expires_ms <= now) {
+            pairings.retain(|_, it| it.expires_ms > now);
         }
         let is_full = pairings.len() >= PAIRINGS_MAX;
         match (request.name(), pairings.get_mut(stream)) {
@@ -174,7 +174,7 @@ impl Service for Proxy {
             ("connect", None) => {
                 pairings.insert(
                     stream.into(),
-                    Pairing { first: request.clone(), has_second: false, is_active: false, until: now + PAIRING_MS },
+                    Pairing { first: request.clone(), has_second: false, is_active: false, expires_ms: now + PAIRING_TIMEOUT_MS },
                 );
                 Ok(None)
             }

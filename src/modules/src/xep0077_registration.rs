@@ -98,13 +98,13 @@ impl RegistrationHandler for NewAccount {
             let instructions = Some(self.instructions.clone());
             return Ok(Some(Register { instructions, ..empty_fields() }.to_element()));
         }
-        let given = Register::parse(&request.payload()?)?;
-        if given.remove {
+        let submitted = Register::parse(&request.payload()?)?;
+        if submitted.remove {
             return Err(Condition::NotAuthorized.into());
         }
         // §3.1: a missing required field is `not-acceptable`.
-        let Some(password) = non_empty(given.password) else { return Err(Condition::NotAcceptable.into()) };
-        if given.username.is_none() || context.account.jid.local().is_none() {
+        let Some(password) = non_empty(submitted.password) else { return Err(Condition::NotAcceptable.into()) };
+        if submitted.username.is_none() || context.account.jid.local().is_none() {
             return Err(Condition::NotAcceptable.into());
         }
         context.create_account(&password).await?;
@@ -116,17 +116,17 @@ impl RegistrationHandler for NewAccount {
 #[async_trait]
 impl IqHandler for OwnAccount {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        if !is_own(context, request) {
+        if !is_from_own_session(context, request) {
             return Err(Condition::NotAllowed.into());
         }
         if !request.is_set() {
             let username = context.account.jid.local().map(Into::into);
             return Ok(Some(Register { registered: true, username, ..empty_fields() }.to_element()));
         }
-        let given = Register::parse(&request.payload()?)?;
-        match given.remove {
+        let submitted = Register::parse(&request.payload()?)?;
+        match submitted.remove {
             true if self.0.enabled => remove(context).await,
-            false if self.0.password_change => change_password(context, given).await,
+            false if self.0.password_change => change_password(context, submitted).await,
             _ => {
                 Err(StanzaError::new(Condition::NotAllowed)
                     .with_text("Only an administrator can do that at this server."))
@@ -136,7 +136,7 @@ impl IqHandler for OwnAccount {
 }
 
 /// Whether the request comes from one of the account's sessions and is addressed to the account's own host (T51).
-fn is_own(context: &Context<'_>, request: &IqRequest<'_>) -> bool {
+fn is_from_own_session(context: &Context<'_>, request: &IqRequest<'_>) -> bool {
     let account = &context.account.jid;
     context.session.is_some()
         && request.from.bare_str() == account.as_str()
@@ -149,8 +149,8 @@ async fn remove(context: &mut Context<'_>) -> IqAnswer {
     Ok(None)
 }
 
-async fn change_password(context: &mut Context<'_>, given: Register) -> IqAnswer {
-    let (Some(username), Some(password)) = (given.username, non_empty(given.password)) else {
+async fn change_password(context: &mut Context<'_>, submitted: Register) -> IqAnswer {
+    let (Some(username), Some(password)) = (submitted.username, non_empty(submitted.password)) else {
         return Err(Condition::BadRequest.into());
     };
     let username = jid::prepare_local(&username).map_err(|_| StanzaError::new(Condition::NotAcceptable))?;
@@ -207,8 +207,8 @@ mod tests {
         assert!(answer.contains("<username/><password/></query>"), "{answer}");
 
         let bill = set("<username>bill</username><password>Calliope</password>");
-        let made = world.register("bill@example.com", "example.com", &bill);
-        assert_eq!(made.kind, StanzaType::Iq(IqType::Result));
+        let created = world.register("bill@example.com", "example.com", &bill);
+        assert_eq!(created.kind, StanzaType::Iq(IqType::Result));
         let again = world.register("bill@example.com", "example.com", &bill);
         assert!(text(&again).contains("<conflict "), "{}", text(&again));
     }
@@ -296,19 +296,19 @@ mod tests {
         juliet.sends(&set("<remove/>"));
         assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
         let bill = set("<username>juliet</username><password>Calliope</password>");
-        let made = world.register("juliet@example.com", "example.com", &bill);
-        assert_eq!(made.kind, StanzaType::Iq(IqType::Result), "the name is free again");
+        let created = world.register("juliet@example.com", "example.com", &bill);
+        assert_eq!(created.kind, StanzaType::Iq(IqType::Result), "the name is free again");
     }
 
     #[test]
     fn by_default_a_user_can_change_the_password_but_not_remove_the_account() {
-        use crate::transcript::{asks, users, world};
+        use crate::transcript::{assert_iq_response, online_users, world};
         let change = query("<username>bill</username><password>Calliope</password>");
         for (config, outcome) in [("", "'result'"), ("registration.password_change = false", "'error'")] {
             let world = world(config);
-            let [bill] = users(&world, ["bill"]);
-            asks(&bill, "set", "example.com", &query("<remove/>"), "'error'");
-            asks(&bill, "set", "example.com", &change, outcome);
+            let [bill] = online_users(&world, ["bill"]);
+            assert_iq_response(&bill, "set", "example.com", &query("<remove/>"), "'error'");
+            assert_iq_response(&bill, "set", "example.com", &change, outcome);
         }
     }
 }

@@ -50,7 +50,7 @@ pub struct Component {
 }
 
 /// The messages from `host` that tell a component of its grants. `None` if it is not one of this host's components.
-pub fn greeting(config: &crate::Config, host: &str, domain: &str) -> Option<Vec<Envelope>> {
+pub fn grant_messages(config: &crate::Config, host: &str, domain: &str) -> Option<Vec<Envelope>> {
     let component = config.components.external.iter().find(|it| it.address.as_str() == domain)?;
     let host = Jid::parse(host).ok()?;
     let message = |grant: Element| {
@@ -85,7 +85,7 @@ impl Module for Components {
 }
 
 /// Wraps a stanza in `<forwarded/>`, inside an element with this namespace and name.
-pub(crate) fn wrap(namespace: &str, name: &str, stanza: &Envelope) -> Option<Element> {
+pub(crate) fn wrap_forwarded(namespace: &str, name: &str, stanza: &Envelope) -> Option<Element> {
     let forwarded = Element::new(vesta_xmpp::ns::FORWARD, "forwarded").with_child(stanza.to_element().ok()?);
     Some(Element::new(namespace, name).with_child(forwarded))
 }

@@ -117,10 +117,10 @@ mod tests {
     use super::*;
     use crate::xep0030_disco::ServiceDiscovery;
 
-    const QUESTION: &str =
+    const DISCO_REQUEST: &str =
         "<iq type='get' id='d1' to='example.com'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>";
 
-    fn answer(form: &str) -> String {
+    fn disco_result(form: &str) -> String {
         format!(
             "<iq type='result' id='d1' from='example.com'><query xmlns='http://jabber.org/protocol/disco#info'>\
              <identity category='server' type='im' name='Vesta'/>\
@@ -129,10 +129,10 @@ mod tests {
         )
     }
 
-    fn told(config: &Config, expected: &str) {
+    fn assert_disco_info(config: &Config, expected: &str) {
         let world = World::new(vec![Arc::new(ServiceDiscovery), Arc::new(ContactAddresses::new(config))]);
         let romeo = world.online("romeo@example.net/orchard");
-        romeo.sends(QUESTION);
+        romeo.sends(DISCO_REQUEST);
         romeo.receives(expected);
     }
 
@@ -144,9 +144,9 @@ mod tests {
             security: vec!["https://example.com/security".into()],
             ..Config::default()
         };
-        told(
+        assert_disco_info(
             &config,
-            &answer(
+            &disco_result(
                 "<x xmlns='jabber:x:data' type='result'>\
                  <field var='FORM_TYPE' type='hidden'><value>http://jabber.org/network/serverinfo</value></field>\
                  <field var='abuse-addresses' type='list-multi'>\
@@ -159,6 +159,6 @@ mod tests {
 
     #[test]
     fn without_addresses_there_is_no_form() {
-        told(&Config::default(), &answer(""));
+        assert_disco_info(&Config::default(), &disco_result(""));
     }
 }

@@ -50,17 +50,17 @@ impl Module for Guests {
 }
 
 pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.job("anonymous", SWEEP_INTERVAL, sweep);
+    declarations.job("anonymous", SWEEP_INTERVAL, remove_abandoned_guests);
 }
 
 /// Removes guest accounts that were left behind because the guest never bound a resource, or because the server was killed.
-async fn sweep(call: Call, host: BareJid) -> vesta_management::Result<()> {
+async fn remove_abandoned_guests(call: Call, host: BareJid) -> vesta_management::Result<()> {
     let created_before = call.now().0.saturating_sub(SWEEP_INTERVAL.as_millis() as u64);
     for account in
-        call.database().older_accounts_with(host.as_str(), &identity_key("anonymous"), created_before).await?
+        call.database().accounts_created_before(host.as_str(), &identity_key("anonymous"), created_before).await?
     {
         // The account's own leader answers, so an unreachable router cannot make a guest look offline.
-        let devices = optional(call.ask(&account, false, Element::new(admin_requests::NAMESPACE, "devices")).await)?;
+        let devices = optional(call.send_iq(&account, false, Element::new(admin_requests::NAMESPACE, "devices")).await)?;
         if devices.is_some_and(|it| it.attribute("sessions") == Some("0")) {
             optional(call.remove_account(&account).await)?;
         }
@@ -86,14 +86,14 @@ impl Hook<SessionEnded> for Guests {
     }
 }
 
-fn refusal() -> StanzaError {
+fn federation_error() -> StanzaError {
     StanzaError::new(Condition::NotAllowed).with_text("Guests cannot reach other servers.")
 }
 
 /// Refuses a guest's request that would make a module send to another server.
 pub(crate) fn check_recipient(context: &Context<'_>, requester: &Jid, recipient: &Jid) -> Result<(), StanzaError> {
     let is_remote = context.domain_kind(recipient.domain()) == Some(DomainKind::Remote);
-    if is_remote && context.is_guest(requester) { Err(refusal()) } else { Ok(()) }
+    if is_remote && context.is_guest(requester) { Err(federation_error()) } else { Ok(()) }
 }
 
 #[derive(Debug)]
@@ -114,7 +114,7 @@ impl Rules for LocalOnly {
             return FilterDecision::Pass;
         }
         stanza
-            .error(&refusal())
+            .error(&federation_error())
             .filter(|_| direction == Direction::Outbound)
             .map_or(FilterDecision::Drop, |error| FilterDecision::Refuse(Box::new(error)))
     }

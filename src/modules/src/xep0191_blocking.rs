@@ -42,7 +42,7 @@ const NAMESPACE: &str = "urn:xmpp:blocking";
 pub(crate) const KEY: &str = "blocklist";
 const BYTES_MAX: usize = 256 * 1024;
 /// Set once a session has requested the list, and therefore gets pushes (§3.3).
-const REQUESTED: Slot = Slot(191);
+const LIST_REQUESTED: Slot = Slot(191);
 
 // ANCHOR: config
 /// Key `blocking`.
@@ -150,7 +150,7 @@ impl IqHandler for Blocking {
         let (payload, list) = (request.payload()?, BlockList::load(context).await?);
         if !request.is_set() {
             if let Some(session) = context.session {
-                context.set_slot(session, REQUESTED, Some(Default::default())).await?;
+                context.set_slot(session, LIST_REQUESTED, Some(Default::default())).await?;
             }
             return Ok(Some(with_items("blocklist", &list.0)));
         }
@@ -164,12 +164,12 @@ impl IqHandler for Blocking {
             (_, false) => &list.0 - &items,
         };
         self.save(context, &list, BlockList(changed)).await?;
-        let sessions = context.sessions().into_iter().filter(|session| session.slots.get(REQUESTED).is_some());
+        let sessions = context.sessions().into_iter().filter(|session| session.slots.get(LIST_REQUESTED).is_some());
         let push = Envelope::iq(IqType::Set, &context.random_id(), Some(&with_items(payload.name(), &items)));
         context.deliver_to_each(&sessions.map(|session| session.key).collect::<Vec<_>>(), push);
         context.reload_filters().await?;
         if let Some(reports) = self.1.as_ref().filter(|_| payload.name() == "block") {
-            reports.file(context, &payload).await?;
+            reports.store_reports(context, &payload).await?;
         }
         Ok(None)
     }
@@ -220,7 +220,7 @@ mod tests {
     use vesta_xmpp::ns;
 
     use super::*;
-    use crate::transcript::{chat, gets, received};
+    use crate::transcript::{send_chat, assert_receives, received};
 
     const JULIET: &str = "juliet@example.com";
     const TYBALT: &str = "tybalt@example.net";
@@ -231,7 +231,7 @@ mod tests {
         World::new(crate::all(&config, Timestamp::default()))
     }
 
-    fn pair(world: &World) -> [Actor<'_>; 2] {
+    fn log_in_both(world: &World) -> [Actor<'_>; 2] {
         [JULIET, TYBALT].map(|account| world.online(&format!("{account}/pc")))
     }
 
@@ -251,12 +251,12 @@ mod tests {
         let [phone, desktop] = ["phone", "desktop"].map(|resource| world.online(&format!("{JULIET}/{resource}")));
         let request = format!("<iq type='get' id='g'><blocklist xmlns='{NAMESPACE}'/></iq>");
         desktop.sends(&request);
-        gets(&desktop, &["result <blocklist"]);
+        assert_receives(&desktop, &["result <blocklist"]);
         set(&phone, "block", &["Tybalt@Example.NET", "spam.example"]);
-        gets(&phone, &["result"]);
-        gets(&desktop, &["'set' <block 'tybalt@example.net' 'spam.example'"]);
+        assert_receives(&phone, &["result"]);
+        assert_receives(&desktop, &["'set' <block 'tybalt@example.net' 'spam.example'"]);
         set(&phone, "unblock", &["spam.example"]);
-        gets(&desktop, &["'set' <unblock 'spam.example'"]);
+        assert_receives(&desktop, &["'set' <unblock 'spam.example'"]);
         world.forget_caches();
         desktop.sends(&request);
         desktop.receives(&format!(
@@ -271,33 +271,33 @@ mod tests {
     #[test]
     fn invalid_or_oversized_request_is_refused_and_changes_nothing() {
         let world = world();
-        let [juliet, tybalt] = pair(&world);
+        let [juliet, tybalt] = log_in_both(&world);
         for (jids, condition) in [
             (&[][..], "bad-request"),
             (&[TYBALT, "@"], "jid-malformed"),
             (&[TYBALT, "a", "b", "c"], "policy-violation"),
         ] {
             set(&juliet, "block", jids);
-            gets(&juliet, &[condition]);
+            assert_receives(&juliet, &[condition]);
         }
-        chat(&tybalt, JULIET);
-        gets(&juliet, &["words"]);
+        send_chat(&tybalt, JULIET);
+        assert_receives(&juliet, &["words"]);
     }
 
     #[test]
     fn messages_and_iqs_are_refused_both_ways_by_full_jid_bare_jid_and_domain() {
         for item in ["tybalt@example.net/pc", TYBALT, "example.net"] {
             let world = world();
-            let [juliet, tybalt] = pair(&world);
+            let [juliet, tybalt] = log_in_both(&world);
             block(&world, &juliet, item);
             world.forget_caches();
             for (sender, to, error) in
                 [(tybalt, JULIET, "service-unavailable"), (juliet, TYBALT, "'cancel' not-acceptable blocking:errors")]
             {
-                chat(&sender, &format!("{to}/pc"));
+                send_chat(&sender, &format!("{to}/pc"));
                 sender.sends(&format!("<iq type='get' id='p' to='{to}/pc'><ping xmlns='urn:xmpp:ping'/></iq>"));
                 sender.sends(&format!("<iq type='result' id='r' to='{to}/pc'/>"));
-                gets(&sender, &[error, error]);
+                assert_receives(&sender, &[error, error]);
             }
             world.nobody_receives_anything();
         }
@@ -306,21 +306,21 @@ mod tests {
     #[test]
     fn own_account_and_server_are_never_blocked() {
         let world = world();
-        let [juliet, _] = pair(&world);
+        let [juliet, _] = log_in_both(&world);
         block(&world, &juliet, "example.com");
         juliet.sends("<iq type='get' id='p' to='example.com'><ping xmlns='urn:xmpp:ping'/></iq>");
-        chat(&juliet, JULIET);
-        gets(&juliet, &["result", "words"]);
+        send_chat(&juliet, JULIET);
+        assert_receives(&juliet, &["result", "words"]);
     }
 
     #[test]
     fn presence_stops_both_ways_and_returns_after_unblocking() {
         let world = world();
         world.befriend(JULIET, TYBALT);
-        let [juliet, tybalt] = pair(&world);
+        let [juliet, tybalt] = log_in_both(&world);
         set(&juliet, "block", &[TYBALT]);
-        gets(&tybalt, &["unavailable juliet@example.com/pc"]);
-        gets(&juliet, &["unavailable from='tybalt", "result"]);
+        assert_receives(&tybalt, &["unavailable juliet@example.com/pc"]);
+        assert_receives(&juliet, &["unavailable from='tybalt", "result"]);
 
         juliet.sends("<presence><show>away</show></presence>");
         tybalt.sends("<presence><show>dnd</show></presence>");
@@ -334,18 +334,18 @@ mod tests {
         assert!(received(&juliet).iter().all(|it| !it.contains("tybalt")));
 
         set(&juliet, "unblock", &[TYBALT]);
-        gets(&tybalt, &["juliet@example.com/pc away"]);
+        assert_receives(&tybalt, &["juliet@example.com/pc away"]);
         assert!(received(&juliet).iter().any(|it| it.contains("dnd")));
     }
 
     #[test]
     fn subscription_requests_are_dropped_even_if_they_came_before() {
         let world = world();
-        let [juliet, tybalt] = pair(&world);
+        let [juliet, tybalt] = log_in_both(&world);
         tybalt.sends(&format!("<presence type='subscribe' to='{JULIET}'/>"));
         block(&world, &juliet, "example.net");
         world.online("paris@example.net/pc").sends(&format!("<presence type='subscribe' to='{JULIET}'/>"));
-        gets(&juliet, &[]);
+        assert_receives(&juliet, &[]);
         let phone = world.connect(&format!("{JULIET}/phone"));
         phone.sends("<presence/>");
         assert!(received(&phone).iter().all(|it| !it.contains("subscribe")));
@@ -354,39 +354,39 @@ mod tests {
     #[test]
     fn nothing_blocked_reaches_offline_storage_or_the_archive() {
         let world = world();
-        let [juliet, tybalt] = pair(&world);
+        let [juliet, tybalt] = log_in_both(&world);
         block(&world, &juliet, TYBALT);
-        chat(&juliet, TYBALT);
+        send_chat(&juliet, TYBALT);
         juliet.disconnects();
         world.forget_caches();
-        chat(&tybalt, JULIET);
-        gets(&tybalt, &["service-unavailable"]);
+        send_chat(&tybalt, JULIET);
+        assert_receives(&tybalt, &["service-unavailable"]);
         let juliet = world.connect(&format!("{JULIET}/pc"));
         set(&juliet, "unblock", &[]);
         juliet.sends("<presence/>");
         juliet.sends(&format!("<iq type='set' id='q'><query xmlns='{}'/></iq>", ns::ARCHIVE));
-        gets(&juliet, &["result", "<presence", "result <fin"]);
+        assert_receives(&juliet, &["result", "<presence", "result <fin"]);
     }
 
     #[test]
     fn offline_message_from_before_the_block_is_not_delivered() {
         let world = world();
         world.account(JULIET);
-        [TYBALT, "nurse@example.com"].iter().for_each(|sender| chat(&world.online(&format!("{sender}/pc")), JULIET));
+        [TYBALT, "nurse@example.com"].iter().for_each(|sender| send_chat(&world.online(&format!("{sender}/pc")), JULIET));
         let juliet = world.connect(&format!("{JULIET}/pc"));
         block(&world, &juliet, TYBALT);
         juliet.sends("<presence/>");
-        gets(&juliet, &["<presence", "nurse words"]);
+        assert_receives(&juliet, &["<presence", "nurse words"]);
     }
 
     #[test]
     fn invitations_and_an_occupants_messages_are_blocked_and_the_user_stays_in_the_room() {
         let world = world();
-        let [juliet, tybalt] = pair(&world);
+        let [juliet, tybalt] = log_in_both(&world);
         let join = |actor: &Actor<'_>, nick| {
             actor.sends(&format!("<presence to='{ROOM}/{nick}'><x xmlns='{}'/></presence>", ns::MUC))
         };
-        let say = |actor: &Actor<'_>, content| {
+        let send_groupchat = |actor: &Actor<'_>, content| {
             actor.sends(&format!("<message type='groupchat' to='{ROOM}'>{content}</message>"))
         };
         let invite = || {
@@ -401,20 +401,20 @@ mod tests {
             ns::MUC_OWNER,
             "<x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_whois'><value>anyone</value></field></x>"
         ));
-        say(&tybalt, "<subject>masks</subject>");
+        send_groupchat(&tybalt, "<subject>masks</subject>");
         invite();
-        gets(&juliet, &["<invite"]);
+        assert_receives(&juliet, &["<invite"]);
         block(&world, &juliet, TYBALT);
         invite();
-        gets(&juliet, &[]);
+        assert_receives(&juliet, &[]);
 
         block(&world, &juliet, &format!("{ROOM}/cat"));
         join(&juliet, "dove");
-        gets(&juliet, &["<presence dove", "masks"]);
-        say(&tybalt, "<body>words</body>");
-        chat(&tybalt, &format!("{ROOM}/dove"));
-        gets(&juliet, &[]);
-        say(&juliet, "<body>peace</body>");
-        gets(&juliet, &["groupchat peace"]);
+        assert_receives(&juliet, &["<presence dove", "masks"]);
+        send_groupchat(&tybalt, "<body>words</body>");
+        send_chat(&tybalt, &format!("{ROOM}/dove"));
+        assert_receives(&juliet, &[]);
+        send_groupchat(&juliet, "<body>peace</body>");
+        assert_receives(&juliet, &["groupchat peace"]);
     }
 }

@@ -61,7 +61,7 @@ mod tests {
 
     /// §3: the result has the test world's time, in UTC.
     #[test]
-    fn the_server_tells_its_time() {
+    fn server_reports_its_time_in_utc() {
         let world = World::new(vec![Arc::new(Time)]);
         let romeo = world.online("romeo@example.net/orchard");
         world.advance(1_166_549_999_500);

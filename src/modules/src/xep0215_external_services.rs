@@ -15,7 +15,7 @@ use vesta_xmpp::sasl::{Hash, encode_base64, scram};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Secret, StanzaError};
 
-use crate::entity::hashed;
+use crate::entity::hash_name;
 
 /// The specification.
 pub const SPEC: Spec = Spec {
@@ -70,7 +70,7 @@ impl fmt::Debug for Config {
 impl Config {
     /// Whether a TURN server is listed.
     pub fn needs_secret(&self) -> bool {
-        self.enabled && self.services.iter().any(ServiceUri::is_restricted)
+        self.enabled && self.services.iter().any(ServiceUri::needs_credentials)
     }
 }
 
@@ -128,7 +128,7 @@ impl From<ServiceUri> for String {
 }
 
 impl ServiceUri {
-    fn is_restricted(&self) -> bool {
+    fn needs_credentials(&self) -> bool {
         self.kind.starts_with("turn")
     }
 }
@@ -155,13 +155,13 @@ impl Module for ExternalServices {
 }
 
 impl ExternalServices {
-    fn describe(&self, context: &Context<'_>, uri: &ServiceUri) -> Element {
+    fn service_element(&self, context: &Context<'_>, uri: &ServiceUri) -> Element {
         let service = Element::new(NAMESPACE, "service")
             .with("type", &uri.kind)
             .with("host", &uri.host)
             .with("port", uri.port.to_string())
             .with("transport", &uri.transport);
-        if !uri.is_restricted() {
+        if !uri.needs_credentials() {
             return service;
         }
         let sign = |text: &str| {
@@ -169,7 +169,7 @@ impl ExternalServices {
         };
         let expires = context.now().0 / 1_000 + u64::from(self.0.credentials_seconds);
         // TURN sends the user name in plaintext, so it is a pseudonym. It is stable, for the TURN server's per-user quotas.
-        let username = format!("{expires}:{}", hashed(&sign(context.account.jid.as_str())));
+        let username = format!("{expires}:{}", hash_name(&sign(context.account.jid.as_str())));
         let service =
             service.with("restricted", "true").with("expires", DateTime::from_unix_ms(expires * 1_000).to_string());
         service.with("password", sign(&username)).with("username", username)
@@ -183,24 +183,24 @@ impl IqHandler for ExternalServices {
             return Err(StanzaError::new(Condition::Forbidden).with_text("The services are for this host's users."));
         }
         let payload = request.payload()?;
-        let asked = if payload.name() == "services" {
+        let criteria = if payload.name() == "services" {
             Some(&payload)
         } else {
             payload.child(NAMESPACE, "service").filter(|it| it.attribute("host").is_some())
         };
-        let asked = asked.ok_or_else(|| {
+        let criteria = criteria.ok_or_else(|| {
             StanzaError::new(Condition::BadRequest).with_text("Name the service by its host and type.")
         })?;
-        let is_asked = |uri: &&ServiceUri| {
+        let matches_criteria = |uri: &&ServiceUri| {
             let attributes = [
                 ("type", &uri.kind),
                 ("host", &uri.host),
                 ("port", &uri.port.to_string()),
                 ("transport", &uri.transport),
             ];
-            attributes.into_iter().all(|(name, value)| asked.attribute(name).is_none_or(|it| it == value))
+            attributes.into_iter().all(|(name, value)| criteria.attribute(name).is_none_or(|it| it == value))
         };
-        let services = self.0.services.iter().filter(is_asked).map(|uri| self.describe(context, uri));
+        let services = self.0.services.iter().filter(matches_criteria).map(|uri| self.service_element(context, uri));
         match Element::new(NAMESPACE, payload.name())
             .with_optional("type", payload.attribute("type"))
             .with_children(services)
@@ -216,7 +216,7 @@ impl IqHandler for ExternalServices {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transcript::{asks, between, users, world};
+    use crate::transcript::{assert_iq_response, between, online_users, world};
 
     #[test]
     fn uris_are_parsed_with_their_defaults() {
@@ -237,9 +237,9 @@ mod tests {
     #[test]
     fn only_turn_services_get_credentials() {
         let world = world("external_services = { secret = 's', services = ['stun:s.example', 'turn:t.example'] }");
-        let [juliet] = users(&world, ["juliet"]);
+        let [juliet] = online_users(&world, ["juliet"]);
         let get =
-            |request: &str, pattern| asks(&juliet, "get", "example.com", &request.replace('~', NAMESPACE), pattern);
+            |request: &str, pattern| assert_iq_response(&juliet, "get", "example.com", &request.replace('~', NAMESPACE), pattern);
         get("<services xmlns='~' type='stun'/>", "s.example !t.example !password");
         let answer =
             get("<credentials xmlns='~'><service host='t.example' type='turn'/></credentials>", "password= expires=");

@@ -68,7 +68,7 @@ impl Module for Carbons {
             disco.feature(ns::CARBONS).feature(ns::CARBONS_RULES);
         }
         for switch in [Switch::Enable, Switch::Disable] {
-            hooks.iq_set(ns::CARBONS, switch.name(), Scope::OwnAccount, Arc::new(Turn(switch)));
+            hooks.iq_set(ns::CARBONS, switch.name(), Scope::OwnAccount, Arc::new(SwitchHandler(switch)));
         }
         hooks.bind_features.push((ns::CARBONS, ENABLED));
         hooks.outbound_message(Order::Copies, self.clone());
@@ -78,10 +78,10 @@ impl Module for Carbons {
 }
 
 /// Enables or disables carbons for the requesting session (§4, §5).
-struct Turn(Switch);
+struct SwitchHandler(Switch);
 
 #[async_trait]
-impl IqHandler for Turn {
+impl IqHandler for SwitchHandler {
     async fn answer(&self, context: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
         let Some(session) = context.session else { return Err(Condition::NotAllowed.into()) };
         context.set_slot(session, ENABLED, (self.0 == Switch::Enable).then(Default::default)).await?;
@@ -94,7 +94,7 @@ impl Hook<OutboundMessage> for Carbons {
     /// Remembers the message now rather than when its copy is made, because an error can come back before the message is durable.
     async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
         if context.session_count() > 1 {
-            remember(context, &event.stanza, Direction::Sent);
+            remember_eligible(context, &event.stanza, Direction::Sent);
         }
         Flow::Continue
     }
@@ -103,14 +103,14 @@ impl Hook<OutboundMessage> for Carbons {
 #[async_trait]
 impl Hook<MessageDelivered> for Carbons {
     async fn on(&self, context: &mut Context<'_>, event: &mut MessageDelivered) -> Flow {
-        let got = |session: &Session| event.targets.iter().any(|target| target.key == session.key);
+        let has_original = |session: &Session| event.targets.iter().any(|target| target.key == session.key);
         // Most accounts have no other session.
         let sessions = context.session_count();
         if sessions > 1 {
-            remember(context, &event.stanza, Direction::Received);
+            remember_eligible(context, &event.stanza, Direction::Received);
         }
         if sessions > event.targets.len() {
-            copy(context, &event.stanza, Direction::Received, got);
+            send_copies(context, &event.stanza, Direction::Received, has_original);
         }
         Flow::Continue
     }
@@ -121,7 +121,7 @@ impl Hook<MessageSent> for Carbons {
     async fn on(&self, context: &mut Context<'_>, event: &mut MessageSent) -> Flow {
         // The event's session, if it has one, is the sender.
         if context.session_count() > usize::from(context.session.is_some()) {
-            copy(context, &event.stanza, Direction::Sent, |_| false);
+            send_copies(context, &event.stanza, Direction::Sent, |_| false);
         }
         Flow::Continue
     }
@@ -132,23 +132,23 @@ const REMEMBERED_MAX: usize = 64;
 
 /// The account's latest eligible messages, by peer and id. An error need not echo the message that it answers (§6.1).
 #[derive(Default)]
-struct Eligible(VecDeque<dedup::KeyHash>);
+struct RecentEligible(VecDeque<dedup::KeyHash>);
 
 fn peer(stanza: &Envelope, direction: Direction) -> Option<&Jid> {
     if direction == Direction::Sent { stanza.to.as_ref() } else { stanza.from.as_ref() }
 }
 
 /// The key that matches an error to its message: a digest of the peer's bare JID and the stanza id.
-fn exchange(context: &Context<'_>, stanza: &Envelope, direction: Direction) -> Option<dedup::KeyHash> {
+fn exchange_key(context: &Context<'_>, stanza: &Envelope, direction: Direction) -> Option<dedup::KeyHash> {
     Some(context.digest((peer(stanza, direction)?.bare_str(), stanza.id.as_ref()?)))
 }
 
-fn remember(context: &mut Context<'_>, stanza: &Envelope, direction: Direction) {
+fn remember_eligible(context: &mut Context<'_>, stanza: &Envelope, direction: Direction) {
     if !stanza.kind.is_error()
         && is_eligible(stanza, direction)
-        && let Some(name) = exchange(context, stanza, direction)
+        && let Some(name) = exchange_key(context, stanza, direction)
     {
-        let mut eligible = context.account.take_cached::<Eligible>().unwrap_or_default();
+        let mut eligible = context.account.take_cached::<RecentEligible>().unwrap_or_default();
         eligible.0.truncate(REMEMBERED_MAX - 1);
         eligible.0.push_front(name);
         context.account.cache(eligible);
@@ -158,15 +158,15 @@ fn remember(context: &mut Context<'_>, stanza: &Envelope, direction: Direction) 
 /// Whether `error` answers an eligible message. Checks the remembered messages, and then the content that the error echoes, which also
 /// works after a leader change.
 fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: Direction) -> bool {
-    let is_remembered = |name| context.account.cached::<Eligible>().is_some_and(|eligible| eligible.0.contains(&name));
+    let is_remembered = |name| context.account.cached::<RecentEligible>().is_some_and(|eligible| eligible.0.contains(&name));
     // A room's error may echo a `groupchat` message.
     let is_room =
         peer(error, direction).is_some_and(|peer| context.domain_kind(peer.domain()) == Some(DomainKind::Service));
-    exchange(context, error, direction).is_some_and(is_remembered) || (!is_room && is_eligible(error, direction))
+    exchange_key(context, error, direction).is_some_and(is_remembered) || (!is_room && is_eligible(error, direction))
 }
 
 /// Delivers copies to the sessions that have enabled carbons, except the sender and the sessions that have the original message.
-fn copy(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Direction, got: impl Fn(&Session) -> bool) {
+fn send_copies(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Direction, has_original: impl Fn(&Session) -> bool) {
     let is_copied = match stanza.kind.is_error() {
         true => answers_eligible_message(context, stanza, direction),
         false => is_eligible(stanza, direction),
@@ -175,7 +175,7 @@ fn copy(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Direction, got
         return;
     }
     let is_sender = |session: &Session| stanza.from.as_ref().is_some_and(|from| *from == *session.jid);
-    let wants = |session: &&Arc<Session>| session.slots.get(ENABLED).is_some() && !is_sender(session) && !got(session);
+    let wants = |session: &&Arc<Session>| session.slots.get(ENABLED).is_some() && !is_sender(session) && !has_original(session);
     let sessions = context.sessions();
     let mut targets = sessions.iter().filter(wants).peekable();
     if targets.peek().is_none() {
@@ -211,10 +211,10 @@ fn is_eligible(stanza: &Envelope, direction: Direction) -> bool {
         return false;
     }
     let is_conversation = || CONVERSATION.into_iter().any(|flag| flags.has(flag));
-    let of_room = flags.has(Flags::MUC_USER);
+    let is_muc = flags.has(Flags::MUC_USER);
     match stanza.kind {
-        StanzaType::Message(_) if of_room && is_invitation(stanza) => true,
-        StanzaType::Message(_) if of_room && direction == Direction::Received => false,
+        StanzaType::Message(_) if is_muc && is_invitation(stanza) => true,
+        StanzaType::Message(_) if is_muc && direction == Direction::Received => false,
         StanzaType::Message(MessageType::Chat) => true,
         StanzaType::Message(MessageType::Normal | MessageType::Error) => is_conversation(),
         _ => false,
@@ -245,15 +245,15 @@ mod tests {
         World::new(vec![Arc::new(Carbons)])
     }
 
-    fn turn(actor: &Actor<'_>, switch: Switch) {
+    fn set_carbons(actor: &Actor<'_>, switch: Switch) {
         actor.sends(&format!("<iq type='set' id='c'><{} xmlns='urn:xmpp:carbons:2'/></iq>", switch.name()));
         actor.receives("<iq type='result' id='c'/>");
     }
 
     /// Logs in a session and enables carbons for it.
-    fn copied<'w>(world: &'w World, jid: &str) -> Actor<'w> {
+    fn log_in_with_carbons<'w>(world: &'w World, jid: &str) -> Actor<'w> {
         let actor = world.online(jid);
-        turn(&actor, Switch::Enable);
+        set_carbons(&actor, Switch::Enable);
         world.forget_received();
         actor
     }
@@ -270,11 +270,11 @@ mod tests {
     #[test]
     fn the_other_resources_of_both_sides_get_a_copy() {
         let world = world();
-        let romeo = copied(&world, ORCHARD);
-        let romeos_other = copied(&world, "romeo@example.net/field");
-        let juliet = copied(&world, BALCONY);
-        let juliets_other = copied(&world, "juliet@example.com/chamber");
-        let without = world.online("juliet@example.com/attic");
+        let romeo = log_in_with_carbons(&world, ORCHARD);
+        let romeos_other = log_in_with_carbons(&world, "romeo@example.net/field");
+        let juliet = log_in_with_carbons(&world, BALCONY);
+        let juliets_other = log_in_with_carbons(&world, "juliet@example.com/chamber");
+        let without_carbons = world.online("juliet@example.com/attic");
         let body = "<body>Neither, fair saint</body>";
         romeo.sends(&format!("<message type='chat' to='{BALCONY}'>{body}</message>"));
         let attributes = format!("type='chat' from='{ORCHARD}' to='{BALCONY}'");
@@ -282,7 +282,7 @@ mod tests {
         let received = carbon("juliet@example.com", "chat", "received", &attributes, body);
         juliets_other.receives(&received.replace("<message type", "<message to='juliet@example.com/chamber' type"));
         romeos_other.receives(&carbon("romeo@example.net", "chat", "sent", &attributes, body));
-        without.receives_nothing();
+        without_carbons.receives_nothing();
         world.nobody_receives_anything();
     }
 
@@ -291,8 +291,8 @@ mod tests {
     fn bare_jid_message_is_copied_only_to_resources_that_do_not_receive_it() {
         let world = world();
         let romeo = world.online(ORCHARD);
-        let juliet = copied(&world, BALCONY);
-        let bot = copied(&world, "juliet@example.com/bot");
+        let juliet = log_in_with_carbons(&world, BALCONY);
+        let bot = log_in_with_carbons(&world, "juliet@example.com/bot");
         bot.sends("<presence><priority>-1</priority></presence>");
         world.forget_received();
         romeo.sends("<message type='chat' to='juliet@example.com'><body>Hi</body></message>");
@@ -308,10 +308,10 @@ mod tests {
         let offline = OfflineMessages::new(&xep0160_offline::Config::default());
         let world = World::new(vec![Arc::new(Carbons), Arc::new(offline)]);
         let romeo = world.online(ORCHARD);
-        let bot = copied(&world, "juliet@example.com/bot");
+        let bot = log_in_with_carbons(&world, "juliet@example.com/bot");
         bot.sends("<presence><priority>-1</priority></presence>");
         let juliet = world.connect(BALCONY);
-        turn(&juliet, Switch::Enable);
+        set_carbons(&juliet, Switch::Enable);
         world.forget_received();
         romeo.sends("<message type='chat' to='juliet@example.com'><body>Hi</body></message>");
         let attributes = format!("type='chat' from='{ORCHARD}' to='juliet@example.com'");
@@ -327,8 +327,8 @@ mod tests {
     #[test]
     fn a_message_to_oneself_is_not_copied_to_the_sender() {
         let world = world();
-        let juliet = copied(&world, BALCONY);
-        let chamber = copied(&world, "juliet@example.com/chamber");
+        let juliet = log_in_with_carbons(&world, BALCONY);
+        let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
         juliet.sends("<message type='chat' to='juliet@example.com/chamber'><body>Hi</body></message>");
         chamber.receives(&format!("<message type='chat' from='{BALCONY}'><body>Hi</body></message>"));
         world.nobody_receives_anything();
@@ -339,14 +339,14 @@ mod tests {
     fn carbons_are_enabled_and_disabled_per_session() {
         let world = world();
         let romeo = world.online(ORCHARD);
-        let chamber = copied(&world, "juliet@example.com/chamber");
+        let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
         world.online(BALCONY);
         let message = format!("<message type='chat' to='{BALCONY}'><body>Hi</body></message>");
-        turn(&chamber, Switch::Enable);
+        set_carbons(&chamber, Switch::Enable);
         romeo.sends(&message);
         assert!(chamber.takes().is_some());
-        turn(&chamber, Switch::Disable);
-        turn(&chamber, Switch::Disable);
+        set_carbons(&chamber, Switch::Disable);
+        set_carbons(&chamber, Switch::Disable);
         romeo.sends(&message);
         chamber.receives_nothing();
         for to in ["juliet@example.com", "nobody@example.com"] {
@@ -388,9 +388,9 @@ mod tests {
         for (kind, content, received, sent) in CASES {
             let world = world();
             let romeo = world.online(ORCHARD);
-            let field = copied(&world, "romeo@example.net/field");
+            let field = log_in_with_carbons(&world, "romeo@example.net/field");
             world.online(BALCONY);
-            let chamber = copied(&world, "juliet@example.com/chamber");
+            let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
             romeo.sends(&format!("<message type='{kind}' to='{BALCONY}'>{content}</message>"));
             assert_eq!(chamber.takes().is_some(), *received, "received: {kind} {content}");
             assert_eq!(field.takes().is_some(), *sent, "sent: {kind} {content}");
@@ -419,8 +419,8 @@ mod tests {
         ] {
             let world = world();
             let (romeo, juliet) = (world.online(ORCHARD), world.online(BALCONY));
-            let field = copied(&world, "romeo@example.net/field");
-            let chamber = copied(&world, "juliet@example.com/chamber");
+            let field = log_in_with_carbons(&world, "romeo@example.net/field");
+            let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
             romeo.sends(&format!("<message type='{kind}' id='m' to='{BALCONY}'><body>Hi</body>{extra}</message>"));
             world.forget_received();
             let error = "<error type='cancel'/>";
@@ -441,7 +441,7 @@ mod tests {
             let world =
                 World::new(vec![Arc::new(Archive::new(&xep0313_archive::Config::default())), Arc::new(Carbons)]);
             let romeo = world.online(ORCHARD);
-            let field = copied(&world, "romeo@example.net/field");
+            let field = log_in_with_carbons(&world, "romeo@example.net/field");
             world.hold_store();
             // Too long for the error to echo.
             romeo.sends(&format!("<message type='chat' id='m' to='{to}'><body>{}</body></message>", "x".repeat(5_000)));
@@ -466,7 +466,7 @@ mod tests {
         assert_eq!(stanza.content, "<body>Hi</body>");
 
         let world = world();
-        let juliet = copied(&world, BALCONY);
+        let juliet = log_in_with_carbons(&world, BALCONY);
         world.remote_domain("montague.example");
         world.remote_sends(&format!(
             "<message type='chat' from='mallory@montague.example/x' to='juliet@example.com'>{forged}</message>"
@@ -484,7 +484,7 @@ mod tests {
         ]);
         let romeo = world.online(ORCHARD);
         let juliet = world.online(BALCONY);
-        let chamber = copied(&world, "juliet@example.com/chamber");
+        let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
         romeo.sends(&format!("<message type='chat' to='{BALCONY}'><body>Hi</body></message>"));
         juliet.takes().expect("the message");
         chamber.sends("<message type='error' to='juliet@example.com'><error type='cancel'/></message>");
@@ -500,8 +500,8 @@ mod tests {
         let config = xep0313_archive::Config::default();
         let world = World::new(vec![Arc::new(Archive::new(&config)), Arc::new(Carbons)]);
         let romeo = world.online(ORCHARD);
-        let field = copied(&world, "romeo@example.net/field");
-        let chamber = copied(&world, "juliet@example.com/chamber");
+        let field = log_in_with_carbons(&world, "romeo@example.net/field");
+        let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
         let juliet = world.online(BALCONY);
         world.hold_store();
         romeo.sends(&format!("<message type='chat' to='{BALCONY}'><body>Hi</body></message>"));

@@ -57,7 +57,7 @@ impl IqHandler for VCard4 {
             return Ok(self.0.publish(context, nodes, vec![publication]).await.map(|()| None)?);
         }
         let item = if nodes.may_read(context, NODE, request.from).await? {
-            nodes.newest(context, NODE, 1).await?.pop()
+            nodes.newest_items(context, NODE, 1).await?.pop()
         } else {
             None
         };

@@ -15,7 +15,7 @@ use vesta_xmpp::sasl::{Hash, encode_base64, scram};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, Secret, StanzaError, StanzaType, ns};
 
-use crate::xep0114_components::{Component, inner_stanza, wrap};
+use crate::xep0114_components::{Component, inner_stanza, wrap_forwarded};
 
 /// The specification.
 pub const SPEC: Spec = Spec {
@@ -76,7 +76,7 @@ impl Delegation {
     }
 
     /// The component that a request is delegated to. The component's own requests in that namespace are answered by the server.
-    fn delegate(&self, request: &Envelope) -> Option<&Jid> {
+    fn delegate_for(&self, request: &Envelope) -> Option<&Jid> {
         let (namespace, from) = (&request.payload.as_ref()?.namespace, request.from.as_ref()?);
         let component = self.components.iter().find(|it| it.delegations.iter().any(|it| **it == **namespace))?;
         let is_for_session = request.to.as_ref().is_some_and(Jid::is_full);
@@ -99,14 +99,14 @@ impl Delegation {
         let fields = [from, to, request.id.as_deref().unwrap_or_default()];
         let fields = fields.map(|field| utf8_percent_encode(field, NON_ALPHANUMERIC).to_string()).join(":");
         let id = format!("{ID_PREFIX}{}:{fields}", self.sign(context, component, &fields).await?);
-        let wrapper = wrap(NAMESPACE, "delegation", request).ok_or(Condition::BadRequest)?;
+        let wrapper = wrap_forwarded(NAMESPACE, "delegation", request).ok_or(Condition::BadRequest)?;
         let wrapper = Envelope::iq(IqType::Set, &id, Some(&wrapper)).with_from(context.account.jid.to_domain());
         context.send(DeliveryClass::BestEffort, wrapper, std::slice::from_ref(component));
         Ok(())
     }
 
     /// The response for the requester, if the wrapper's id is authentic.
-    async fn unwrap(&self, context: &Context<'_>, wrapper: &Envelope) -> Option<Envelope> {
+    async fn unwrap_response(&self, context: &Context<'_>, wrapper: &Envelope) -> Option<Envelope> {
         let (signature, fields) = wrapper.id.as_deref()?.strip_prefix(ID_PREFIX)?.split_once(':')?;
         let expected = self.sign(context, wrapper.from.as_ref()?, fields).await.ok()?;
         let mut fields = fields.split(':').map(|field| percent_decode_str(field).decode_utf8_lossy());
@@ -132,7 +132,7 @@ impl Delegation {
 impl Interceptor for Delegation {
     fn applies(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
         match stanza.kind {
-            StanzaType::Iq(IqType::Get | IqType::Set) => self.delegate(stanza).is_some(),
+            StanzaType::Iq(IqType::Get | IqType::Set) => self.delegate_for(stanza).is_some(),
             StanzaType::Iq(_) => {
                 context.account.jid.local().is_none() && stanza.id.as_ref().is_some_and(|id| id.starts_with(ID_PREFIX))
             }
@@ -141,11 +141,11 @@ impl Interceptor for Delegation {
     }
 
     async fn take(&self, context: &mut Context<'_>, stanza: &Envelope) -> bool {
-        let response = match self.delegate(stanza).filter(|_| stanza.kind.may_be_answered()) {
+        let response = match self.delegate_for(stanza).filter(|_| stanza.kind.may_be_answered()) {
             Some(component) => {
                 self.forward(context, stanza, component).await.err().and_then(|error| stanza.error(&error))
             }
-            None => self.unwrap(context, stanza).await,
+            None => self.unwrap_response(context, stanza).await,
         };
         response.into_iter().for_each(|response| context.respond(response));
         true

@@ -15,7 +15,7 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
-use crate::xep0114_components::{Component, inner_stanza, wrap};
+use crate::xep0114_components::{Component, inner_stanza, wrap_forwarded};
 
 /// The specification.
 pub const SPEC: Spec = Spec {
@@ -29,7 +29,7 @@ pub const SPEC: Spec = Spec {
 
 const NAMESPACE: &str = "urn:xmpp:privilege:2";
 /// The signal that carries a privileged message from the host's shard to the shard of the account that it is sent from.
-const SEND: &str = "privileged";
+const SEND_SIGNAL: &str = "privileged";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The IQ types that a privilege covers.
@@ -101,13 +101,13 @@ impl Module for Privilege {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        hooks.roster_observers.extend(self.those_with(|it| it.roster.covers(IqType::Get)));
-        if !self.those_with(|it| it.presence).is_empty() {
+        hooks.roster_observers.extend(self.components_with(|it| it.roster.covers(IqType::Get)));
+        if !self.components_with(|it| it.presence).is_empty() {
             hooks.session_available(Order::Copies, self.clone());
             hooks.session_unavailable(Order::Copies, self.clone());
         }
         if !self.0.is_empty() {
-            hooks.signal(SEND, self.clone());
+            hooks.signal(SEND_SIGNAL, self.clone());
             hooks.interceptors.push(self);
         }
     }
@@ -118,11 +118,11 @@ fn forbidden(text: &str) -> StanzaError {
 }
 
 impl Privilege {
-    fn those_with(&self, has: impl Fn(&Privileges) -> bool) -> Vec<Jid> {
+    fn components_with(&self, has: impl Fn(&Privileges) -> bool) -> Vec<Jid> {
         self.0.iter().filter(|it| has(&it.privileges)).map(|it| it.address.clone()).collect()
     }
 
-    fn of_sender(&self, stanza: &Envelope) -> Option<&Privileges> {
+    fn sender_privileges(&self, stanza: &Envelope) -> Option<&Privileges> {
         let from = stanza.from.as_ref()?;
         self.0.iter().find(|it| it.address.domain() == from.domain()).map(|it| &it.privileges)
     }
@@ -144,7 +144,7 @@ fn send_message(context: &Context<'_>, privileges: &Privileges, wrapper: &Elemen
     } else {
         let mut bytes = Vec::new();
         message.write_standalone(&mut bytes);
-        context.signal(SEND, "", bytes.into(), &[from]);
+        context.signal(SEND_SIGNAL, "", bytes.into(), &[from]);
     }
     Ok(())
 }
@@ -174,17 +174,17 @@ async fn send_request(
     if !context.account_exists().await? {
         return Err(Condition::ItemNotFound.into());
     }
-    context.request(kind, to, &payload, TIMEOUT, Arc::new(Reply { request: request.clone(), inner_id }))
+    context.request(kind, to, &payload, TIMEOUT, Arc::new(ResponseForwarder { request: request.clone(), inner_id }))
 }
 
-struct Reply {
+struct ResponseForwarder {
     request: Envelope,
     /// The id of a wrapped IQ.
     inner_id: Option<Box<str>>,
 }
 
 #[async_trait]
-impl Hook<IqResponse> for Reply {
+impl Hook<IqResponse> for ResponseForwarder {
     async fn on(&self, context: &mut Context<'_>, event: &mut IqResponse) -> Flow {
         let response = match (event.stanza.as_deref(), &self.inner_id) {
             (None, _) => self.request.error(&Condition::RemoteServerTimeout.into()),
@@ -192,7 +192,7 @@ impl Hook<IqResponse> for Reply {
                 Some(Envelope { id: self.request.id.clone(), to: self.request.from.clone(), ..response.clone() })
             }
             (Some(response), Some(id)) => {
-                let wrapper = wrap(NAMESPACE, "privilege", &Envelope { id: Some(id.clone()), ..response.clone() });
+                let wrapper = wrap_forwarded(NAMESPACE, "privilege", &Envelope { id: Some(id.clone()), ..response.clone() });
                 Some(self.request.result(wrapper.as_ref()))
             }
         };
@@ -212,11 +212,11 @@ impl Interceptor for Privilege {
             }
             _ => false,
         };
-        is_privileged && stanza.to.as_ref().is_some_and(|to| !to.is_full()) && self.of_sender(stanza).is_some()
+        is_privileged && stanza.to.as_ref().is_some_and(|to| !to.is_full()) && self.sender_privileges(stanza).is_some()
     }
 
     async fn take(&self, context: &mut Context<'_>, stanza: &Envelope) -> bool {
-        let (Some(privileges), Ok(element)) = (self.of_sender(stanza), stanza.to_element()) else { return false };
+        let (Some(privileges), Ok(element)) = (self.sender_privileges(stanza), stanza.to_element()) else { return false };
         let outcome = match (stanza.kind, element.child(NAMESPACE, "privilege"), element.children().next()) {
             (StanzaType::Message(_), Some(wrapper), _) => send_message(context, privileges, wrapper),
             (StanzaType::Iq(_), _, Some(payload)) => send_request(context, privileges, stanza, payload.clone()).await,
@@ -249,7 +249,7 @@ impl Hook<SessionAvailable> for Privilege {
             context.send(
                 DeliveryClass::BestEffort,
                 Envelope::clone(&available.stanza),
-                &self.those_with(|it| it.presence),
+                &self.components_with(|it| it.presence),
             );
         }
         Flow::Continue
@@ -259,7 +259,7 @@ impl Hook<SessionAvailable> for Privilege {
 #[async_trait]
 impl Hook<SessionUnavailable> for Privilege {
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionUnavailable) -> Flow {
-        context.send(DeliveryClass::BestEffort, Envelope::clone(&event.stanza), &self.those_with(|it| it.presence));
+        context.send(DeliveryClass::BestEffort, Envelope::clone(&event.stanza), &self.components_with(|it| it.presence));
         Flow::Continue
     }
 }

@@ -27,7 +27,7 @@ use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
 
-use crate::entity::{jid_of, stored};
+use crate::entity::{jid_attribute, parse_stored_xml};
 
 /// The specification.
 pub const SPEC: Spec = Spec {
@@ -53,7 +53,7 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 const REGISTRATION_BYTES_MAX: usize = 4_096;
 const BODY_CHARS_MAX: usize = 200;
 /// Maximum notifications per registration and [`TIMEOUT`]. If more messages arrive, one further notification follows at the timeout.
-const BURST: u8 = 8;
+const BURST_MAX: u8 = 8;
 
 /// Key `push`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -128,7 +128,7 @@ struct Registration {
     /// The number of permanent errors since the app server last accepted a notification.
     errors: u32,
     /// The number of notifications in the current burst, including those that the rate limit suppressed.
-    burst: u8,
+    burst_count: u8,
 }
 
 /// An account's registrations, oldest first. The list is cached unless it is empty.
@@ -138,7 +138,7 @@ struct Registrations(Vec<Registration>);
 impl Registration {
     /// Parses an `<enable/>` element or a stored registration.
     fn parse(element: &Element, resource: &str) -> Result<Self, StanzaError> {
-        let target = Target { service: jid_of(element, "jid")?, node: element.attribute("node").map(str::to_owned) };
+        let target = Target { service: jid_attribute(element, "jid")?, node: element.attribute("node").map(str::to_owned) };
         Ok(Self {
             target,
             resource: resource.to_owned(),
@@ -146,7 +146,7 @@ impl Registration {
             generation: Generation::parse(element.attribute("generation")),
             options: element.child(ns::DATA_FORMS, "x").cloned(),
             errors: element.attribute("errors").and_then(|count| count.parse().ok()).unwrap_or(0),
-            burst: 0,
+            burst_count: 0,
         })
     }
 
@@ -163,7 +163,7 @@ impl Registration {
 }
 
 /// Loads the registrations that belong to the account's current credential generation.
-async fn load(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
+async fn load_valid(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
     let mut all = load_all(context).await?;
     if !all.0.is_empty() {
         let access = context.access().await?;
@@ -177,7 +177,7 @@ async fn load_all(context: &mut Context<'_>) -> Result<Registrations, StoreError
         return Ok(cached.clone());
     }
     let Some(value) = context.data(KEY).await? else { return Ok(Registrations::default()) };
-    let all = stored(&value)?
+    let all = parse_stored_xml(&value)?
         .children()
         .map(|it| Registration::parse(it, it.attribute("resource").unwrap_or_default()))
         .collect::<Result<_, _>>();
@@ -206,9 +206,9 @@ async fn save(context: &mut Context<'_>, all: Registrations) -> Result<(), Store
 
 /// Lets a session hibernate if its resource has a registration. Guest sessions never hibernate, because anybody can create them.
 async fn allow_hibernation(context: &Context<'_>, session: &Session, all: &Registrations) {
-    let may = all.0.iter().any(|it| it.resource == session.jid.resource()) && !context.is_guest(&session.jid);
+    let may_hibernate = all.0.iter().any(|it| it.resource == session.jid.resource()) && !context.is_guest(&session.jid);
     // Setting the slot fails only when the leadership ends. It is tried again when the session is detached.
-    if let Err(error) = context.set_slot(session, Slot::HIBERNATES, may.then(Default::default)).await {
+    if let Err(error) = context.set_slot(session, Slot::HIBERNATES, may_hibernate.then(Default::default)).await {
         tracing::debug!(session = %session.jid, ?error, "cannot mark a session with push notifications");
     }
 }
@@ -217,28 +217,28 @@ async fn allow_hibernation(context: &Context<'_>, session: &Session, all: &Regis
 impl IqHandler for Push {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
-        let (mut asked, mut all) =
-            (Registration::parse(&payload, request.from.resource().unwrap_or_default())?, load(context).await?);
-        asked.device = Some(context.session.map_or("", |session| SessionLogin::of(session).device).to_owned());
-        asked.errors = 0;
-        asked.generation = context.access().await?.map(|access| access.generation);
+        let (mut requested, mut all) =
+            (Registration::parse(&payload, request.from.resource().unwrap_or_default())?, load_valid(context).await?);
+        requested.device = Some(context.session.map_or("", |session| SessionLogin::of(session).device).to_owned());
+        requested.errors = 0;
+        requested.generation = context.access().await?.map(|access| access.generation);
         if payload.name() == "enable" {
-            crate::xep0175_anonymous::check_recipient(context, request.from, &asked.target.service)?;
+            crate::xep0175_anonymous::check_recipient(context, request.from, &requested.target.service)?;
         }
         if payload.name() == "disable" {
             all.0.retain(|it| {
-                it.target.service != asked.target.service || (asked.target.node.is_some() && it.target != asked.target)
+                it.target.service != requested.target.service || (requested.target.node.is_some() && it.target != requested.target)
             });
         } else if request.stanza.size() > REGISTRATION_BYTES_MAX {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("A push registration can have 4 KiB."));
-        } else if all.0.last().is_some_and(|it| it.to_element() == asked.to_element()) {
+        } else if all.0.last().is_some_and(|it| it.to_element() == requested.to_element()) {
             if let Some(session) = context.session {
                 allow_hibernation(context, session, &all).await;
             }
             return Ok(None);
         } else {
-            all.0.retain(|it| it.target != asked.target);
-            all.0.push(asked);
+            all.0.retain(|it| it.target != requested.target);
+            all.0.push(requested);
             all.0.drain(..all.0.len().saturating_sub(self.0.registrations_max.max(1)));
         }
         Ok(save(context, all).await.map(|()| None)?)
@@ -263,12 +263,12 @@ async fn revoke(context: &mut Context<'_>, device: Option<&str>) -> Result<(), S
     let own = context.session.map(|it| (it.jid.resource().to_owned(), SessionLogin::of(it).device.to_owned()));
     let is_own = |it: &Registration| {
         own.as_ref().is_some_and(|(resource, device)| {
-            *resource == it.resource && it.device.as_ref().is_none_or(|its| its == device)
+            *resource == it.resource && it.device.as_ref().is_none_or(|id| id == device)
         })
     };
     if let Some(revoked) = device {
         // A registration without a recorded device may belong to the revoked device, so it is removed too.
-        all.0.retain(|it| it.device.as_deref().is_some_and(|its| its != revoked));
+        all.0.retain(|it| it.device.as_deref().is_some_and(|id| id != revoked));
     } else {
         let generation = context.access().await?.map(|access| access.generation);
         all.0.retain(is_own);
@@ -278,7 +278,7 @@ async fn revoke(context: &mut Context<'_>, device: Option<&str>) -> Result<(), S
 }
 
 /// Whether a stanza is a message that should trigger a push notification.
-fn is_important(context: &Context<'_>, stanza: &Envelope) -> bool {
+fn is_notifiable(context: &Context<'_>, stanza: &Envelope) -> bool {
     let (flags, Some(from)) = (stanza.flags, &stanza.from) else { return false };
     let has_content = flags.has(Flags::BODY) || flags.has(Flags::CONTENT);
     match stanza.kind {
@@ -320,19 +320,19 @@ impl Push {
         stanza: &Envelope,
         selects: impl Fn(&Registration) -> bool + Send,
     ) {
-        let mut all = match load(context).await {
+        let mut all = match load_valid(context).await {
             Ok(all) => all,
             Err(error) => {
                 return tracing::warn!(account = %context.account.jid, %error, "cannot load push registrations; check the database");
             }
         };
         for registration in all.0.iter_mut().filter(|it| selects(it)) {
-            if registration.burst == 0 && context.after(TIMEOUT, self.follow_up(registration)).is_err() {
+            if registration.burst_count == 0 && context.after(TIMEOUT, self.follow_up(registration)).is_err() {
                 context.count("push", "dropped", 1);
                 continue;
             }
-            registration.burst = registration.burst.saturating_add(1);
-            if registration.burst <= BURST {
+            registration.burst_count = registration.burst_count.saturating_add(1);
+            if registration.burst_count <= BURST_MAX {
                 self.publish(context, registration, Some(stanza));
             }
         }
@@ -363,21 +363,21 @@ struct FollowUp {
 #[async_trait]
 impl Watcher for Push {
     async fn watches(&self, context: &mut Context<'_>) -> Result<bool, StoreError> {
-        Ok(!load(context).await?.0.is_empty())
+        Ok(!load_valid(context).await?.0.is_empty())
     }
 
     async fn message(&self, context: &mut Context<'_>, stanza: &Envelope) {
-        if is_important(context, stanza) {
+        if is_notifiable(context, stanza) {
             let mut active = context.sessions();
             active.retain(|session| context.activity(session) == Activity::Active);
             // A room sends a separate message to each resource of an occupant, so only the addressed resource is notified.
-            let only = stanza
+            let only_resource = stanza
                 .to
                 .as_ref()
                 .and_then(Jid::resource)
                 .filter(|_| stanza.kind == StanzaType::Message(MessageType::Groupchat));
             self.notify(context, stanza, |it| {
-                only.is_none_or(|only| only == it.resource)
+                only_resource.is_none_or(|only| only == it.resource)
                     && !active.iter().any(|session| session.jid.resource() == it.resource)
             })
             .await;
@@ -396,7 +396,7 @@ impl Hook<SessionActivity> for Push {
         // Some clients register only once, and not in each session.
         allow_hibernation(context, session, &all).await;
         if *activity == Activity::Detached
-            && let Some(stanza) = context.unacked(session).into_iter().rfind(|stanza| is_important(context, stanza))
+            && let Some(stanza) = context.unacked(session).into_iter().rfind(|stanza| is_notifiable(context, stanza))
         {
             self.notify(context, &stanza, |it| it.resource == session.jid.resource()).await;
         }
@@ -410,7 +410,7 @@ impl Hook<Timer> for FollowUp {
     async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
         let Some(mut all) = context.account.take_cached::<Registrations>() else { return Flow::Continue };
         for registration in all.0.iter_mut().filter(|it| it.target == self.target) {
-            if std::mem::take(&mut registration.burst) > BURST {
+            if std::mem::take(&mut registration.burst_count) > BURST_MAX {
                 self.push.publish(context, registration, None);
             }
         }
@@ -420,7 +420,7 @@ impl Hook<Timer> for FollowUp {
 }
 
 /// Whether an error counts towards removing the registration (§7.1). Errors from a failing or unreachable app server do not.
-fn is_permanent(response: &Envelope) -> bool {
+fn is_permanent_error(response: &Envelope) -> bool {
     use Condition::{InternalServerError, RemoteServerNotFound, RemoteServerTimeout, ServiceUnavailable};
     let error = response.to_element().ok().and_then(|iq| iq.child(ns::CLIENT, "error").map(StanzaError::from_element));
     error.is_some_and(|error| {
@@ -436,7 +436,7 @@ impl Hook<IqResponse> for FollowUp {
         if stanza.as_ref().is_none_or(|response| response.kind.is_error()) {
             context.count("push", "failed", 1);
         }
-        if let Some(response) = stanza.as_deref().filter(|it| !it.kind.is_error() || is_permanent(it))
+        if let Some(response) = stanza.as_deref().filter(|it| !it.kind.is_error() || is_permanent_error(it))
             && let Err(error) = self.count_errors(context, response.kind.is_error()).await
         {
             tracing::warn!(account = %context.account.jid, %error, "cannot update a push registration; check the database");
@@ -447,7 +447,7 @@ impl Hook<IqResponse> for FollowUp {
 
 impl FollowUp {
     async fn count_errors(&self, context: &mut Context<'_>, is_error: bool) -> Result<(), StoreError> {
-        let mut all = load(context).await?;
+        let mut all = load_valid(context).await?;
         let found = all.0.iter_mut().find(|it| it.target == self.target);
         let Some(registration) = found.filter(|it| is_error || it.errors > 0) else { return Ok(()) };
         registration.errors = if is_error { registration.errors.saturating_add(1) } else { 0 };
@@ -464,36 +464,36 @@ mod tests {
     use vesta_engine::testing::{Actor, World};
 
     use super::*;
-    use crate::transcript::{asks, between, chat, form, gets, iq, received, users, world};
+    use crate::transcript::{assert_iq_response, between, send_chat, form, assert_receives, send_iq, received, online_users, world};
 
     const JULIET: &str = "juliet@example.com";
 
     /// Logs in Juliet, the app server and Romeo, and registers Juliet for push notifications.
-    fn scene(world: &World) -> [Actor<'_>; 3] {
-        let actors = users(world, ["juliet", "app", "romeo"]);
+    fn set_up_push(world: &World) -> [Actor<'_>; 3] {
+        let actors = online_users(world, ["juliet", "app", "romeo"]);
         let enable = format!(
             "<enable xmlns='{NAMESPACE}' jid='app@example.com/pc' node='token'>{}</enable>",
             form("", "secret=s3")
         );
-        asks(&actors[0], "set", "", &enable, "result");
+        assert_iq_response(&actors[0], "set", "", &enable, "result");
         actors
     }
 
     #[test]
     fn only_sessions_that_are_not_active_are_notified_and_without_text() {
         let world = world("");
-        let [juliet, app, romeo] = scene(&world);
-        chat(&romeo, JULIET);
+        let [juliet, app, romeo] = set_up_push(&world);
+        send_chat(&romeo, JULIET);
         app.receives_nothing();
         let pushed = "from='juliet@example.com' node='token' s3 message-count last-message-body !words !romeo";
         // The message is still unacknowledged.
         juliet.set_activity(Activity::Detached);
-        gets(&app, &[pushed]);
+        assert_receives(&app, &[pushed]);
         for activity in [Activity::Detached, Activity::Inactive] {
             world.forget_received();
             juliet.set_activity(activity);
-            chat(&romeo, JULIET);
-            gets(&app, &[pushed]);
+            send_chat(&romeo, JULIET);
+            assert_receives(&app, &[pushed]);
         }
         juliet.disconnects();
         world.forget_caches();
@@ -504,29 +504,29 @@ mod tests {
         romeo.sends(&format!(
             "<message type='chat' to='{JULIET}'><propose xmlns='urn:xmpp:jingle-message:0' id='c'/></message>"
         ));
-        gets(&app, &[pushed]);
+        assert_receives(&app, &[pushed]);
     }
 
     #[test]
     fn room_message_is_pushed_with_the_configured_details() {
         let world = world("push = { include_sender = true, include_body = true }");
-        let [juliet, app, romeo] = scene(&world);
+        let [juliet, app, romeo] = set_up_push(&world);
         for (actor, nick) in [(&juliet, 'J'), (&romeo, 'R')] {
             actor.sends(&format!("<presence to='ball@rooms.example.com/{nick}'><x xmlns='{}'/></presence>", ns::MUC));
             let open = format!("<query xmlns='{}'>{}</query>", ns::MUC_OWNER, form("", ""));
-            iq(&juliet, "set", "ball@rooms.example.com", &open);
+            send_iq(&juliet, "set", "ball@rooms.example.com", &open);
         }
         juliet.set_activity(Activity::Inactive);
         for sender in [&juliet, &romeo] {
             sender.sends("<message type='groupchat' to='ball@rooms.example.com'><body>dance</body></message>");
         }
-        gets(&app, &["ball@rooms.example.com/R dance"]);
+        assert_receives(&app, &["ball@rooms.example.com/R dance"]);
     }
 
     #[test]
     fn only_permanent_errors_in_a_row_remove_the_registration() {
         let world = world("push.errors_max = 2");
-        let [juliet, app, romeo] = scene(&world);
+        let [juliet, app, romeo] = set_up_push(&world);
         juliet.disconnects();
         let permanent = Some(("cancel", "item-not-found"));
         for error in [
@@ -538,8 +538,8 @@ mod tests {
             permanent,
         ] {
             world.forget_caches();
-            chat(&romeo, JULIET);
-            let request = gets(&app, &["<publish"]);
+            send_chat(&romeo, JULIET);
+            let request = assert_receives(&app, &["<publish"]);
             let (kind, error) = error.map_or(("result", String::new()), |(kind, condition)| {
                 (
                     "error",
@@ -552,31 +552,31 @@ mod tests {
             ));
         }
         world.forget_caches();
-        chat(&romeo, JULIET);
+        send_chat(&romeo, JULIET);
         app.receives_nothing();
         assert_eq!(world.count("push unregistered"), 1);
     }
 
     #[test]
-    fn flood_is_cut_to_a_burst_and_one_more_until_it_is_disabled() {
+    fn notifications_are_rate_limited_and_stop_when_disabled() {
         let world = world("");
-        let [juliet, app, romeo] = scene(&world);
+        let [juliet, app, romeo] = set_up_push(&world);
         juliet.set_activity(Activity::Inactive);
-        (0..20).for_each(|_| chat(&romeo, JULIET));
-        assert_eq!(received(&app).len(), usize::from(BURST));
+        (0..20).for_each(|_| send_chat(&romeo, JULIET));
+        assert_eq!(received(&app).len(), usize::from(BURST_MAX));
         world.advance(TIMEOUT.as_millis() as u64);
-        gets(&app, &["<publish last-message-body"]);
+        assert_receives(&app, &["<publish last-message-body"]);
         world.forget_received();
-        asks(&juliet, "set", "", &format!("<disable xmlns='{NAMESPACE}' jid='app@example.com/pc'/>"), "result");
-        chat(&romeo, JULIET);
+        assert_iq_response(&juliet, "set", "", &format!("<disable xmlns='{NAMESPACE}' jid='app@example.com/pc'/>"), "result");
+        send_chat(&romeo, JULIET);
         app.receives_nothing();
     }
 
     #[test]
-    fn a_further_registration_replaces_the_oldest() {
+    fn registration_over_the_limit_replaces_the_oldest() {
         let world = world("push.registrations_max = 1");
-        let [juliet, app, romeo] = scene(&world);
-        asks(
+        let [juliet, app, romeo] = set_up_push(&world);
+        assert_iq_response(
             &juliet,
             "set",
             "",
@@ -584,7 +584,7 @@ mod tests {
             "result",
         );
         juliet.disconnects();
-        chat(&romeo, JULIET);
-        gets(&app, &["node='newer'"]);
+        send_chat(&romeo, JULIET);
+        assert_receives(&app, &["node='newer'"]);
     }
 }

@@ -13,7 +13,7 @@ use vesta_xmpp::envelope::Name;
 use vesta_xmpp::sasl::{Hash, decode_base64, encode_base64};
 use vesta_xmpp::{Element, Flags, Jid, StanzaError, ns};
 
-use crate::entity::{hex, without_child};
+use crate::entity::{hex, take_child};
 use crate::refusal::Refusal;
 use crate::xep0054_vcard::{self, Extension};
 use crate::xep0060_pubsub::{Preset, Transaction};
@@ -50,7 +50,7 @@ const PUBLIC: Preset = &[("access_model", "open")];
 /// The module that converts between PEP avatars and vCard avatars.
 pub struct Avatars(pub(crate) Arc<Pep>);
 
-pub(crate) fn extend(conversions: &mut Conversions) {
+pub(crate) fn add_conversions(conversions: &mut Conversions) {
     conversions.presets.push((DATA, &[("send_last_published_item", "on_sub")]));
     conversions.imports.push(Import { key: xep0054_vcard::KEY, convert: publications });
 }
@@ -92,7 +92,7 @@ fn publications(card: &Element) -> Vec<Publication> {
 }
 
 /// The hash of the current avatar. `None` if the last item's id is not a hash, as for the item that disables the avatar.
-async fn current(context: &Context<'_>, nodes: &mut Transaction<'_>) -> Result<Option<String>, Refusal> {
+async fn current_hash(context: &Context<'_>, nodes: &mut Transaction<'_>) -> Result<Option<String>, Refusal> {
     Ok(nodes
         .last_id(context, METADATA)
         .await?
@@ -111,7 +111,7 @@ async fn photo(
     if !((is_for_presence && has_presence) || nodes.may_read(context, DATA, reader).await?) {
         return Ok(None);
     }
-    let metadata = nodes.newest(context, METADATA, 1).await?.pop().and_then(|item| item.payload);
+    let metadata = nodes.newest_items(context, METADATA, 1).await?.pop().and_then(|item| item.payload);
     let info = metadata
         .iter()
         .flat_map(Element::children)
@@ -128,9 +128,9 @@ async fn photo(
 
 #[async_trait]
 impl Extension for Avatars {
-    async fn saving(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
+    async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
         let (mut nodes, mut publications) = (self.0.open(context).await?, publications(card));
-        match (current(context, &mut nodes).await?, publications.first()) {
+        match (current_hash(context, &mut nodes).await?, publications.first()) {
             (Some(hash), Some(new)) if hash == new.id => publications.clear(),
             (Some(_), None) => publications.push(Publication {
                 node: METADATA,
@@ -154,7 +154,7 @@ impl Extension for Avatars {
         Ok(())
     }
 
-    async fn reading(
+    async fn before_send(
         &self,
         context: &mut Context<'_>,
         reader: &Jid,
@@ -178,11 +178,11 @@ impl Extension for Avatars {
 
 impl Avatars {
     /// The hash to put into presence, broadcast or directed (§4).
-    async fn hash(&self, context: &mut Context<'_>) -> Result<Option<String>, Refusal> {
+    async fn presence_hash(&self, context: &mut Context<'_>) -> Result<Option<String>, Refusal> {
         let mut nodes = self.0.open(context).await?;
         let model = nodes.options(METADATA).map(|options| options.get("access_model"));
         let is_shown = matches!(model, Some("open" | "presence"));
-        let hash = if is_shown { current(context, &mut nodes).await? } else { None };
+        let hash = if is_shown { current_hash(context, &mut nodes).await? } else { None };
         nodes.close(context);
         Ok(hash)
     }
@@ -195,13 +195,13 @@ impl Hook<OutboundPresence> for Avatars {
         if context.store().is_away() {
             return Flow::Continue;
         }
-        let Ok(Some(hash)) = self.hash(context).await else { return Flow::Continue };
+        let Ok(Some(hash)) = self.presence_hash(context).await else { return Flow::Continue };
         if stanza
             .to_element()
             .is_ok_and(|presence| presence.child(UPDATE, "x").and_then(|x| x.child(UPDATE, "photo")).is_none())
         {
             let stanza = Arc::make_mut(stanza);
-            without_child(stanza, UPDATE, "x");
+            take_child(stanza, UPDATE, "x");
             stanza.append(&Element::new(UPDATE, "x").with_child(Element::new(UPDATE, "photo").with_text(hash)));
             stanza.payload.get_or_insert_with(|| Name::new(UPDATE, "x"));
             stanza.flags.set(Flags::OTHER);

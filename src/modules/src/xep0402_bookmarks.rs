@@ -11,7 +11,7 @@ use vesta_engine::hooks::{Context, Hooks};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::{BareJid, Element, StanzaError};
 
-use crate::xep0049_private::{self, View};
+use crate::xep0049_private::{self, ElementProvider};
 use crate::xep0060_pubsub::Item;
 use crate::xep0163_pep::{Conversions, Import, Mirror, Pep, Publication};
 
@@ -37,12 +37,12 @@ const OLD_BOOKMARKS: Spec = Spec {
 
 pub(crate) const NATIVE: &str = "urn:xmpp:bookmarks:1";
 pub(crate) const LEGACY: &str = "storage:bookmarks";
-const CURRENT: &str = "current";
+const LEGACY_ITEM_ID: &str = "current";
 
 /// The PEP bookmarks module.
 pub struct Bookmarks(pub(crate) Arc<Pep>);
 
-pub(crate) fn extend(conversions: &mut Conversions) {
+pub(crate) fn add_conversions(conversions: &mut Conversions) {
     conversions
         .presets
         .push((NATIVE, &[("access_model", "whitelist"), ("max_items", "max"), ("send_last_published_item", "never")]));
@@ -55,7 +55,7 @@ pub(crate) fn extend(conversions: &mut Conversions) {
         convert: |legacy, native| Some(to_native(storage(legacy)?, native)),
     });
     let convert = |native: &[Item], legacy: &[Item]| {
-        Some(vec![(legacy.last().map_or(CURRENT, |item| &item.id).to_owned(), to_legacy(native, legacy))])
+        Some(vec![(legacy.last().map_or(LEGACY_ITEM_ID, |item| &item.id).to_owned(), to_legacy(native, legacy))])
     };
     conversions.mirrors.push(Mirror { from: NATIVE, to: LEGACY, convert });
 }
@@ -82,14 +82,14 @@ fn import(private: &Element) -> Vec<Publication> {
         id,
         payload,
     });
-    native.chain([Publication { node: LEGACY, options: &[], id: CURRENT.into(), payload: storage.clone() }]).collect()
+    native.chain([Publication { node: LEGACY, options: &[], id: LEGACY_ITEM_ID.into(), payload: storage.clone() }]).collect()
 }
 
 fn storage(legacy: &[Item]) -> Option<&Element> {
     legacy.last()?.payload.as_ref().filter(|payload| payload.is(LEGACY, "storage"))
 }
 
-fn room(conference: &Element) -> Option<BareJid> {
+fn room_jid(conference: &Element) -> Option<BareJid> {
     BareJid::parse(conference.attribute("jid").filter(|_| conference.is(LEGACY, "conference"))?).ok()
 }
 
@@ -109,7 +109,7 @@ fn translate(conference: &Element, namespace: &str) -> Element {
 fn to_native(storage: &Element, native: &[Item]) -> Vec<(String, Element)> {
     let before: BTreeMap<_, _> = native.iter().filter_map(|it| Some((it.id.as_str(), it.payload.as_ref()?))).collect();
     let convert = |conference: &Element| {
-        let room = room(conference)?.to_string();
+        let room = room_jid(conference)?.to_string();
         let before = before.get(room.as_str()).copied();
         Some((room, update_native(conference, before)))
     };
@@ -161,18 +161,18 @@ fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
         return storage.clone();
     }
     let saved = storage(legacy).into_iter().flat_map(Element::children);
-    let saved: BTreeMap<_, _> = saved.filter_map(|it| Some((room(it)?.to_string(), it))).collect();
+    let saved: BTreeMap<_, _> = saved.filter_map(|it| Some((room_jid(it)?.to_string(), it))).collect();
     let conferences = current.iter().map(|(id, conference)| {
         let extensions = conference.child(NATIVE, "extensions").into_iter().flat_map(Element::children).cloned();
         with_legacy_parts(translate(conference, LEGACY).with("jid", id), saved.get(id).copied())
             .with_children(extensions)
     });
-    let others = storage(legacy).into_iter().flat_map(Element::children).filter(|child| room(child).is_none()).cloned();
-    Element::new(LEGACY, "storage").with_children(conferences.filter(|it| room(it).is_some()).chain(others))
+    let others = storage(legacy).into_iter().flat_map(Element::children).filter(|child| room_jid(child).is_none()).cloned();
+    Element::new(LEGACY, "storage").with_children(conferences.filter(|it| room_jid(it).is_some()).chain(others))
 }
 
 #[async_trait]
-impl View for Bookmarks {
+impl ElementProvider for Bookmarks {
     fn covers(&self, element: &Element) -> bool {
         element.is(LEGACY, "storage")
     }
@@ -180,7 +180,7 @@ impl View for Bookmarks {
     async fn get(&self, context: &mut Context<'_>) -> Result<Element, StanzaError> {
         let nodes = self.0.open(context).await?;
         let storage =
-            to_legacy(&nodes.newest(context, NATIVE, u32::MAX).await?, &nodes.newest(context, LEGACY, 1).await?);
+            to_legacy(&nodes.newest_items(context, NATIVE, u32::MAX).await?, &nodes.newest_items(context, LEGACY, 1).await?);
         nodes.close(context);
         Ok(storage)
     }
@@ -189,7 +189,7 @@ impl View for Bookmarks {
         let nodes = self.0.open(context).await?;
         Ok(self
             .0
-            .publish(context, nodes, vec![Publication { node: LEGACY, options: &[], id: CURRENT.into(), payload }])
+            .publish(context, nodes, vec![Publication { node: LEGACY, options: &[], id: LEGACY_ITEM_ID.into(), payload }])
             .await?)
     }
 }

@@ -11,7 +11,7 @@ use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKi
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{Element, StanzaError, ns};
 
-use crate::entity::{address, boolean};
+use crate::entity::{address, parse_boolean};
 use crate::paging;
 use crate::refusal::{Refusal, respond};
 use crate::xep0045_muc::{Channel, channels};
@@ -89,8 +89,8 @@ fn empty_form() -> Element {
 /// The words that a channel must contain. Empty if the form requests all channels.
 fn terms(form: &Form) -> Result<Vec<String>, Refusal> {
     let terms: Vec<_> = form.value("q").unwrap_or_default().split_whitespace().map(str::to_lowercase).collect();
-    let bad = |kind, detail, text| Err(error(Condition::BadRequest, kind, detail, text));
-    match (form.value("all").and_then(boolean) == Some(true), form.field("q").is_some(), terms.len()) {
+    let bad_request = |kind, detail, text| Err(error(Condition::BadRequest, kind, detail, text));
+    match (form.value("all").and_then(parse_boolean) == Some(true), form.field("q").is_some(), terms.len()) {
         _ if form.value("key").is_some_and(|key| key != BY_ADDRESS) => Err(error(
             Condition::FeatureNotImplemented,
             ErrorType::Modify,
@@ -98,13 +98,13 @@ fn terms(form: &Form) -> Result<Vec<String>, Refusal> {
             "Results can be sorted by address.",
         )),
         (true, _, 0) | (false, _, 1..=TERMS_MAX) => Ok(terms),
-        (true, ..) => bad(
+        (true, ..) => bad_request(
             ErrorType::Modify,
             detail("conflicting-fields").with_children(["all", "q"].map(|name| detail("var").with_text(name))),
             "Set either all or q.",
         ),
-        (false, true, _) => bad(ErrorType::Modify, detail("invalid-search-terms"), "Search for 1 to 16 words."),
-        (false, false, _) => bad(ErrorType::Cancel, detail("no-search-conditions"), "Set all or q."),
+        (false, true, _) => bad_request(ErrorType::Modify, detail("invalid-search-terms"), "Search for 1 to 16 words."),
+        (false, false, _) => bad_request(ErrorType::Cancel, detail("no-search-conditions"), "Set all or q."),
     }
 }
 
@@ -134,20 +134,20 @@ async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Elemen
     let wants_rooms =
         form.field("types").is_none_or(|types| types.values.is_empty() || types.values.iter().any(|it| it == MUC));
     let matches = |channel: &Channel| {
-        let places = [
+        let searchable_fields = [
             ("sinname", &*channel.name),
             ("sindescription", &channel.description),
             ("sinaddr", channel.address.as_str()),
         ];
-        let text = places
-            .map(|(field, text)| if form.value(field).and_then(boolean) == Some(false) { "" } else { text })
+        let text = searchable_fields
+            .map(|(field, text)| if form.value(field).and_then(parse_boolean) == Some(false) { "" } else { text })
             .join(" ")
             .to_lowercase();
         wants_rooms && terms.iter().all(|term| text.contains(term))
     };
     let found = channels(context, matches).await?;
-    let (range, set) = paging::page(&search, &found, |it| {
-        (it.address.as_str(), 128 + paging::written_size([&*it.name, &it.description]))
+    let (range, set) = paging::select_page(&search, &found, |it| {
+        (it.address.as_str(), 128 + paging::escaped_size([&*it.name, &it.description]))
     })?;
     Ok(Element::new(NAMESPACE, "result").with_children(found[range].iter().map(item)).with_children(set))
 }
@@ -161,12 +161,12 @@ impl IqResponder for ChannelSearch {
 
 #[cfg(test)]
 mod tests {
-    use crate::transcript::{asks, form, iq, users, world};
+    use crate::transcript::{assert_iq_response, form, send_iq, online_users, world};
 
     #[test]
     fn finds_public_rooms_by_their_words() {
         let world = world("");
-        let [juliet] = users(&world, ["juliet"]);
+        let [juliet] = online_users(&world, ["juliet"]);
         for (room, options) in [
             ("ball", "roomdesc=Dancing publicroom=1"),
             ("feast", "publicroom=1"),
@@ -174,7 +174,7 @@ mod tests {
         ] {
             let room = format!("{room}@rooms.example.com");
             juliet.sends(&format!("<presence to='{room}/J'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
-            iq(
+            send_iq(
                 &juliet,
                 "set",
                 &room,
@@ -193,7 +193,7 @@ mod tests {
             ("q=ball key=users", "invalid-sort-key"),
             ("", "no-search-conditions"),
         ] {
-            asks(
+            assert_iq_response(
                 &juliet,
                 "get",
                 "rooms.example.com",

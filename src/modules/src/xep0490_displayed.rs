@@ -8,7 +8,7 @@ use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Order, OutboundMessage};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::Flags;
 
-use crate::entity::without_child;
+use crate::entity::take_child;
 use crate::xep0163_pep::{Conversions, Pep, Publication};
 
 pub use crate::switch::Switch as Config;
@@ -28,7 +28,7 @@ pub(crate) const NODE: &str = "urn:xmpp:mds:displayed:0";
 /// The module that synchronizes displayed markers between an account's clients.
 pub struct Displayed(pub(crate) Arc<Pep>);
 
-pub(crate) fn extend(conversions: &mut Conversions) {
+pub(crate) fn add_conversions(conversions: &mut Conversions) {
     conversions
         .presets
         .push((NODE, &[("access_model", "whitelist"), ("max_items", "max"), ("send_last_published_item", "never")]));
@@ -58,7 +58,7 @@ impl Hook<OutboundMessage> for Displayed {
     }
 
     async fn on(&self, context: &mut Context<'_>, OutboundMessage { stanza, .. }: &mut OutboundMessage) -> Flow {
-        let payload = without_child(Arc::make_mut(stanza), NODE, "displayed");
+        let payload = take_child(Arc::make_mut(stanza), NODE, "displayed");
         let (Some(payload), Some(to)) = (payload, &stanza.to) else { return Flow::Continue };
         let publication = Publication { node: NODE, options: &[], id: to.to_string(), payload };
         let outcome = async {

@@ -42,10 +42,10 @@ impl Module for ClientAccess {
     }
 }
 
-fn describe(context: &Context<'_>, device: &Device) -> Element {
+fn client_element(context: &Context<'_>, device: &Device) -> Element {
     let element = |name| Element::new(ns::CLIENT_ACCESS, name);
     let times = [("first-seen", device.first_seen), ("last-seen", device.last_seen)];
-    let proofs = [
+    let auth_methods = [
         Some(if device.provider == "oidc" { "grant" } else { "password" }),
         device.has_token(context.now()).then_some("fast"),
     ];
@@ -55,7 +55,7 @@ fn describe(context: &Context<'_>, device: &Device) -> Element {
         .with("type", "session")
         .with("connected", is_connected.to_string())
         .with_children(times.map(|(name, time)| element(name).with_text(DateTime::from_unix_ms(time.0).to_string())))
-        .with_child(element("auth").with_children(proofs.into_iter().flatten().map(element)))
+        .with_child(element("auth").with_children(auth_methods.into_iter().flatten().map(element)))
         .with_child(element("permission").with("status", "unrestricted"))
         .with_child(element("user-agent").with_children([
             element("software").with_text(&device.software),
@@ -70,7 +70,7 @@ impl IqHandler for ClientAccess {
             let devices = context.devices().await?;
             return Ok(Some(
                 Element::new(ns::CLIENT_ACCESS, "clients")
-                    .with_children(devices.iter().map(|it| describe(context, it))),
+                    .with_children(devices.iter().map(|it| client_element(context, it))),
             ));
         }
         match context.revoke_device(request.payload()?.attribute("id").ok_or(Condition::BadRequest)?).await? {

@@ -100,8 +100,8 @@ impl SqlStore {
         let [owner, collection, key] = [&after.owner, &after.collection, &after.key].map(|text| Value::Text(text));
         let values = [owner, collection, key, Value::number(head_bytes as u64), Value::number(BATCH_SIZE)];
         let item = |row: &Row| {
-            let head = row.get::<Option<Vec<u8>>>("head")?.unwrap_or_default();
-            Ok(Item { owner: row.get("account")?, collection: row.get("collection")?, key: row.get("key")?, head })
+            let value_prefix = row.get::<Option<Vec<u8>>>("head")?.unwrap_or_default();
+            Ok(Item { owner: row.get("account")?, collection: row.get("collection")?, key: row.get("key")?, value_prefix })
         };
         Ok(self.reader.rows(sql, &values).await?.iter().map(item).collect::<Result<_, Fault>>()?)
     }

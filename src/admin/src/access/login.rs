@@ -17,7 +17,7 @@ impl Admin {
     /// Logs an administrator in. The error is the same for a missing account, a wrong password and an account without a role.
     pub(crate) async fn log_in(&self, name: &str, password: &str, client: IpAddr, via: &'static str) -> Result<Caller> {
         let refused =
-            || ErrorKind::Unauthenticated.because("the account or password is wrong, or the account has no role");
+            || ErrorKind::Unauthenticated.with_detail("the account or password is wrong, or the account has no role");
         let address = if name.contains('@') {
             name.trim().to_owned()
         } else {
@@ -38,7 +38,7 @@ impl Admin {
     pub(crate) async fn check_secret(&self, expected: &Secret, given: &str, client: IpAddr) -> Result<()> {
         let attempt = self.begin_login(client, None).await?;
         if !expected.matches(given.as_bytes()) {
-            return Err(ErrorKind::Unauthenticated.because("the secret is wrong"));
+            return Err(ErrorKind::Unauthenticated.with_detail("the secret is wrong"));
         }
         self.login_succeeded(attempt).await
     }
@@ -58,7 +58,7 @@ impl Admin {
             },
             Outcome::Rejected | Outcome::Unknown => Ok(None),
             Outcome::Unavailable => {
-                Err(ErrorKind::Unavailable.because("the identity provider is unavailable; try again later"))
+                Err(ErrorKind::Unavailable.with_detail("the identity provider is unavailable; try again later"))
             }
         }
     }
@@ -67,7 +67,7 @@ impl Admin {
     pub(crate) async fn admit(&self, identity: &Identity, lookup: Option<&Lookup>) -> Result<Generation> {
         let account = &identity.account;
         if self.store.is_locked(account).await? {
-            return Err(ErrorKind::Forbidden.because(format!("{account} is locked")));
+            return Err(ErrorKind::Forbidden.with_detail(format!("{account} is locked")));
         }
         if let Some(Lookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
             // A conflict means that the directory does not own the account. The login's own provider may still be allowed to open it.
@@ -81,13 +81,13 @@ impl Admin {
             ErrorKind::Conflict => {
                 let reason = error.detail.trim_start_matches("conflict: ");
                 tracing::warn!(%account, provider = identity.provider, reason, "refused a console login; if the account is this user's, run `vesta ctl user set-provider`");
-                ErrorKind::Forbidden.because(format!("you cannot log in as {account}: {reason}"))
+                ErrorKind::Forbidden.with_detail(format!("you cannot log in as {account}: {reason}"))
             }
             _ => error,
         })?;
         self.check_access(account, None)
             .await?
-            .ok_or_else(|| ErrorKind::Forbidden.because(format!("{account} is disabled")))
+            .ok_or_else(|| ErrorKind::Forbidden.with_detail(format!("{account} is disabled")))
     }
 
     /// Returns any SCRAM verifier of the account; an imported one may have just one. Reads all, so timing hides whether the account exists.
@@ -115,7 +115,7 @@ impl Admin {
         };
         let (hash, verifier) = verifier.unwrap_or_else(|| (Hash::Sha256, decoy()));
         let is_right = tokio::task::spawn_blocking(move || verify_password(hash, verifier, password)).await;
-        let outcome = match is_right.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))? {
+        let outcome = match is_right.map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))? {
             _ if generation.is_none() => Outcome::Unknown,
             true => Outcome::Accepted(None),
             false => Outcome::Rejected,

@@ -28,7 +28,7 @@ impl Grant {
     pub(crate) fn from_stored(stored: &StoredRole) -> Result<Self> {
         let role = serde_json::from_value(stored.role.as_str().into());
         let role =
-            role.map_err(|error| ErrorKind::Unavailable.because(format!("a stored role is unknown: {error}")))?;
+            role.map_err(|error| ErrorKind::Unavailable.with_detail(format!("a stored role is unknown: {error}")))?;
         Ok(Self { role, domain: Some(stored.domain.clone()).filter(|domain| !domain.is_empty()) })
     }
 

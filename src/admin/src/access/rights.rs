@@ -95,7 +95,7 @@ impl Admin {
         let is_own = caller.account.as_ref() == Some(account) && caller.token.is_none();
         match is_own || self.rights_of(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
             true => Ok(()),
-            false => Err(ErrorKind::Forbidden.because(format!("{account} has more rights than you"))),
+            false => Err(ErrorKind::Forbidden.with_detail(format!("{account} has more rights than you"))),
         }
     }
 

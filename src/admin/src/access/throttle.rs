@@ -33,7 +33,7 @@ impl Admin {
         let mut counters = Vec::new();
         for (counter, limit) in of_address.into_iter().chain(of_account) {
             if self.count(&counter, WINDOW_SECONDS).await? > limit {
-                return Err(ErrorKind::Throttled.because("too many failed logins; try again in five minutes"));
+                return Err(ErrorKind::Throttled.with_detail("too many failed logins; try again in five minutes"));
             }
             counters.push(counter);
         }
@@ -46,7 +46,7 @@ impl Admin {
             return Ok(());
         }
         match self.count(&format!("sso {}", network_of(client)), WINDOW_SECONDS).await? > SSO_REQUESTS_PER_ADDRESS {
-            true => Err(ErrorKind::Throttled.because("too many logins; try again in five minutes")),
+            true => Err(ErrorKind::Throttled.with_detail("too many logins; try again in five minutes")),
             false => Ok(()),
         }
     }

@@ -38,12 +38,12 @@ pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
 
 pub(crate) fn random_secret() -> Result<String> {
     let mut random = [0; 32];
-    aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.because("no randomness is available"))?;
+    aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.with_detail("no randomness is available"))?;
     Ok(format!("vesta_{}", digest(random)))
 }
 
 fn expired() -> crate::Error {
-    ErrorKind::Unauthenticated.because("the token or session is missing, invalid or expired")
+    ErrorKind::Unauthenticated.with_detail("the token or session is missing, invalid or expired")
 }
 
 impl Admin {

@@ -53,7 +53,7 @@ impl<'a> Reach<'a> {
 /// Pseudonymizes an account in the entries within `scope`. Returns how many entries outside the scope still name it.
 pub(crate) async fn apply(admin: &Admin, account: &BareJid, reach: Reach<'_>) -> Result<u64> {
     let mut random = [0; 8];
-    aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.because("no randomness is available"))?;
+    aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.with_detail("no randomness is available"))?;
     let fresh = format!("{PSEUDONYM_PREFIX}{:016x}@{}", u64::from_be_bytes(random), account.domain());
     let pseudonym = admin.store.begin_erasure(account, &fresh, now()).await?;
     let erasure = Erasure { account, pseudonym: &pseudonym, default_domain: &admin.config.default_domain };
@@ -85,7 +85,7 @@ async fn step(admin: &Admin, erasure: &Erasure<'_>, reach: Reach<'_>, after: u64
             return Ok((skipped, next));
         }
     }
-    Err(ErrorKind::Conflict.because("other commands keep changing the account's audit entries; run the command again"))
+    Err(ErrorKind::Conflict.with_detail("other commands keep changing the account's audit entries; run the command again"))
 }
 
 struct Erasure<'a> {

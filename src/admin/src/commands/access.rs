@@ -113,8 +113,8 @@ async fn holders(call: &Call, account: Option<&BareJid>, domain: &Option<Domain>
 }
 
 async fn roles(call: Call, RoleList { domain, listing }: RoleList) -> Result<Page<Holder>> {
-    let found = holders(&call, None, &domain).await?.into_iter().filter(|holder| listing.finds(&holder.account));
-    listing.arrange(found, |holder| format!("{} {}", holder.account, holder.provider.as_deref().unwrap_or_default()))
+    let found = holders(&call, None, &domain).await?.into_iter().filter(|holder| listing.matches_search(&holder.account));
+    listing.sort_and_page(found, |holder| format!("{} {}", holder.account, holder.provider.as_deref().unwrap_or_default()))
 }
 
 /// Returns the account's highest role among those that the caller may see.
@@ -136,7 +136,7 @@ struct NewRole {
 
 fn check_changeable(call: &Call, account: &Account) -> Result<()> {
     if call.config.admins.contains(account) {
-        return Err(ErrorKind::Conflict.because(format!("{account} is in administration.admins, and the file wins")));
+        return Err(ErrorKind::Conflict.with_detail(format!("{account} is in administration.admins, and the file wins")));
     }
     if call.caller.account.as_ref() == Some(account) { Err(invalid("you cannot change your own role")) } else { Ok(()) }
 }
@@ -258,7 +258,7 @@ async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: New
         && !call.grant_of(account).await?.is_some_and(|own| own.covers(&grant))
     {
         return Err(ErrorKind::Forbidden
-            .because("a role from single sign-on does not apply to tokens; you need a granted role"));
+            .with_detail("a role from single sign-on does not apply to tokens; you need a granted role"));
     }
     let lifetime = lifetime.map_or(90 * DAY_MS, |period| period.as_millis() as u64);
     let secret = call.issue(&call.caller, "api", name.trim(), &grant, lifetime).await?;
@@ -287,5 +287,5 @@ struct SetupLink {
 
 async fn setup(call: Call, _: Nothing) -> Result<SetupLink> {
     let text = "there is an administrator already; to add one, run `vesta ctl user add` and `vesta ctl role grant`";
-    Ok(SetupLink { link: call.setup_link_for(&call.caller).await?.ok_or_else(|| ErrorKind::Conflict.because(text))? })
+    Ok(SetupLink { link: call.setup_link_for(&call.caller).await?.ok_or_else(|| ErrorKind::Conflict.with_detail(text))? })
 }

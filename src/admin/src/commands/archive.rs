@@ -118,7 +118,7 @@ async fn read(
     if paging.cursor.is_some() {
         query.before = Some(StoredId(upper_bound(paging, StoredId(0))?.0.0.saturating_add(1)));
     }
-    query.limit = paging.fetch() as u32;
+    query.limit = paging.fetch_limit() as u32;
     if let Some(text) = text {
         query.ids = Some(call.store.log_search(owner, text, &query).await?.ok_or_else(no_index)?);
     }
@@ -152,7 +152,7 @@ async fn search(
             let domains = Vec::from_iter(rooms.iter().chain([&domain.0]).map(|it| it.as_str()));
             let found = call
                 .store
-                .search_domains(&domains, &text, after.unwrap_or_default(), (id, &owner), paging.fetch() as u32)
+                .search_domains(&domains, &text, after.unwrap_or_default(), (id, &owner), paging.fetch_limit() as u32)
                 .await?;
             Ok(page(&paging, found.iter().map(|it| message(&it.owner, it.id, &it.stanza)).collect()))
         }
@@ -178,7 +178,7 @@ async fn history(call: Call, History { room, paging }: History) -> Result<Page<M
 async fn reindex(call: Call, super::OneDomain { domain }: super::OneDomain) -> Result<Done> {
     call.check_host(domain.as_str())?;
     if !call.store.has_search_index() {
-        return Err(ErrorKind::Conflict.because("storage.search_index is off"));
+        return Err(ErrorKind::Conflict.with_detail("storage.search_index is off"));
     }
     let (admin, rooms) = (call.admin.clone(), rooms::services(&call.for_modules(), domain.as_str())?);
     call.router.spawn(async move {
@@ -225,7 +225,7 @@ async fn trace(call: Call, Trace { account, duration }: Trace) -> Result<Done> {
         return Err(invalid("a trace may last at most one hour"));
     }
     if call.gather::<bool>(Request::Trace { account: account.clone(), duration }).await?.contains(&false) {
-        return Err(ErrorKind::Conflict.because("too many accounts are being traced"));
+        return Err(ErrorKind::Conflict.with_detail("too many accounts are being traced"));
     }
     done(if duration.is_zero() {
         format!("Stopped tracing {account}.")

@@ -235,7 +235,7 @@ struct OneManager {
 
 async fn drain(call: Call, OneManager { manager }: OneManager) -> Result<Done> {
     if call.nodes.reports().iter().all(|(name, _)| *name == manager) {
-        return Err(ErrorKind::Conflict.because("no other connection manager could take the clients"));
+        return Err(ErrorKind::Conflict.with_detail("no other connection manager could take the clients"));
     }
     match call.nodes.order(Some(&manager), Order::Stop) {
         0 => Err(missing(format!("connection manager {manager:?}"))),

@@ -83,7 +83,7 @@ struct OneHost {
 
 async fn add(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> {
     if let Some(host) = call.host_of(name.as_str()) {
-        return Err(ErrorKind::Conflict.because(format!("{name} is served already, by {host}")));
+        return Err(ErrorKind::Conflict.with_detail(format!("{name} is served already, by {host}")));
     }
     check_stored_data(&call, name.as_str(), HOST, Some("")).await?;
     call.put_entry(name.as_str(), HOST, Some("")).await?;
@@ -111,7 +111,7 @@ async fn check_stored_data(call: &Call, scope: &str, key: &str, value: Option<&s
             None => format!("{domain} has stored data of an earlier service; ask an administrator of all domains"),
         };
         if !call.store.accounts(&domain, None, 1).await?.is_empty() {
-            return Err(ErrorKind::Conflict.because(cause));
+            return Err(ErrorKind::Conflict.with_detail(cause));
         }
     }
     Ok(())
@@ -120,13 +120,13 @@ async fn check_stored_data(call: &Call, scope: &str, key: &str, value: Option<&s
 async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     call.check_host(name.as_str())?;
     if !call.entries().await?.iter().any(|entry| entry.key == HOST && entry.scope == name.as_str()) {
-        return Err(ErrorKind::Conflict.because(format!("{name} is in the configuration file; remove it there")));
+        return Err(ErrorKind::Conflict.with_detail(format!("{name} is in the configuration file; remove it there")));
     }
     let room_services = rooms::claimed_domains(&call.router.engine(), name.as_str());
     for domain in [name.to_string()].into_iter().chain(room_services) {
         if let Some(record) = call.store.accounts(domain.as_str(), None, 1).await?.first() {
             return Err(
-                ErrorKind::Conflict.because(format!("{name} still has accounts or rooms, such as {}", record.account))
+                ErrorKind::Conflict.with_detail(format!("{name} still has accounts or rooms, such as {}", record.account))
             );
         }
     }
@@ -179,7 +179,7 @@ pub(super) async fn change(call: &Call, domain: &Option<Domain>, key: &str, valu
         })
     {
         return Err(ErrorKind::Forbidden
-            .because(format!("your role is limited to {own}, so you cannot give rights to {other}")));
+            .with_detail(format!("your role is limited to {own}, so you cannot give rights to {other}")));
     }
     let subdomains = value.filter(|_| key == "modules.muc.additional_services").unwrap_or_default();
     let is_subdomain = |name: &str| {
@@ -190,7 +190,7 @@ pub(super) async fn change(call: &Call, domain: &Option<Domain>, key: &str, valu
         return Err(invalid(format!("{name:?} is not a subdomain, such as \"conference\"")));
     }
     if setting.source == Source::File && value.is_some() {
-        return Err(ErrorKind::Conflict.because(format!("the configuration file sets {key}, and the file wins")));
+        return Err(ErrorKind::Conflict.with_detail(format!("the configuration file sets {key}, and the file wins")));
     }
     check_stored_data(call, or_empty(domain), key, value).await?;
     call.put_entry(or_empty(domain), key, value).await

@@ -127,7 +127,7 @@ async fn test(call: Call, Test { peer, local }: Test) -> Result<Page<Step>> {
         _ => Some(format!("{peer} is a domain of this server")),
     };
     if let Some(problem) = problem {
-        return Err(ErrorKind::Invalid.because(problem));
+        return Err(ErrorKind::Invalid.with_detail(problem));
     }
     all_peers(&call, Some(format!("{local}@{peer}"))).await?;
     for _ in 0..POLLS.1 {
@@ -140,5 +140,5 @@ async fn test(call: Call, Test { peer, local }: Test) -> Result<Page<Step>> {
         }
     }
     Err(ErrorKind::Unavailable
-        .because(format!("still connecting to {peer}; `vesta ctl federation list` will show the outcome")))
+        .with_detail(format!("still connecting to {peer}; `vesta ctl federation list` will show the outcome")))
 }

@@ -63,7 +63,7 @@ pub(super) fn require_all_domains(call: &Call) -> Result<()> {
     match call.caller.grant.domain {
         Some(_) => {
             Err(ErrorKind::Forbidden
-                .because("only an administrator of all domains can change or test how users log in"))
+                .with_detail("only an administrator of all domains can change or test how users log in"))
         }
         None => Ok(()),
     }
@@ -141,7 +141,7 @@ fn current(call: &Call, domain: &Domain, provider: &str) -> Result<Value> {
 
 async fn show<Form: DeserializeOwned>(call: Call, OneDomain { domain }: OneDomain, provider: &str) -> Result<Form> {
     serde_json::from_value(current(&call, &domain, provider)?)
-        .map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
+        .map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
 }
 
 /// Saves the fields that differ from the current values.
@@ -181,7 +181,7 @@ async fn configure(
         settings.iter().find(|it| it.source == Source::File && changes.iter().any(|(key, _)| *key == it.key))
     {
         return Err(
-            ErrorKind::Conflict.because(format!("the configuration file sets {}, and the file wins", fixed.key))
+            ErrorKind::Conflict.with_detail(format!("the configuration file sets {}, and the file wins", fixed.key))
         );
     }
     // The provider is enabled last, when its settings are complete.
@@ -268,7 +268,7 @@ async fn status(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
 
 async fn synchronize(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
     if !call.hosts_with(ldap::NAME).contains(&domain.to_string()) {
-        return Err(ErrorKind::Conflict.because(format!("\"ldap\" is not among the providers of {domain}")));
+        return Err(ErrorKind::Conflict.with_detail(format!("\"ldap\" is not among the providers of {domain}")));
     }
     directory::synchronize(&call.admin, domain.as_str()).await
 }

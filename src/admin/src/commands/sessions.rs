@@ -161,7 +161,7 @@ struct List {
 }
 
 async fn list(call: Call, List { filter, paging }: List) -> Result<Page<Row>> {
-    let request = Request::Sessions { filter, from: paging.start().into(), limit: paging.fetch() as usize };
+    let request = Request::Sessions { filter, from: paging.start_key().into(), limit: paging.fetch_limit() as usize };
     Ok(paging.select(call.gather::<Vec<Row>>(request).await?.into_iter().flatten(), |row| row.session.clone()))
 }
 

@@ -78,7 +78,7 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
 async fn apply(call: &Call, input: &Import, user: &User) -> Result<bool> {
     let is_new = !call.store.account_exists(&user.account).await?;
     if !is_new && !input.overwrite {
-        return Err(ErrorKind::Conflict.because("already there; overwrite replaces its password"));
+        return Err(ErrorKind::Conflict.with_detail("already there; overwrite replaces its password"));
     }
     if !input.dry_run {
         let command = if is_new { "user.add" } else { "user.passwd" };

@@ -111,11 +111,11 @@ async fn list(call: Call, List { domain, locked, listing }: List) -> Result<Page
         (UserQuery { domain: domain.as_str(), search: &search, only_locked: locked }, &listing.paging);
     let total = call.store.count_matching_users(query).await?;
     if listing.has_default_order() {
-        let users = call.store.users(query, paging.start(), paging.fetch()).await?.into_iter().map(user).collect();
+        let users = call.store.users(query, paging.start_key(), paging.fetch_limit()).await?.into_iter().map(user).collect();
         return Ok(Page { total: Some(total), ..paging.page(users, |user| user.account.clone()) });
     }
     let order = (listing.sort_field::<User>()?.unwrap_or("account"), listing.descending);
-    let users = call.store.sorted_users(query, order, paging.offset()?, paging.fetch()).await?;
+    let users = call.store.sorted_users(query, order, paging.offset()?, paging.fetch_limit()).await?;
     paging.page_at_offset(users.into_iter().map(user).collect(), total)
 }
 

@@ -36,7 +36,7 @@ async fn export(visit: &Visit, name: &str) -> Result<Vec<u8>> {
         return Err(invalid(format!("the list has more than {ROWS_MAX} rows; narrow the search, or use vesta ctl")));
     }
     let failed =
-        |error: &dyn std::fmt::Display| ErrorKind::Unavailable.because(format!("cannot write the file: {error}"));
+        |error: &dyn std::fmt::Display| ErrorKind::Unavailable.with_detail(format!("cannot write the file: {error}"));
     // Spreadsheets need the byte order mark to recognize UTF-8.
     let mut writer =
         csv::WriterBuilder::new().quote_style(csv::QuoteStyle::NonNumeric).from_writer(Vec::from("\u{feff}"));

@@ -110,7 +110,7 @@ fn selected(visit: &Visit) -> Vec<String> {
 fn open_command(visit: &Visit, name: &str) -> Result<&'static Command> {
     let command = command(name)?;
     if !command.is_open_to(&visit.caller) {
-        return Err(ErrorKind::Forbidden.because("your role does not allow this command"));
+        return Err(ErrorKind::Forbidden.with_detail("your role does not allow this command"));
     }
     match selected(visit).len() {
         0 if visit.get("_field").is_some() => Err(invalid("select at least one row first")),
@@ -177,7 +177,7 @@ pub(super) async fn submit(Path(name): Path<String>, visit: Visit) -> Response {
                 .await
             {
                 let error =
-                    error.kind.because(format!("{done} of {} are done, and {value} has failed: {error}", each.len()));
+                    error.kind.with_detail(format!("{done} of {} are done, and {value} has failed: {error}", each.len()));
                 return form(&visit, command, each[done..].to_vec(), Some(&error));
             }
         }

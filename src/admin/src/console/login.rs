@@ -65,7 +65,7 @@ async fn own_form(admin: &Admin, head: &Parts, content: axum::body::Body) -> Res
         && origin != admin.config.console_url
         && origin.split_once("://").is_none_or(|(_, name)| name != host)
     {
-        return Err(ErrorKind::Forbidden.because("the request came from another site"));
+        return Err(ErrorKind::Forbidden.with_detail("the request came from another site"));
     }
     let content = body(content).await?;
     match multer::parse_boundary(header_text(&head.headers, header::CONTENT_TYPE)) {
@@ -114,7 +114,7 @@ impl FromRequest<Arc<Admin>> for Visit {
             visit.parameters = own_form(admin, &head, content).await.map_err(|error| visit.failure(&error))?;
             if !Secret::from(visit.csrf().as_str()).matches(find(&visit.parameters, "_csrf").as_bytes()) {
                 return Err(
-                    visit.failure(&ErrorKind::Forbidden.because("the form belongs to an earlier login; open it again"))
+                    visit.failure(&ErrorKind::Forbidden.with_detail("the form belongs to an earlier login; open it again"))
                 );
             }
         }
@@ -251,7 +251,7 @@ pub(super) async fn log_out(visit: Visit) -> Response {
 
 fn used_link() -> Error {
     ErrorKind::Unauthenticated
-        .because("the set-up link was used or has expired; log in, or run `vesta ctl console setup`")
+        .with_detail("the set-up link was used or has expired; log in, or run `vesta ctl console setup`")
 }
 
 pub(super) async fn show_setup(State(admin): State<Arc<Admin>>, RawQuery(query): RawQuery) -> Response {

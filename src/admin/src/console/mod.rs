@@ -99,7 +99,7 @@ fn url<K: AsRef<str>, V: AsRef<str>>(path: &str, pairs: impl IntoIterator<Item =
 fn render(status: StatusCode, template: &impl Template) -> Response {
     match template.render() {
         Ok(text) => (status, Html(text)).into_response(),
-        Err(error) => ErrorKind::Unavailable.because(format!("cannot render the page: {error}")).into_response(),
+        Err(error) => ErrorKind::Unavailable.with_detail(format!("cannot render the page: {error}")).into_response(),
     }
 }
 
@@ -170,7 +170,7 @@ async fn show(visit: Visit, page: &'static Page) -> Response {
     if !page.is_open_to(&visit.caller) {
         return match PAGES.iter().find(|other| page.path == "/" && other.is_open_to(&visit.caller)) {
             Some(first) => Redirect::to(first.path).into_response(),
-            None => visit.failure(&ErrorKind::Forbidden.because("your role does not allow this page")),
+            None => visit.failure(&ErrorKind::Forbidden.with_detail("your role does not allow this page")),
         };
     }
     let visit = visit.on(page);

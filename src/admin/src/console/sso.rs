@@ -29,10 +29,10 @@ pub(crate) fn redirect_uri(admin: &Admin) -> String {
 
 fn failed(failure: Failure) -> Error {
     match failure {
-        Failure::Refused(reason) => ErrorKind::Unauthenticated.because(reason),
+        Failure::Refused(reason) => ErrorKind::Unauthenticated.with_detail(reason),
         Failure::Unavailable(cause) => {
             tracing::warn!(cause, "a console login has failed; run `vesta ctl oidc test`");
-            ErrorKind::Unavailable.because("the identity provider is unavailable; try again later")
+            ErrorKind::Unavailable.with_detail("the identity provider is unavailable; try again later")
         }
     }
 }
@@ -84,7 +84,7 @@ async fn caller_of(admin: &Admin, domain: &str, user: &User) -> Result<(Caller, 
     let role = user.role.and_then(|role| serde_json::from_value(role.into()).ok());
     let mapped = role.map(|role| Grant { role, domain: admin.role_scope(domain).map(Into::into) });
     let (seen, no_role) = (admin.store.sso_role(account).await?, || {
-        ErrorKind::Forbidden.because(format!("{account} has no role in this console"))
+        ErrorKind::Forbidden.with_detail(format!("{account} has no role in this console"))
     });
     // A failed login creates no account.
     if mapped.is_none() && seen.is_none() && admin.grant_of(account).await?.is_none() {
@@ -121,7 +121,7 @@ pub(super) async fn finish(
         let domain = find(&pending, "domain");
         let provider = provider(&admin, domain, client).await?;
         if find(&query, "code").is_empty() {
-            return Err(ErrorKind::Unauthenticated.because("the identity provider has not completed the login"));
+            return Err(ErrorKind::Unauthenticated.with_detail("the identity provider has not completed the login"));
         }
         let user = provider
             .finish_login(&redirect_uri(&admin), find(&pending, "secret"), find(&query, "state"), find(&query, "code"))

@@ -79,7 +79,7 @@ async fn update<'a>(admin: &Admin, account: &'a BareJid, identity: Option<&Ident
         }
         Err(error) if error.kind == ErrorKind::Conflict => {
             let reason = error.detail.trim_start_matches("conflict: ");
-            Err(error.kind.because(format!(
+            Err(error.kind.with_detail(format!(
                 "{reason}; if it is the directory user's, run `vesta ctl user set-provider {account} ldap`"
             )))
         }

@@ -100,7 +100,7 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str) -> Result<Report
     // Read the accounts before the directory, so that a user created after the listing is not mistaken for a removed one.
     let existing = accounts::read(admin, host).await?;
     let listing =
-        async { Ldap::new(&config, host)?.list().await }.await.map_err(|cause| ErrorKind::Unavailable.because(cause));
+        async { Ldap::new(&config, host)?.list().await }.await.map_err(|cause| ErrorKind::Unavailable.with_detail(cause));
     let mut state = state(admin, host).await?;
     let earlier = std::mem::take(&mut state.report);
     if let Some(listing) = state.report.note("the directory", listing) {

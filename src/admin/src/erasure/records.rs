@@ -50,7 +50,7 @@ async fn erase_from_documents(admin: &Admin, table: Documents, account: &BareJid
                 && !admin.store.replace_document(table, key, old, &document.to_string()).await?
             {
                 let text = format!("the data of {key} has changed during the erasure; run the command again");
-                return Err(ErrorKind::Conflict.because(text));
+                return Err(ErrorKind::Conflict.with_detail(text));
             }
         }
         let Some((last, _)) = documents.pop() else { return Ok(()) };

@@ -84,7 +84,7 @@ fn is_about_bans(path: &str) -> bool {
 }
 
 fn refusal(kind: ErrorKind, reason: &str) -> Response {
-    ([(header::CONNECTION, "close")], kind.because(reason)).into_response()
+    ([(header::CONNECTION, "close")], kind.with_detail(reason)).into_response()
 }
 
 /// Keeps the slot until the body is sent, which takes hours for an event stream.

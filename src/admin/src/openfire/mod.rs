@@ -129,7 +129,7 @@ async fn authenticate(admin: &Admin, head: &Parts, Client(client): Client) -> Re
     if head.headers.contains_key(header::ORIGIN)
         || header_text(&head.headers, header::HeaderName::from_static("sec-fetch-site")) == "cross-site"
     {
-        return Err(ErrorKind::Forbidden.because("this API cannot be called from a web page"));
+        return Err(ErrorKind::Forbidden.with_detail("this API cannot be called from a web page"));
     }
     if let Some(basic) = credentials(&head.headers, "Basic") {
         let decoded = base64::engine::general_purpose::STANDARD.decode(basic).unwrap_or_default();

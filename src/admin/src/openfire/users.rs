@@ -143,7 +143,7 @@ async fn set_contact(call: &Call, account: &str, contact: &str, is_new: bool) ->
     let known = known.iter().find(|it| it["contact"] == contact.to_lowercase());
     let mut input = json!({ "account": account, "contact": contact });
     input["subscription"] = match (known, is_new, text_of(&call.body["subscriptionType"]).as_str()) {
-        (Some(_), true, _) => return Err(ErrorKind::Conflict.because(format!("{contact} is in the roster already"))),
+        (Some(_), true, _) => return Err(ErrorKind::Conflict.with_detail(format!("{contact} is in the roster already"))),
         (None, false, _) => return Err(missing(format!("contact {contact}"))),
         (.., "-1") => return call.run("user.remove-contact", input).await.map(drop),
         (.., "") => Value::Null,

@@ -10,7 +10,7 @@ use crate::error::{ErrorKind, Result};
 impl Admin {
     /// Checks the caller's role and domain, and fills in an omitted domain. Returns the virtual host that the call acts on.
     pub(super) async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
-        let forbidden = |text: String| Err(ErrorKind::Forbidden.because(text));
+        let forbidden = |text: String| Err(ErrorKind::Forbidden.with_detail(text));
         let own = caller.grant.domain.as_ref();
         if !command.is_open_to(caller) {
             let scope = if own.is_some() && caller.grant.role >= command.role { " for all domains" } else { "" };

@@ -13,7 +13,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use vesta_management::Declarations;
-use vesta_management::command::{Declared, Handler};
+use vesta_management::command::{DeclaredCommand, Handler};
 pub use vesta_management::command::{Effect, Input};
 
 pub use self::fields::{FILE_BYTES_MAX, Field, Kind, text_of};
@@ -81,7 +81,7 @@ static REGISTRY: LazyLock<(Vec<Command>, Declarations)> = LazyLock::new(|| {
     vesta_modules::declare(&mut modules);
     EXTENSION_MODULES.get().inspect(|declare| declare(&mut modules));
     for command in std::mem::take(&mut modules.commands) {
-        registry.insert(command.adapted(|call: Call| call.for_modules()));
+        registry.insert(command.map_context(|call: Call| call.for_modules()));
     }
     EXTENSION.get().inspect(|register| register(&mut registry));
     registry.find_read_only_fields();
@@ -132,13 +132,13 @@ impl Registry {
         O: Serialize + JsonSchema,
         F: Future<Output = Result<O>> + Send + 'static,
     {
-        self.insert(Declared::new(name, route, role, text, handler))
+        self.insert(DeclaredCommand::new(name, route, role, text, handler))
     }
 
-    fn insert(&mut self, declared: Declared<Call>) -> &mut Command {
-        let Declared { name, route, role, text, effect, input_schema, output_schema, handler, .. } = declared;
+    fn insert(&mut self, declared: DeclaredCommand<Call>) -> &mut Command {
+        let DeclaredCommand { name, route, role, description, effect, input_schema, output_schema, handler, .. } = declared;
         let (method, path) = route.split_once(' ').expect("a route is a method and a path");
-        let (title, details) = text.split_once(". ").unwrap_or((text, ""));
+        let (title, details) = description.split_once(". ").unwrap_or((description, ""));
         let items = output_schema.pointer("/properties/items/items");
         let (outputs, is_list) = (Field::all(items.unwrap_or(&output_schema)), items.is_some());
         let inputs = Field::all(&input_schema);
@@ -238,7 +238,7 @@ impl Admin {
             };
             let _ = sender.send(audited.await);
         });
-        let mut output = outcome.await.map_err(|_| ErrorKind::Unavailable.because("the router is stopping"))??;
+        let mut output = outcome.await.map_err(|_| ErrorKind::Unavailable.with_detail("the router is stopping"))??;
         if let Some(Value::String(message)) = output.get_mut("message").filter(|_| !ignored.is_empty()) {
             *message += &format!(" These fields can only be read, and were ignored: {}.", ignored.join(", "));
         }

@@ -136,7 +136,7 @@ async fn execute(
     stanza: &Envelope,
     command: &Command,
 ) -> Result<Element, Error> {
-    let forbidden = || ErrorKind::Forbidden.because("your role does not allow this command");
+    let forbidden = || ErrorKind::Forbidden.with_detail("your role does not allow this command");
     let caller = admin.caller(account, VIA).await?.ok_or_else(forbidden)?;
     let definition = COMMANDS.iter().find(|it| name_of(&command.node) == Some(it.name));
     let definition = definition.ok_or_else(|| crate::error::missing("such command"))?;

@@ -15,11 +15,11 @@ use vesta_management::{Call, Database, Declarations};
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use super::requests::{NAMESPACE, Request, members_of};
-use super::{GROUP, check_name, group_address, member_key};
-use crate::entity::{attribute, stored};
+use super::{GROUP_KEY, check_name, group_address, member_key};
+use crate::entity::{attribute_or_empty, parse_stored_xml};
 
 /// The maximum number of members in one add or remove request.
-const BATCH: usize = 500;
+const BATCH_SIZE: usize = 500;
 
 pub(crate) fn declare(it: &mut Declarations) {
     it.command("group.list", "GET /domains/{domain}/groups", Viewer, "Groups", list);
@@ -59,7 +59,7 @@ pub(crate) fn declare(it: &mut Declarations) {
         "Set sharing. Decides how the group appears in its members' rosters.",
         configure,
     );
-    it.command("user.groups", "GET /users/{account}/groups", Viewer, "Groups", of_user);
+    it.command("user.groups", "GET /users/{account}/groups", Viewer, "Groups", groups_of_user);
     it.personal_data.push(Box::new(Memberships));
 }
 
@@ -68,7 +68,7 @@ struct Memberships;
 #[async_trait]
 impl PersonalData for Memberships {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
-        export.add_memberships(database, "group", &member_key(account), GROUP).await
+        export.add_memberships(database, "group", &member_key(account), GROUP_KEY).await
     }
 }
 
@@ -92,38 +92,38 @@ impl Group {
         address(call, self.domain.as_str(), Some(&self.name))
     }
 
-    async fn ask(&self, call: &Call, request: Request) -> Result<Element> {
-        let answer = optional(call.ask(&self.address(call)?, true, request.to_element()).await)?;
+    async fn send_request(&self, call: &Call, request: Request) -> Result<Element> {
+        let answer = optional(call.send_iq(&self.address(call)?, true, request.to_element()).await)?;
         answer.ok_or_else(|| missing(format!("group {:?}", self.name)))
     }
 
     /// Fetches the group's members.
     pub async fn members(&self, call: &Call) -> Result<BTreeSet<Jid>> {
-        members_of(&self.ask(call, Request::Show).await?)
-            .map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
+        members_of(&self.send_request(call, Request::Show).await?)
+            .map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
     }
 
     /// Creates the group if necessary, and gives it exactly these members.
     pub async fn set_members(&self, call: &Call, wanted: &BTreeSet<Jid>) -> Result<()> {
-        let present = optional(self.members(call).await)?;
-        if present.is_none() {
-            self.ask(call, Request::Create { name: self.name.clone() }).await?;
+        let existing = optional(self.members(call).await)?;
+        if existing.is_none() {
+            self.send_request(call, Request::Create { name: self.name.clone() }).await?;
         }
-        let present = present.unwrap_or_default();
-        self.change(call, Request::Remove, Vec::from_iter(&present - wanted)).await?;
-        self.change(call, Request::Add, Vec::from_iter(wanted - &present)).await
+        let existing = existing.unwrap_or_default();
+        self.change_members(call, Request::Remove, Vec::from_iter(&existing - wanted)).await?;
+        self.change_members(call, Request::Add, Vec::from_iter(wanted - &existing)).await
     }
 
-    async fn change(&self, call: &Call, request: fn(BTreeSet<Jid>) -> Request, members: Vec<Jid>) -> Result<()> {
-        for batch in members.chunks(BATCH) {
-            self.ask(call, request(batch.iter().cloned().collect())).await?;
+    async fn change_members(&self, call: &Call, request: fn(BTreeSet<Jid>) -> Request, members: Vec<Jid>) -> Result<()> {
+        for batch in members.chunks(BATCH_SIZE) {
+            self.send_request(call, request(batch.iter().cloned().collect())).await?;
         }
         Ok(())
     }
 
     /// Deletes the group.
     pub async fn delete(&self, call: &Call) -> Result<()> {
-        self.ask(call, Request::Delete).await.map(drop)
+        self.send_request(call, Request::Delete).await.map(drop)
     }
 }
 
@@ -142,9 +142,9 @@ struct Listed {
 }
 
 impl Listed {
-    fn read(head: &Element) -> Self {
-        let (label, hidden) = (head.attribute("label").map(str::to_owned), head.attribute("hidden").is_some());
-        Self { name: attribute(head, "name"), label, hidden }
+    fn read(header: &Element) -> Self {
+        let (label, hidden) = (header.attribute("label").map(str::to_owned), header.attribute("hidden").is_some());
+        Self { name: attribute_or_empty(header, "name"), label, hidden }
     }
 }
 
@@ -157,17 +157,17 @@ struct List {
 }
 
 async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Listed>> {
-    let list = call.ask(&address(&call, domain.as_str(), None)?, false, Element::new(NAMESPACE, "list")).await?;
-    let is_found = |it: &Listed| listing.finds(&it.name) || it.label.as_ref().is_some_and(|label| listing.finds(label));
-    listing.arrange(list.children().map(Listed::read).filter(is_found), |it| it.name.clone())
+    let list = call.send_iq(&address(&call, domain.as_str(), None)?, false, Element::new(NAMESPACE, "list")).await?;
+    let matches_search = |it: &Listed| listing.matches_search(&it.name) || it.label.as_ref().is_some_and(|label| listing.matches_search(label));
+    listing.sort_and_page(list.children().map(Listed::read).filter(matches_search), |it| it.name.clone())
 }
 
-async fn of_user(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Name>> {
+async fn groups_of_user(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Name>> {
     call.check_account(&account).await?;
     let (service, mut names) = (address(&call, account.domain(), None)?, Vec::new());
     for (group, _) in call.database().data_by_account(service.domain(), &member_key(&account), None, 1000).await? {
-        let head = call.database().data(&group, GROUP).await?.map(|value| stored(&value)).transpose()?;
-        names.extend(head.map(|head| Name { name: attribute(&head, "name") }));
+        let header = call.database().data(&group, GROUP_KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
+        names.extend(header.map(|header| Name { name: attribute_or_empty(&header, "name") }));
     }
     Ok(names.into_iter().collect())
 }
@@ -182,9 +182,9 @@ struct Details {
 
 async fn get(call: Call, group: Group) -> Result<Details> {
     let member_count = group.members(&call).await?.len() as u64;
-    let head = call.database().data(&group.address(&call)?, GROUP).await?;
-    let head = stored(&head.ok_or_else(|| missing(format!("group {:?}", group.name)))?)?;
-    Ok(Details { domain: group.domain, group: Listed::read(&head), member_count })
+    let header = call.database().data(&group.address(&call)?, GROUP_KEY).await?;
+    let header = parse_stored_xml(&header.ok_or_else(|| missing(format!("group {:?}", group.name)))?)?;
+    Ok(Details { domain: group.domain, group: Listed::read(&header), member_count })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -205,25 +205,25 @@ struct Update {
 }
 
 /// Writes the fields that differ from `current`.
-async fn write(call: &Call, Update { group, fields }: &Update, current: Listed) -> Result<()> {
+async fn write_changed_fields(call: &Call, Update { group, fields }: &Update, current: Listed) -> Result<()> {
     let label = fields.label.clone().or(current.label.clone()).filter(|label| !label.is_empty());
     let is_hidden = fields.hidden.unwrap_or(current.hidden);
     if (&label, is_hidden) != (&current.label, current.hidden) {
-        group.ask(call, Request::Configure { label, is_hidden }).await?;
+        group.send_request(call, Request::Configure { label, is_hidden }).await?;
     }
     Ok(())
 }
 
 async fn create(call: Call, input: Update) -> Result<Saved<Details>> {
     input.fields.label.as_deref().filter(|label| !label.is_empty()).map(check_name).transpose().map_err(invalid)?;
-    input.group.ask(&call, Request::Create { name: input.group.name.clone() }).await?;
-    write(&call, &input, Listed { name: String::new(), label: None, hidden: false }).await?;
+    input.group.send_request(&call, Request::Create { name: input.group.name.clone() }).await?;
+    write_changed_fields(&call, &input, Listed { name: String::new(), label: None, hidden: false }).await?;
     saved(format!("Created the group {:?}.", input.group.name), get(call, input.group).await?)
 }
 
 async fn update(call: Call, input: Update) -> Result<Saved<Details>> {
-    let same = Group { domain: input.group.domain.clone(), name: input.group.name.clone() };
-    write(&call, &input, get(call.clone(), same).await?.group).await?;
+    let group = Group { domain: input.group.domain.clone(), name: input.group.name.clone() };
+    write_changed_fields(&call, &input, get(call.clone(), group).await?.group).await?;
     saved(format!("Saved the group {:?}.", input.group.name), get(call, input.group).await?)
 }
 
@@ -239,7 +239,7 @@ struct Sharing {
 }
 
 async fn configure(call: Call, Sharing { group, label, hidden }: Sharing) -> Result<Done> {
-    group.ask(&call, Request::Configure { label, is_hidden: hidden }).await?;
+    group.send_request(&call, Request::Configure { label, is_hidden: hidden }).await?;
     done(format!("Saved the sharing of {:?}.", group.name))
 }
 
@@ -288,12 +288,12 @@ impl Members {
 }
 
 async fn add(call: Call, members: Members) -> Result<Done> {
-    members.group.change(&call, Request::Add, members.addresses()?).await?;
+    members.group.change_members(&call, Request::Add, members.addresses()?).await?;
     done(format!("Added {} to {:?}.", members.accounts.len(), members.group.name))
 }
 
 async fn remove(call: Call, members: Members) -> Result<Done> {
-    members.group.change(&call, Request::Remove, members.addresses()?).await?;
+    members.group.change_members(&call, Request::Remove, members.addresses()?).await?;
     done(format!("Removed {} from {:?}.", members.accounts.len(), members.group.name))
 }
 
@@ -310,7 +310,7 @@ struct NewProperties {
 }
 
 async fn set_properties(call: Call, NewProperties { group, properties }: NewProperties) -> Result<Done> {
-    group.ask(&call, Request::Show).await?;
+    group.send_request(&call, Request::Show).await?;
     call.set_properties(&group.address(&call)?, &properties).await?;
     done(format!("Saved the properties of {:?}.", group.name))
 }

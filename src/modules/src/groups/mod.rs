@@ -23,14 +23,14 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
 
 use self::requests::{NAMESPACE, Request, member_list, members_of};
-use crate::entity::{address, hashed, scan, stored};
+use crate::entity::{address, hash_name, values_by_account, parse_stored_xml};
 use crate::refusal::respond;
 
 /// The subdomain of the groups' entities.
 pub const SUBDOMAIN: &str = "roster-groups";
-const GROUP: &str = "group";
-const MEMBER: &str = "group:member:";
-const CHANGED: &str = "group";
+const GROUP_KEY: &str = "group";
+const MEMBER_KEY_PREFIX: &str = "group:member:";
+const CHANGE_SIGNAL: &str = "group";
 const NAME_BYTES_MAX: usize = 255;
 const GROUPS_PER_ACCOUNT_MAX: u32 = 64;
 /// The maximum number of groups in a router's cache. A full cache is cleared.
@@ -54,7 +54,7 @@ impl Default for Config {
 
 /// The address of the group `name` on a host, or of the groups service if `name` is `None`.
 pub fn group_address(host: &str, name: Option<&str>) -> Option<BareJid> {
-    address(name.map(hashed).as_deref(), SUBDOMAIN, host)
+    address(name.map(hash_name).as_deref(), SUBDOMAIN, host)
 }
 
 /// The module that provides the groups shown in rosters.
@@ -75,17 +75,17 @@ impl Module for Groups {
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         if let Some(service) = group_address(&hooks.host().domain, None) {
             hooks.service(service.domain().to_owned(), self.clone());
-            hooks.signal(CHANGED, self.clone());
+            hooks.signal(CHANGE_SIGNAL, self.clone());
             hooks.groups(self);
         }
     }
 }
 
 fn member_key(member: &Jid) -> String {
-    [MEMBER, member.as_str()].concat()
+    [MEMBER_KEY_PREFIX, member.as_str()].concat()
 }
 
-fn refusal(condition: Condition, text: String) -> StanzaError {
+fn stanza_error(condition: Condition, text: String) -> StanzaError {
     StanzaError::new(condition).with_text(text)
 }
 
@@ -104,7 +104,7 @@ impl Groups {
     }
 
     /// Caches a group, unless another account has just loaded the same version.
-    fn share(&self, entity: &BareJid, group: Group) -> Arc<Group> {
+    fn insert_cached(&self, entity: &BareJid, group: Group) -> Arc<Group> {
         let group = self.cached(entity, &group.version).unwrap_or_else(|| Arc::new(group));
         let mut cache = self.cache();
         if cache.len() >= CACHED_MAX {
@@ -115,14 +115,14 @@ impl Groups {
     }
 
     async fn load(&self, context: &Context<'_>, entity: &BareJid) -> Result<Option<Arc<Group>>, StoreError> {
-        let Some(value) = context.store().data(entity, GROUP).await? else { return Ok(None) };
-        let head = stored(&value)?;
-        let mut group = without_members(&head);
+        let Some(value) = context.store().data(entity, GROUP_KEY).await? else { return Ok(None) };
+        let header = parse_stored_xml(&value)?;
+        let mut group = group_from_header(&header);
         if let Some(group) = self.cached(entity, &group.version) {
             return Ok(Some(group));
         }
-        for (key, name) in context.store().data_with_prefix(entity, MEMBER).await? {
-            let member = Jid::from_prepared(&key[MEMBER.len()..]);
+        for (key, name) in context.store().data_with_prefix(entity, MEMBER_KEY_PREFIX).await? {
+            let member = Jid::from_prepared(&key[MEMBER_KEY_PREFIX.len()..]);
             let member =
                 member.map_err(|error| StoreError::Broken(format!("a member of the group {}: {error}", group.name)))?;
             if !name.is_empty() {
@@ -130,16 +130,16 @@ impl Groups {
             }
             group.members.insert(member);
         }
-        Ok(Some(self.share(entity, group)))
+        Ok(Some(self.insert_cached(entity, group)))
     }
 
     async fn create(&self, context: &mut Context<'_>, name: &str) -> IqAnswer {
-        check_name(name).map_err(|text| refusal(Condition::BadRequest, text.into()))?;
+        check_name(name).map_err(|text| stanza_error(Condition::BadRequest, text.into()))?;
         if group_address(&context.host.domain, Some(name)).as_ref() != Some(&context.account.jid) {
             return Err(Condition::BadRequest.into());
         }
         context.create_entity().await?;
-        context.write(vec![put_head(&head(name, None, false, &new_version(context)))]).await?;
+        context.write(vec![put_header(&header_element(name, None, false, &new_version(context)))]).await?;
         Ok(None)
     }
 
@@ -151,14 +151,14 @@ impl Groups {
     ) -> Result<(), StanzaError> {
         let (store, new): (_, Vec<_>) = (context.store(), added.difference(&group.members).collect());
         if !new.is_empty() && group.members.len() + new.len() > self.members_max {
-            return Err(refusal(
+            return Err(stanza_error(
                 Condition::PolicyViolation,
                 format!("a group can have {} members (modules.groups.members_max)", self.members_max),
             ));
         }
         for member in new {
             if member.domain() != context.host.domain || !store.account_exists(&member.to_bare()).await? {
-                return Err(refusal(
+                return Err(stanza_error(
                     Condition::NotAcceptable,
                     format!("{member} is not an account of {}", context.host.domain),
                 ));
@@ -166,7 +166,7 @@ impl Groups {
             if store.data_count(context.account.jid.domain(), &member_key(member)).await?
                 >= GROUPS_PER_ACCOUNT_MAX.into()
             {
-                return Err(refusal(
+                return Err(stanza_error(
                     Condition::PolicyViolation,
                     format!("{member} is in {GROUPS_PER_ACCOUNT_MAX} groups already"),
                 ));
@@ -176,7 +176,7 @@ impl Groups {
     }
 
     /// Stores a change and signals it to online members. A repeated command signals again, in case the first attempt was interrupted.
-    async fn change(
+    async fn apply_change(
         &self,
         context: &mut Context<'_>,
         group: &Group,
@@ -184,13 +184,13 @@ impl Groups {
         members: &BTreeSet<Jid>,
     ) -> IqAnswer {
         let version = new_version(context);
-        let old = stored(&context.store().data(&context.account.jid, GROUP).await?.ok_or(Condition::ItemNotFound)?)?;
+        let old = parse_stored_xml(&context.store().data(&context.account.jid, GROUP_KEY).await?.ok_or(Condition::ItemNotFound)?)?;
         let (label, is_hidden) = match request {
             Request::Configure { label, is_hidden } => (label.as_deref(), *is_hidden),
             _ => (old.attribute("label"), old.attribute("hidden").is_some()),
         };
-        label.map(check_name).transpose().map_err(|text| refusal(Condition::BadRequest, text.into()))?;
-        let head = head(old.attribute("name").unwrap_or_default(), label, is_hidden, &version);
+        label.map(check_name).transpose().map_err(|text| stanza_error(Condition::BadRequest, text.into()))?;
+        let header = header_element(old.attribute("name").unwrap_or_default(), label, is_hidden, &version);
         let change = |member| match request {
             Request::Add(_) if !group.members.contains(member) => {
                 Some(Change::DataPut { key: member_key(member), value: Default::default() })
@@ -200,15 +200,15 @@ impl Groups {
         };
         match request {
             Request::Delete => context.remove_entity().await?,
-            _ => context.write(members.iter().filter_map(change).chain([put_head(&head)]).collect()).await?,
+            _ => context.write(members.iter().filter_map(change).chain([put_header(&header)]).collect()).await?,
         }
         let before = Some(&group.version).filter(|_| !group.members.is_empty());
-        let signal = head
+        let signal = header
             .attributes()
             .fold(member_list(request.verb(), members), |signal, (_, name, value)| signal.with(name, value));
         let signal = signal.with_optional("before", before);
         context.signal_online(
-            CHANGED,
+            CHANGE_SIGNAL,
             &version,
             signal.to_bytes(""),
             &group.members.union(members).cloned().collect::<Vec<_>>(),
@@ -217,13 +217,13 @@ impl Groups {
     }
 
     /// Applies a group's change signal to one member's account.
-    async fn changed(&self, context: &mut Context<'_>, signal: &Signal) -> Result<(), StanzaError> {
-        let change = stored(&signal.body)?;
+    async fn on_change_signal(&self, context: &mut Context<'_>, signal: &Signal) -> Result<(), StanzaError> {
+        let change = parse_stored_xml(&signal.body)?;
         let mut affected = members_of(&change)?;
         // Derive the new version from the cached one. Otherwise thousands of members would read it from the store at the same time.
         let before = match change.attribute("before") {
             Some(version) => self.cached(&signal.from, version),
-            None => Some(Arc::new(without_members(&change))),
+            None => Some(Arc::new(group_from_header(&change))),
         };
         if let Some(before) = before.filter(|_| self.cached(&signal.from, &signal.topic).is_none()) {
             let members = if matches!(change.name(), "add" | "configure") {
@@ -233,9 +233,9 @@ impl Groups {
             };
             let mut names = before.names.clone();
             names.retain(|member, _| members.contains(member));
-            self.share(
+            self.insert_cached(
                 &signal.from,
-                Group { version: signal.topic.to_string(), members, names, ..without_members(&change) },
+                Group { version: signal.topic.to_string(), members, names, ..group_from_header(&change) },
             );
         }
         if affected.contains(context.account.jid.as_str()) {
@@ -247,7 +247,7 @@ impl Groups {
 }
 
 fn new_version(context: &Context<'_>) -> String {
-    hashed(&context.random_id())[..12].to_owned()
+    hash_name(&context.random_id())[..12].to_owned()
 }
 
 fn check_name(name: &str) -> Result<(), &'static str> {
@@ -261,17 +261,17 @@ fn check_name(name: &str) -> Result<(), &'static str> {
 }
 
 /// Builds the group's header, which is stored under [`GROUP_KEY`]. `label` is the name shown in rosters, if it differs from `name`.
-fn head(name: &str, label: Option<&str>, is_hidden: bool, version: &str) -> Element {
-    let head = Element::new("", "group").with("name", name).with("version", version);
-    head.with_optional("label", label).with_optional("hidden", is_hidden.then_some("true"))
+fn header_element(name: &str, label: Option<&str>, is_hidden: bool, version: &str) -> Element {
+    let header = Element::new("", "group").with("name", name).with("version", version);
+    header.with_optional("label", label).with_optional("hidden", is_hidden.then_some("true"))
 }
 
-fn put_head(head: &Element) -> Change {
-    Change::DataPut { key: GROUP.into(), value: head.to_bytes("") }
+fn put_header(header: &Element) -> Change {
+    Change::DataPut { key: GROUP_KEY.into(), value: header.to_bytes("") }
 }
 
-fn without_members(head: &Element) -> Group {
-    let text = |name| head.attribute(name).map(str::to_owned);
+fn group_from_header(header: &Element) -> Group {
+    let text = |name| header.attribute(name).map(str::to_owned);
     let (name, version) =
         (text("label").or_else(|| text("name")).unwrap_or_default(), text("version").unwrap_or_default());
     Group {
@@ -279,7 +279,7 @@ fn without_members(head: &Element) -> Group {
         version,
         members: BTreeSet::new(),
         names: Default::default(),
-        is_hidden: head.attribute("hidden").is_some(),
+        is_hidden: header.attribute("hidden").is_some(),
     }
 }
 
@@ -295,10 +295,10 @@ pub fn stored_group(
     members: &[(BareJid, String)],
 ) -> Result<Vec<Change>, &'static str> {
     check_name(name).and(label.map_or(Ok(()), check_name))?;
-    let version = hashed(&format!("{label:?} {is_hidden} {members:?}"));
+    let version = hash_name(&format!("{label:?} {is_hidden} {members:?}"));
     let members =
         members.iter().map(|(jid, name)| Change::DataPut { key: member_key(jid), value: name.clone().into() });
-    Ok(members.chain([put_head(&head(name, label, is_hidden, &version[..12]))]).collect())
+    Ok(members.chain([put_header(&header_element(name, label, is_hidden, &version[..12]))]).collect())
 }
 
 #[async_trait]
@@ -321,7 +321,7 @@ impl GroupSource for Groups {
 #[async_trait]
 impl Hook<Signal> for Groups {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
-        if let Err(error) = self.changed(context, signal).await {
+        if let Err(error) = self.on_change_signal(context, signal).await {
             tracing::warn!(account = %context.account.jid, ?error, "cannot push a group's change; the client sees it with its next login. Check the database");
         }
         Flow::Continue
@@ -343,10 +343,10 @@ impl Service for Groups {
             .ok_or(Condition::BadRequest)?;
         if is_service_itself(&context.account.jid) {
             let mut list = Element::new(NAMESPACE, "list");
-            for (_, value) in scan(context, context.account.jid.domain(), GROUP).await? {
-                let head = stored(&value)?;
+            for (_, value) in values_by_account(context, context.account.jid.domain(), GROUP_KEY).await? {
+                let header = parse_stored_xml(&value)?;
                 list.push(
-                    head.attributes()
+                    header.attributes()
                         .fold(Element::new(NAMESPACE, "group"), |group, (_, name, value)| group.with(name, value)),
                 );
             }
@@ -356,23 +356,23 @@ impl Service for Groups {
         let request = Request::parse(&payload)?;
         match (&request, self.load(context, &context.account.jid).await?) {
             (Request::Create { name }, None) => self.create(context, name).await,
-            (Request::Create { .. }, Some(_)) => Err(refusal(Condition::Conflict, "the group exists already".into())),
+            (Request::Create { .. }, Some(_)) => Err(stanza_error(Condition::Conflict, "the group exists already".into())),
             (_, None) => Err(Condition::ItemNotFound.into()),
             (Request::Show, Some(group)) => Ok(Some(member_list("group", &group.members))),
             (Request::Add(members), Some(group)) => {
                 self.check_additions(context, &group, members).await?;
-                self.change(context, &group, &request, members).await
+                self.apply_change(context, &group, &request, members).await
             }
-            (Request::Remove(members), Some(group)) => self.change(context, &group, &request, members).await,
+            (Request::Remove(members), Some(group)) => self.apply_change(context, &group, &request, members).await,
             (Request::Delete | Request::Configure { .. }, Some(group)) => {
-                self.change(context, &group, &request, &group.members).await
+                self.apply_change(context, &group, &request, &group.members).await
             }
         }
     }
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
         let account: &Jid = &context.account.jid;
-        for (group, _) in scan(context, domain, &member_key(account)).await? {
+        for (group, _) in values_by_account(context, domain, &member_key(account)).await? {
             context.administer(&group, Request::Remove([account.clone()].into()).to_element()).await?;
         }
         Ok(())
@@ -385,7 +385,7 @@ mod tests {
     use vesta_engine::testing::World;
 
     use super::*;
-    use crate::transcript::{asks, gets, iq, users, world};
+    use crate::transcript::{assert_iq_response, assert_receives, send_iq, online_users, world};
 
     const ROSTER: &str = "<query xmlns='jabber:iq:roster' ver=''/>";
 
@@ -398,47 +398,47 @@ mod tests {
     #[test]
     fn members_see_each_other_at_once_and_until_they_leave() {
         let world = world("");
-        let [juliet, romeo, other] = users(&world, ["juliet", "romeo", "tybalt"]);
+        let [juliet, romeo, other] = online_users(&world, ["juliet", "romeo", "tybalt"]);
         command(&world, "create", &[]).unwrap();
         command(&world, "add", &["juliet"]).unwrap();
         command(&world, "add", &["romeo"]).unwrap();
-        gets(&juliet, &["'set' romeo@ 'both' <group>Staff", "<presence romeo@example.com/pc"]);
-        gets(&romeo, &["'set' juliet@ 'both'", "<presence juliet@example.com/pc"]);
+        assert_receives(&juliet, &["'set' romeo@ 'both' <group>Staff", "<presence romeo@example.com/pc"]);
+        assert_receives(&romeo, &["'set' juliet@ 'both'", "<presence juliet@example.com/pc"]);
         romeo.disconnects();
-        gets(&juliet, &["unavailable"]);
+        assert_receives(&juliet, &["unavailable"]);
         let romeo = world.connect("romeo@example.com/pc");
-        asks(&romeo, "get", "", ROSTER, "juliet@ <group>Staff");
+        assert_iq_response(&romeo, "get", "", ROSTER, "juliet@ <group>Staff");
         romeo.sends("<presence/>");
-        gets(&romeo, &["from='romeo@", "from='juliet@"]);
-        gets(&juliet, &["from='romeo@"]);
+        assert_receives(&romeo, &["from='romeo@", "from='juliet@"]);
+        assert_receives(&juliet, &["from='romeo@"]);
         command(&world, "remove", &["romeo"]).unwrap();
-        gets(&juliet, &["'remove' romeo@", "unavailable"]);
-        gets(&romeo, &["'remove' juliet@", "unavailable"]);
+        assert_receives(&juliet, &["'remove' romeo@", "unavailable"]);
+        assert_receives(&romeo, &["'remove' juliet@", "unavailable"]);
         other.receives_nothing();
         assert!(world.store().roster_items(&world.account("juliet@example.com")).is_empty());
     }
 
     #[test]
-    fn own_roster_item_is_merged_and_outlasts_the_group() {
+    fn own_roster_item_is_merged_and_survives_group_deletion() {
         let world = world("");
-        let [juliet, _] = users(&world, ["juliet", "romeo"]);
+        let [juliet, _] = online_users(&world, ["juliet", "romeo"]);
         command(&world, "create", &[]).unwrap();
         command(&world, "add", &["juliet", "romeo"]).unwrap();
         world.forget_received();
         let set =
             |item: &str| format!("<query xmlns='jabber:iq:roster'><item jid='romeo@example.com' {item}</item></query>");
-        asks(&juliet, "set", "", &set("subscription='remove'>"), "not-allowed");
-        iq(&juliet, "set", "", &set("name='Love'><group>Staff</group><group>Mine</group>"));
+        assert_iq_response(&juliet, "set", "", &set("subscription='remove'>"), "not-allowed");
+        send_iq(&juliet, "set", "", &set("name='Love'><group>Staff</group><group>Mine</group>"));
         world.forget_received();
-        asks(&juliet, "get", "", ROSTER, "'Love' 'both' Staff Mine");
+        assert_iq_response(&juliet, "get", "", ROSTER, "'Love' 'both' Staff Mine");
         command(&world, "delete", &[]).unwrap();
-        gets(&juliet, &["'Love' !'both' !Staff Mine", "unavailable"]);
+        assert_receives(&juliet, &["'Love' !'both' !Staff Mine", "unavailable"]);
     }
 
     #[test]
     fn only_existing_accounts_within_the_limit_are_members() {
         let world = world("groups.members_max = 2");
-        users(&world, ["a", "b", "c"]);
+        online_users(&world, ["a", "b", "c"]);
         command(&world, "create", &[]).unwrap();
         let refusal = |names| command(&world, "add", names).unwrap_err().to_string();
         assert!(refusal(&["a", "nobody"]).contains("nobody@example.com is not an account"));

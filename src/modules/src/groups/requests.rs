@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, StanzaError};
 
-use crate::entity::jid_of;
+use crate::entity::jid_attribute;
 
 /// The namespace of these requests, and of the `list` request to the service.
 pub(super) const NAMESPACE: &str = "urn:vesta:groups";
@@ -71,5 +71,5 @@ pub(super) fn member_list<'a>(name: &str, members: impl IntoIterator<Item = &'a 
 }
 
 pub(super) fn members_of(list: &Element) -> Result<BTreeSet<Jid>, StanzaError> {
-    list.children().map(|member| Ok(jid_of(member, "jid")?.to_bare().into())).collect()
+    list.children().map(|member| Ok(jid_attribute(member, "jid")?.to_bare().into())).collect()
 }

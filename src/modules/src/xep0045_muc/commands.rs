@@ -19,25 +19,25 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::discovery;
-use super::room::{Listing, OWNERS, ROOM};
-use super::service::answer;
+use super::room::{Listing, OWNERS_FIELD, ROOM_KEY};
+use super::service::send_answer;
 
 /// The prefix of the commands' node names.
-const PREFIX: &str = "rooms:";
+const NODE_PREFIX: &str = "rooms:";
 
 /// The commands, each with its human-readable name.
 const COMMANDS: [(&str, &str); 3] = [("list", "All rooms"), ("create", "Make a room"), ("destroy", "End a room")];
 
-const WHERE: &str = "room";
-const OWNER: &str = "owner";
-const NAME: &str = "name";
-const REASON: &str = "reason";
+const ROOM_FIELD: &str = "room";
+const OWNER_FIELD: &str = "owner";
+const NAME_FIELD: &str = "name";
+const REASON_FIELD: &str = "reason";
 
 /// The disco items that list the commands (XEP-0050 §3.1).
 pub(super) fn items(service: &BareJid) -> Vec<Item> {
     let item = |(node, name): &(&str, &str)| Item {
         jid: service.clone().into(),
-        node: Some([PREFIX, node].concat()),
+        node: Some([NODE_PREFIX, node].concat()),
         name: Some((*name).to_owned()),
     };
     COMMANDS.iter().map(item).collect()
@@ -48,68 +48,68 @@ pub(super) fn items(service: &BareJid) -> Vec<Item> {
 /// # Errors
 /// `item-not-found` for an unknown command, `bad-request` for an incomplete form, `jid-malformed`, or `conflict` if the room already
 /// exists.
-pub(super) async fn carry_out(
+pub(super) async fn execute(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,
     payload: &Element,
 ) -> Result<Option<Element>, StanzaError> {
     let command = Command::parse(payload)?;
-    let known = command.node.strip_prefix(PREFIX).and_then(|name| COMMANDS.iter().find(|(known, _)| *known == name));
+    let known = command.node.strip_prefix(NODE_PREFIX).and_then(|name| COMMANDS.iter().find(|(known, _)| *known == name));
     let (name, title) = known.ok_or(Condition::ItemNotFound)?;
     let answer = |status, form| Ok(Some(command.answer(status, form).to_element()));
     if command.action == Some(Action::Cancel) {
         return answer(Status::Canceled, None);
     }
     if *name == "list" {
-        return answer(Status::Completed, Some(all_rooms(context, title).await?));
+        return answer(Status::Completed, Some(room_list_form(context, title).await?));
     }
     let Some(form) = command.form.as_ref().filter(|form| form.kind == FormKind::Submit) else {
-        return answer(Status::Executing, Some(question(name, title)));
+        return answer(Status::Executing, Some(input_form(name, title)));
     };
     let (room, request) = match *name {
-        "create" => creation(context, form).await?,
+        "create" => create_room_request(context, form).await?,
         _ => {
-            let room = BareJid::parse(filled_in(form, WHERE)?).map_err(|_| Condition::JidMalformed)?;
-            let reason = form.value(REASON).filter(|it| !it.is_empty()).map(str::to_owned);
+            let room = BareJid::parse(required_value(form, ROOM_FIELD)?).map_err(|_| Condition::JidMalformed)?;
+            let reason = form.value(REASON_FIELD).filter(|it| !it.is_empty()).map(str::to_owned);
             (room, Query::Destroy(Destroy { reason, ..Destroy::default() }))
         }
     };
     if room.domain() != context.account.jid.domain() || room.local().is_none() {
         return Err(StanzaError::new(Condition::ItemNotFound).with_text("This service has no such room."));
     }
-    let asker = Asker::of(stanza, &command).ok_or(Condition::BadRequest)?;
-    let request = Envelope::iq(IqType::Set, &asker.to_id(), Some(&request.to_element()));
+    let requester = Requester::new(stanza, &command).ok_or(Condition::BadRequest)?;
+    let request = Envelope::iq(IqType::Set, &requester.to_id(), Some(&request.to_element()));
     let request = Envelope { from: Some(context.account.jid.clone().into()), ..request };
     context.send_in_order(stanza, vec![Outgoing::to(room, request)]);
     Ok(None)
 }
 
 /// Completes a command with the room's response.
-pub(super) fn answered(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
+pub(super) fn on_room_response(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     // Accept only responses from a room itself, because occupants can send arbitrary stanzas.
     let is_room = |from: &Jid| from.domain() == context.account.jid.domain() && from.resource().is_none();
-    let is_of_room = stanza.from.as_ref().is_some_and(is_room);
-    let Some(asker) = stanza.id.as_deref().and_then(Asker::from_id).filter(|_| is_of_room) else { return };
-    let done = Command { node: asker.node, ..Command::default() }.answer(Status::Completed, None);
+    let is_from_room = stanza.from.as_ref().is_some_and(is_room);
+    let Some(requester) = stanza.id.as_deref().and_then(Requester::from_id).filter(|_| is_from_room) else { return };
+    let done = Command { node: requester.node, ..Command::default() }.answer(Status::Completed, None);
     let reply = match stanza.kind {
         StanzaType::Iq(IqType::Result) => Envelope::iq(IqType::Result, "", Some(&done.to_element())),
         _ => Envelope::clone(stanza),
     };
     let from = Some(context.account.jid.clone().into());
-    let reply = Envelope { id: Some(asker.id.into()), from, to: Some(asker.jid), ..reply };
-    answer(context, stanza, Some(reply));
+    let reply = Envelope { id: Some(requester.id.into()), from, to: Some(requester.jid), ..reply };
+    send_answer(context, stanza, Some(reply));
 }
 
 /// The requester that awaits a command's response. It is encoded in the id of the request to the room, so the service keeps no state.
 #[derive(Debug, PartialEq, Eq)]
-struct Asker {
+struct Requester {
     node: String,
     jid: Jid,
     id: String,
 }
 
-impl Asker {
-    fn of(stanza: &Envelope, command: &Command) -> Option<Self> {
+impl Requester {
+    fn new(stanza: &Envelope, command: &Command) -> Option<Self> {
         let id = stanza.id.as_deref().unwrap_or_default().to_owned();
         Some(Self { node: command.node.clone(), jid: stanza.from.clone()?, id })
     }
@@ -127,7 +127,7 @@ impl Asker {
     }
 }
 
-fn question(name: &str, title: &str) -> Form {
+fn input_form(name: &str, title: &str) -> Form {
     let field = |name, kind, label: &str, required| Field {
         kind: Some(kind),
         label: Some(label.into()),
@@ -137,11 +137,11 @@ fn question(name: &str, title: &str) -> Form {
     let form = Form { title: Some(title.into()), ..Form::new(FormKind::Form) };
     match name {
         "create" => form
-            .with(field(WHERE, FieldKind::TextSingle, "Room address (the part before the @)", true))
-            .with(field(OWNER, FieldKind::JidSingle, "Owner's account", true))
-            .with(field(NAME, FieldKind::TextSingle, "Its name", false)),
-        _ => form.with(field(WHERE, FieldKind::JidSingle, "The room", true)).with(field(
-            REASON,
+            .with(field(ROOM_FIELD, FieldKind::TextSingle, "Room address (the part before the @)", true))
+            .with(field(OWNER_FIELD, FieldKind::JidSingle, "Owner's account", true))
+            .with(field(NAME_FIELD, FieldKind::TextSingle, "Its name", false)),
+        _ => form.with(field(ROOM_FIELD, FieldKind::JidSingle, "The room", true)).with(field(
+            REASON_FIELD,
             FieldKind::TextSingle,
             "Reason shown to the occupants",
             false,
@@ -149,37 +149,37 @@ fn question(name: &str, title: &str) -> Form {
     }
 }
 
-fn filled_in<'a>(form: &'a Form, field: &str) -> Result<&'a str, StanzaError> {
+fn required_value<'a>(form: &'a Form, field: &str) -> Result<&'a str, StanzaError> {
     let missing = || StanzaError::new(Condition::BadRequest).with_text(format!("The field {field:?} is empty."));
     form.value(field).filter(|value| !value.is_empty()).ok_or_else(missing)
 }
 
 /// Builds the request that creates a room: a configuration that names its owner.
-async fn creation(context: &Context<'_>, form: &Form) -> Result<(BareJid, Query), StanzaError> {
-    let address = format!("{}@{}", filled_in(form, WHERE)?, context.account.jid.domain());
+async fn create_room_request(context: &Context<'_>, form: &Form) -> Result<(BareJid, Query), StanzaError> {
+    let address = format!("{}@{}", required_value(form, ROOM_FIELD)?, context.account.jid.domain());
     let room = BareJid::parse(&address).map_err(|_| Condition::JidMalformed)?;
-    let owner = BareJid::parse(filled_in(form, OWNER)?).map_err(|_| Condition::JidMalformed)?;
-    let (listing, generation) = (context.store().data(&room, ROOM).await?, context.generation());
-    if listing.and_then(|listing| Listing::parse(&listing)).is_some_and(|it| it.holds_in(generation)) {
+    let owner = BareJid::parse(required_value(form, OWNER_FIELD)?).map_err(|_| Condition::JidMalformed)?;
+    let (listing, generation) = (context.store().data(&room, ROOM_KEY).await?, context.generation());
+    if listing.and_then(|listing| Listing::parse(&listing)).is_some_and(|it| it.exists_in(generation)) {
         return Err(StanzaError::new(Condition::Conflict).with_text(format!("The room {room} exists already.")));
     }
-    let name = form.value(NAME).unwrap_or_default();
+    let name = form.value(NAME_FIELD).unwrap_or_default();
     let configuration = Form::of_type(FormKind::Submit, ns::MUC_CONFIGURATION_FORM)
         .with(Field::new("muc#roomconfig_persistentroom", ["1"]))
         .with(Field::new("muc#roomconfig_roomname", [name]))
-        .with(Field::new(OWNERS, [owner.as_str()]));
+        .with(Field::new(OWNERS_FIELD, [owner.as_str()]));
     Ok((room, Query::Configure(Some(configuration))))
 }
 
 /// Lists the rooms, or only the first ones if there are very many. Service discovery can page through all of them.
-async fn all_rooms(context: &Context<'_>, title: &str) -> Result<Form, StanzaError> {
-    let (rooms, more) = discovery::first_rooms(context).await?;
-    let row = |room: Item| vec![Field::new(WHERE, [room.jid.as_str()]), Field::new(NAME, room.name)];
+async fn room_list_form(context: &Context<'_>, title: &str) -> Result<Form, StanzaError> {
+    let (rooms, has_more) = discovery::first_rooms(context).await?;
+    let row = |room: Item| vec![Field::new(ROOM_FIELD, [room.jid.as_str()]), Field::new(NAME_FIELD, room.name)];
     let label = |name, label: &str| Field { label: Some(label.into()), ..Field::new(name, Vec::<String>::new()) };
     Ok(Form {
         title: Some(title.into()),
-        instructions: more.then(|| "The list is incomplete.".to_owned()).into_iter().collect(),
-        reported: vec![label(WHERE, "Address"), label(NAME, "Name")],
+        instructions: has_more.then(|| "The list is incomplete.".to_owned()).into_iter().collect(),
+        reported: vec![label(ROOM_FIELD, "Address"), label(NAME_FIELD, "Name")],
         items: rooms.into_iter().map(row).collect(),
         ..Form::new(FormKind::Result)
     })
@@ -192,10 +192,10 @@ mod tests {
     #[test]
     fn command_requester_round_trips_through_iq_id() {
         let jid = Jid::parse("nurse@example.com/a room 7").expect("a JID");
-        let asker = Asker { node: "rooms:create".into(), jid, id: "x 1".into() };
-        assert_eq!(Asker::from_id(&asker.to_id()), Some(asker));
+        let requester = Requester { node: "rooms:create".into(), jid, id: "x 1".into() };
+        assert_eq!(Requester::from_id(&requester.to_id()), Some(requester));
         for other in ["", "x", "a 5 b", "a b c", "rooms:create 999 a@b/c"] {
-            assert_eq!(Asker::from_id(other), None);
+            assert_eq!(Requester::from_id(other), None);
         }
     }
 }

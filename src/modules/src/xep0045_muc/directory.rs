@@ -5,10 +5,10 @@ use vesta_engine::hooks::Context;
 use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::{BareJid, Element, ns};
 
-use super::room::{Listing, ROOM, RoomConfig};
+use super::room::{Listing, ROOM_KEY, RoomConfig};
 
 /// The number of rooms per database query.
-const PAGE: u32 = 500;
+const PAGE_SIZE: u32 = 500;
 
 /// A public room.
 pub(crate) struct Channel {
@@ -21,10 +21,10 @@ pub(crate) struct Channel {
     pub(crate) is_non_anonymous: bool,
 }
 
-fn channel(address: BareJid, value: &[u8], generation: u64) -> Option<Channel> {
-    Listing::parse(value).filter(|listing| listing.holds_in(generation))?;
+fn parse_public_room(address: BareJid, value: &[u8], generation: u64) -> Option<Channel> {
+    Listing::parse(value).filter(|listing| listing.exists_in(generation))?;
     let room = Element::parse(value).ok().filter(|room| room.attribute("locked").is_none())?;
-    let config = RoomConfig::default().changed_by(&Form::parse(room.child(ns::DATA_FORMS, "x")?).ok()?).ok()?;
+    let config = RoomConfig::default().with_form(&Form::parse(room.child(ns::DATA_FORMS, "x")?).ok()?).ok()?;
     let (is_open, is_non_anonymous) = (!config.is_members_only && !config.has_password, config.is_non_anonymous);
     config.is_public.then_some(Channel {
         address,
@@ -43,11 +43,11 @@ pub(crate) async fn channels(
 ) -> Result<Vec<Channel>, StoreError> {
     let (mut found, mut after) = (Vec::new(), None);
     loop {
-        let page = context.store().data_by_account(context.account.jid.domain(), ROOM, after.as_ref(), PAGE).await?;
-        after = page.last().filter(|_| page.len() == PAGE as usize).map(|(last, _)| last.clone());
+        let page = context.store().data_by_account(context.account.jid.domain(), ROOM_KEY, after.as_ref(), PAGE_SIZE).await?;
+        after = page.last().filter(|_| page.len() == PAGE_SIZE as usize).map(|(last, _)| last.clone());
         found.extend(
             page.into_iter()
-                .filter_map(|(address, value)| channel(address, &value, context.generation()))
+                .filter_map(|(address, value)| parse_public_room(address, &value, context.generation()))
                 .filter(&matches),
         );
         if after.is_none() {

@@ -11,8 +11,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::commands;
-use super::room::{DIRECTORY, Listing, MODERATION_0, ROOM, Room, TOMBSTONES};
-use super::service::{Outcome, answer};
+use super::room::{DIRECTORY_KEY, Listing, MODERATION_0, ROOM_KEY, Room, TOMBSTONES};
+use super::service::{Outcome, send_answer};
 
 /// The maximum number of rooms in one response. Clients page through the rest (XEP-0059).
 const ROOMS_MAX: u32 = 200;
@@ -20,12 +20,12 @@ const ROOMS_MAX: u32 = 200;
 const RESERVED_NICK: &str = "x-roomuser-item";
 
 /// Handles a stanza addressed to the service itself.
-pub(super) async fn of_service(context: &mut Context<'_>, stanza: &Arc<Envelope>, by_administrator: bool) -> Outcome {
+pub(super) async fn handle_service_stanza(context: &mut Context<'_>, stanza: &Arc<Envelope>, by_administrator: bool) -> Outcome {
     let StanzaType::Iq(kind) = stanza.kind else {
         return Err(Condition::ServiceUnavailable.into());
     };
     if !stanza.kind.may_be_answered() {
-        commands::answered(context, stanza);
+        commands::on_room_response(context, stanza);
         return Ok(());
     }
     let payload = stanza.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
@@ -65,13 +65,13 @@ pub(super) async fn of_service(context: &mut Context<'_>, stanza: &Arc<Envelope>
         (ns::DISCO_ITEMS, IqType::Get) => {
             refuse_node(&payload)?;
             // §6.3: the public rooms, sorted by address.
-            Some(list(context, &payload, if by_administrator { ROOM } else { DIRECTORY }).await?)
+            Some(list(context, &payload, if by_administrator { ROOM_KEY } else { DIRECTORY_KEY }).await?)
         }
         (ns::COMMANDS, IqType::Set) => {
             if !by_administrator {
                 return Err(Condition::Forbidden.into());
             }
-            let Some(answer) = commands::carry_out(context, stanza, &payload).await? else { return Ok(()) };
+            let Some(answer) = commands::execute(context, stanza, &payload).await? else { return Ok(()) };
             Some(answer)
         }
         (ns::PING, IqType::Get) => None,
@@ -79,71 +79,71 @@ pub(super) async fn of_service(context: &mut Context<'_>, stanza: &Arc<Envelope>
         (ns::MUC_UNIQUE, IqType::Get) => Some(Element::new(ns::MUC_UNIQUE, "unique").with_text(context.random_id())),
         _ => return Err(Condition::ServiceUnavailable.into()),
     };
-    answer(context, stanza, Some(stanza.result(result.as_ref())));
+    send_answer(context, stanza, Some(stanza.result(result.as_ref())));
     Ok(())
 }
 
 /// Lists all rooms, for administrators.
 pub(super) async fn all_rooms(context: &Context<'_>, request: &Envelope) -> Result<Element, StanzaError> {
     let payload = request.payload_element().ok().flatten().filter(|it| it.is(ns::DISCO_ITEMS, "query"));
-    list(context, &payload.ok_or(Condition::ServiceUnavailable)?, ROOM).await
+    list(context, &payload.ok_or(Condition::ServiceUnavailable)?, ROOM_KEY).await
 }
 
 /// Lists the rooms that have stored a listing under `key`.
 async fn list(context: &Context<'_>, payload: &Element, key: &str) -> Result<Element, StanzaError> {
-    let asked = payload.child(ns::RSM, "set").map(rsm::Request::parse).transpose()?;
-    let limit = asked.as_ref().and_then(|asked| asked.max).unwrap_or(ROOMS_MAX).min(ROOMS_MAX);
-    let after = match asked.as_ref().map(|asked| &asked.position) {
+    let paging = payload.child(ns::RSM, "set").map(rsm::Request::parse).transpose()?;
+    let limit = paging.as_ref().and_then(|paging| paging.max).unwrap_or(ROOMS_MAX).min(ROOMS_MAX);
+    let after = match paging.as_ref().map(|paging| &paging.position) {
         None | Some(rsm::Position::First) => None,
         Some(rsm::Position::After(jid)) => Some(BareJid::parse(jid).map_err(|_| Condition::ItemNotFound)?),
         Some(_) => return Err(Condition::FeatureNotImplemented.into()),
     };
-    let Found { items, ends, may_have_more } = page(context, key, after.as_ref(), limit).await?;
+    let RoomPage { items, bounds, may_have_more } = scan_page(context, key, after.as_ref(), limit).await?;
     let mut result = Items { node: None, items }.to_element();
     // §6.3: a partial list is marked as a page even if the client did not request paging.
-    if asked.is_some() || may_have_more {
-        let (first, last) = ends.map(|(first, last)| (first.to_string(), last.to_string())).unzip();
+    if paging.is_some() || may_have_more {
+        let (first, last) = bounds.map(|(first, last)| (first.to_string(), last.to_string())).unzip();
         result.push(rsm::Page { first, last, ..rsm::Page::default() }.to_element());
     }
     Ok(result)
 }
 
 /// A page of existing rooms.
-struct Found {
+struct RoomPage {
     items: Vec<Item>,
     /// The first and the last room that was scanned.
-    ends: Option<(BareJid, BareJid)>,
+    bounds: Option<(BareJid, BareJid)>,
     /// Whether the page is full.
     may_have_more: bool,
 }
 
 /// Scans the next `limit` listings after `after`, and returns the rooms that still exist.
-async fn page(context: &Context<'_>, key: &str, after: Option<&BareJid>, limit: u32) -> Result<Found, StanzaError> {
+async fn scan_page(context: &Context<'_>, key: &str, after: Option<&BareJid>, limit: u32) -> Result<RoomPage, StanzaError> {
     let found = context.store().data_by_account(context.account.jid.domain(), key, after, limit).await?;
     let generation = context.generation();
     let item = |(jid, value): &(BareJid, bytes::Bytes)| {
-        let listing = Listing::parse(value).filter(|it| it.holds_in(generation))?;
+        let listing = Listing::parse(value).filter(|it| it.exists_in(generation))?;
         Some(Item { name: Some(listing.name).filter(|it| !it.is_empty()), ..Item::new(jid.clone()) })
     };
     let items = found.iter().filter_map(item).collect();
-    let ends = found.first().zip(found.last()).map(|((first, _), (last, _))| (first.clone(), last.clone()));
-    Ok(Found { items, ends, may_have_more: found.len() >= limit as usize })
+    let bounds = found.first().zip(found.last()).map(|((first, _), (last, _))| (first.clone(), last.clone()));
+    Ok(RoomPage { items, bounds, may_have_more: found.len() >= limit as usize })
 }
 
 /// The first page of all rooms, and whether there are more.
 pub(super) async fn first_rooms(context: &Context<'_>) -> Result<(Vec<Item>, bool), StanzaError> {
-    let Found { items, ends, .. } = page(context, ROOM, None, ROOMS_MAX).await?;
-    let more = match ends {
-        Some((_, last)) => page(context, ROOM, Some(&last), 1).await?.ends.is_some(),
+    let RoomPage { items, bounds, .. } = scan_page(context, ROOM_KEY, None, ROOMS_MAX).await?;
+    let has_more = match bounds {
+        Some((_, last)) => scan_page(context, ROOM_KEY, Some(&last), 1).await?.bounds.is_some(),
         None => false,
     };
-    Ok((items, more))
+    Ok((items, has_more))
 }
 
 /// Answers disco#info for a room (§6.4).
-pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &Element) -> Result<Element, StanzaError> {
+pub(super) fn info(context: &Context<'_>, room: &Room, requester: &Jid, payload: &Element) -> Result<Element, StanzaError> {
     if payload.attribute("node") == Some(RESERVED_NICK) {
-        let nick = room.reserved_nick(asker).map(|nick| Identity::new("conference", "text").with_name(nick));
+        let nick = room.reserved_nick(requester).map(|nick| Identity::new("conference", "text").with_name(nick));
         let info = Info { node: Some(RESERVED_NICK.into()), identities: nick.into_iter().collect(), ..Info::default() };
         return Ok(info.to_element());
     }
@@ -153,7 +153,7 @@ pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &El
     }
     refuse_node(payload)?;
     let config = &room.config;
-    let choose = |is_so: bool, yes: &str, no: &str| if is_so { yes.to_owned() } else { no.to_owned() };
+    let choose = |condition: bool, yes: &str, no: &str| if condition { yes.to_owned() } else { no.to_owned() };
     let mut features = vec![
         ns::DISCO_INFO.to_owned(),
         ns::DISCO_ITEMS.to_owned(),
@@ -179,7 +179,7 @@ pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &El
         choose(config.has_password, "muc_passwordprotected", "muc_unsecured"),
     ];
     if config.is_archived {
-        let kept = [
+        let archive_features = [
             ns::ARCHIVE,
             ns::ARCHIVE_EXTENDED,
             ns::STANZA_ID,
@@ -188,10 +188,10 @@ pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &El
             ns::RETRACTION,
             TOMBSTONES,
         ];
-        features.extend(kept.map(str::to_owned));
+        features.extend(archive_features.map(str::to_owned));
     }
     let field = |name: &str, kind, value: String| Field { kind: Some(kind), ..Field::new(name, [value]) };
-    let flag = |is_so: bool| choose(is_so, "1", "0");
+    let flag = |condition: bool| choose(condition, "1", "0");
     let mut form = Form::of_type(FormKind::Result, ns::MUC_INFORMATION_FORM)
         .with(field("muc#roomconfig_roomname", FieldKind::TextSingle, config.name.clone()))
         .with(field("muc#roominfo_description", FieldKind::TextSingle, config.description.clone()))
@@ -206,7 +206,7 @@ pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &El
         .with(field("muc#roominfo_slow_mode_duration", FieldKind::TextSingle, config.slow_mode_s.to_string()))
         .with(field("muc#maxhistoryfetch", FieldKind::TextSingle, config.history_max.to_string()));
     // "Information Leaks": only users who may read a hidden room see its occupant count and subject.
-    if config.is_public || room.may_read(asker) {
+    if config.is_public || room.may_read_archive(requester) {
         let (occupants, subject) = (room.occupants().len().to_string(), room.subject().unwrap_or_default());
         form = form.with(field("muc#roominfo_occupants", FieldKind::TextSingle, occupants));
         form = form.with(field("muc#roominfo_subject", FieldKind::TextSingle, subject));
@@ -232,13 +232,13 @@ pub(super) fn info(context: &Context<'_>, room: &Room, asker: &Jid, payload: &El
 
 /// Answers disco#items for a room (§6.5). Only occupants and members get the occupant list (threat T35), limited to the occupants that they
 /// would see in the room.
-pub(super) fn items(room: &Room, asker: &Jid, payload: &Element) -> Result<Element, StanzaError> {
+pub(super) fn items(room: &Room, requester: &Jid, payload: &Element) -> Result<Element, StanzaError> {
     if payload.attribute("node") == Some(ns::COMMANDS) {
-        return Ok(Items { node: Some(ns::COMMANDS.into()), items: room.commands(asker) }.to_element());
+        return Ok(Items { node: Some(ns::COMMANDS.into()), items: room.commands(requester) }.to_element());
     }
     refuse_node(payload)?;
-    let may_know = room.occupant(asker).is_some() || room.affiliation(asker) >= Affiliation::Member;
-    let occupants = room.told_occupants().filter(|_| may_know).map(|it| Item::new(it.address.clone()));
+    let may_list_occupants = room.occupant(requester).is_some() || room.affiliation(requester) >= Affiliation::Member;
+    let occupants = room.visible_occupants().filter(|_| may_list_occupants).map(|it| Item::new(it.address.clone()));
     Ok(Items { node: None, items: occupants.collect() }.to_element())
 }
 

@@ -7,13 +7,13 @@ use vesta_xmpp::{Element, Envelope, Jid, StanzaError, ns};
 use crate::xep0175_anonymous::check_recipient;
 
 /// Refuses a guest's stanza that names somebody at another server. Banning or removing them is allowed.
-pub(super) fn check(context: &Context<'_>, from: &Jid, stanza: &Envelope) -> Result<(), StanzaError> {
+pub(super) fn check_recipients(context: &Context<'_>, from: &Jid, stanza: &Envelope) -> Result<(), StanzaError> {
     let Some(stanza) = context.is_guest(from).then(|| stanza.to_element().ok()).flatten() else { return Ok(()) };
-    let named = stanza.children().flat_map(Element::children).flat_map(addresses);
+    let named = stanza.children().flat_map(Element::children).flat_map(named_addresses);
     named.filter_map(|text| Jid::parse(text.trim()).ok()).try_for_each(|named| check_recipient(context, from, &named))
 }
 
-fn addresses(element: &Element) -> Vec<String> {
+fn named_addresses(element: &Element) -> Vec<String> {
     let attribute = |name| element.attribute(name).map(str::to_owned).into_iter().collect();
     match (element.namespace(), element.name()) {
         (ns::MUC_USER, "invite") => attribute("to"),

@@ -42,7 +42,7 @@ use vesta_engine::hooks::{DiscoItem, Hooks, Privilege};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::BareJid;
 
-use crate::xep0313_archive::{self, pages::Pages};
+use crate::xep0313_archive::{self, pages::QueryHandler};
 pub(crate) use directory::{Channel, channels};
 pub use room::stored::{Person, StoredRoom};
 pub use settings::{Config, Creation, Limits};
@@ -155,7 +155,7 @@ pub struct Rooms {
     /// The service administrators, who own every room.
     administrators: Arc<[BareJid]>,
     /// The paging limits of the rooms' archives.
-    pages: Pages,
+    pages: QueryHandler,
     /// The retention of the rooms' archives, in days. Rooms have archives even if user archives are disabled.
     retention_days: u32,
 }
@@ -164,7 +164,7 @@ impl Rooms {
     /// Creates the module from its own configuration and that of the archive module.
     pub fn new(config: &Config, archive: &xep0313_archive::Config) -> Self {
         let administrators = config.administrators.iter().map(|it| it.0.clone()).collect();
-        let (config, pages) = (config.clone(), Pages::new(archive));
+        let (config, pages) = (config.clone(), QueryHandler::new(archive));
         Self { config, administrators, pages, retention_days: archive.retention_days }
     }
 }
@@ -192,14 +192,14 @@ impl Module for Rooms {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        xep0313_archive::keep_for(self.retention_days, hooks);
-        hooks.bans(room::PERSON, room::is_ban);
+        xep0313_archive::set_retention(self.retention_days, hooks);
+        hooks.bans(room::AFFILIATION_PREFIX, room::is_ban);
         self.administrators.iter().for_each(|account| hooks.privilege(account.clone(), Privilege::Operator));
-        for (place, subdomain) in self.config.subdomains().iter().enumerate() {
+        for (index, subdomain) in self.config.subdomains().iter().enumerate() {
             let domain = format!("{subdomain}.{}", hooks.host().domain);
             match BareJid::parse(&domain) {
                 Ok(address) if address.local().is_none() => {
-                    let name = if place == 0 { "Rooms".into() } else { format!("Rooms ({subdomain})") };
+                    let name = if index == 0 { "Rooms".into() } else { format!("Rooms ({subdomain})") };
                     hooks.server.item(DiscoItem { jid: address.clone().into(), node: None, name: Some(name) });
                     hooks.service(address.domain().to_owned(), self.clone());
                 }

@@ -25,13 +25,13 @@ pub(super) fn not_an_occupant() -> StanzaError {
 /// Resolves one of the room's occupant JIDs to the real JID. Any other address is returned unchanged.
 pub(super) fn real_address(context: &Context<'_>, room: &Room, target: Jid) -> Option<Jid> {
     match target.resource().filter(|_| target.bare_str() == context.account.jid.as_str()) {
-        Some(nick) => room.with_nick(nick).map(|occupant| occupant.jid.clone().into()),
+        Some(nick) => room.occupant_by_nick(nick).map(|occupant| occupant.jid.clone().into()),
         None => Some(target),
     }
 }
 
 /// Applies the operator's rules to a private message, request or invitation, using the recipients' real JIDs.
-pub(super) fn inspect(context: &Context<'_>, room: &Room, stanza: &Arc<Envelope>) -> Decision {
+pub(super) fn apply_rules(context: &Context<'_>, room: &Room, stanza: &Arc<Envelope>) -> Decision {
     let recipients = Vec::from_iter(relay_targets(stanza).into_iter().filter_map(|it| real_address(context, room, it)));
     recipients.iter().fold(Decision::Pass(stanza.clone()), |decision, recipient| match decision {
         Decision::Pass(stanza) => context.inspect_relayed(stanza, recipient),
@@ -40,61 +40,61 @@ pub(super) fn inspect(context: &Context<'_>, room: &Room, stanza: &Arc<Envelope>
 }
 
 /// Relays a request or a response from one occupant to another.
-pub(super) fn pass(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -> Result<Effects, StanzaError> {
-    let is_answer = !matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set));
+pub(super) fn relay_iq(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -> Result<Effects, StanzaError> {
+    let is_response = !matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set));
     // A vCard response comes from the account's bare JID.
-    if is_answer && !from.is_full() {
-        return Ok(account_answer(room, from, nick, stanza).unwrap_or_default());
+    if is_response && !from.is_full() {
+        return Ok(relay_account_response(room, from, nick, stanza).unwrap_or_default());
     }
-    let Some(asker) = room.occupant(from) else {
+    let Some(requester) = room.occupant(from) else {
         // §6.6 specifies a different error for disco requests from non-occupants.
-        let discovers = |payload: &Name| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*payload.namespace);
-        let is_discovery = stanza.payload.as_ref().is_some_and(discovers);
+        let is_disco_payload = |payload: &Name| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*payload.namespace);
+        let is_discovery = stanza.payload.as_ref().is_some_and(is_disco_payload);
         return Err(if is_discovery {
             StanzaError::new(Condition::BadRequest).with_text(NOT_JOINED)
         } else {
             not_an_occupant()
         });
     };
-    let other = room.with_nick(nick).ok_or(Condition::ItemNotFound)?;
+    let other = room.occupant_by_nick(nick).ok_or(Condition::ItemNotFound)?;
     let id = stanza.id.as_deref().unwrap_or_default();
-    if is_answer {
-        return Ok(answer(asker, other, id, stanza).unwrap_or_default());
+    if is_response {
+        return Ok(relay_response(requester, other, id, stanza).unwrap_or_default());
     }
-    let is_own = other.address == asker.address;
+    let is_own = other.address == requester.address;
     if is_own && stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::PING, "ping")) {
-        return Ok(to(from.clone(), stanza.result(None)));
+        return Ok(send_to(from.clone(), stanza.result(None)));
     }
-    let request = stanza.clone().with_from(asker.address.clone());
+    let request = stanza.clone().with_from(requester.address.clone());
     // A vCard request goes to the account, and any other request to the client.
     if stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::VCARD, "vCard")) {
         // The account may be in the room under several nicks, so the id also encodes which nick was queried.
-        let id = marked(&other.address, &marked(from, id));
-        return Ok(to(other.jid.clone().into(), Envelope { id: Some(id.into()), ..request }));
+        let id = tagged_id(&other.address, &tagged_id(from, id));
+        return Ok(send_to(other.jid.clone().into(), Envelope { id: Some(id.into()), ..request }));
     }
     let target = other.sessions().last().ok_or(Condition::ItemNotFound)?;
-    Ok(to(target.clone(), Envelope { id: Some(marked(from, id).into()), ..request }))
+    Ok(send_to(target.clone(), Envelope { id: Some(tagged_id(from, id).into()), ..request }))
 }
 
 /// Relays a response to the requester's session whose tag is in the id. Returns `None` if no session matches.
-fn answer(from: &Occupant, asker: &Occupant, id: &str, stanza: &Envelope) -> Option<Effects> {
-    let (session, id) = asker.sessions().find_map(|session| Some((session, id.strip_prefix(&marked(session, ""))?)))?;
+fn relay_response(from: &Occupant, requester: &Occupant, id: &str, stanza: &Envelope) -> Option<Effects> {
+    let (session, id) = requester.sessions().find_map(|session| Some((session, id.strip_prefix(&tagged_id(session, ""))?)))?;
     let stanza = stanza.clone().with_from(from.address.clone());
-    Some(to(session.clone(), Envelope { id: Some(id.into()), ..stanza }))
+    Some(send_to(session.clone(), Envelope { id: Some(id.into()), ..stanza }))
 }
 
 /// Relays a response from an account's bare JID to the occupant `nick`, with the queried occupant JID as its sender.
-fn account_answer(room: &Room, account: &Jid, nick: &str, stanza: &Envelope) -> Option<Effects> {
+fn relay_account_response(room: &Room, account: &Jid, nick: &str, stanza: &Envelope) -> Option<Effects> {
     let mut nicks = room.occupants().filter(|occupant| occupant.jid.as_str() == account.as_str());
     let id = stanza.id.as_deref()?;
-    let (asked, id) = nicks.find_map(|occupant| Some((occupant, id.strip_prefix(&marked(&occupant.address, ""))?)))?;
-    answer(asked, room.with_nick(nick)?, id, stanza)
+    let (queried, id) = nicks.find_map(|occupant| Some((occupant, id.strip_prefix(&tagged_id(&occupant.address, ""))?)))?;
+    relay_response(queried, room.occupant_by_nick(nick)?, id, stanza)
 }
 
-fn marked(session: &Jid, id: &str) -> String {
+fn tagged_id(session: &Jid, id: &str) -> String {
     format!("{:016x}-{id}", digest128(&[session.as_str().as_bytes()]) as u64)
 }
 
-fn to(target: Jid, stanza: Envelope) -> Effects {
+fn send_to(target: Jid, stanza: Envelope) -> Effects {
     Effects { send: vec![Outgoing::to(target, Envelope { to: None, ..stanza })], ..Effects::default() }
 }

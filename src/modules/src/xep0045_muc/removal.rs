@@ -8,29 +8,29 @@ use vesta_engine::hooks::{AccountError, Context};
 use vesta_engine::ports::OutcomeUnknown;
 use vesta_xmpp::{BareJid, Element, Envelope};
 
-use super::room::{is_ban, made_by, person_key};
+use super::room::{is_ban, creator_key, affiliation_key};
 
 /// The namespace of the request. Only [`Service::administer`](vesta_engine::service::Service::administer) accepts it.
 const NAMESPACE: &str = "urn:vesta:rooms:account-removed";
 /// The number of rooms per database query.
-const PAGE: u32 = 256;
+const PAGE_SIZE: u32 = 256;
 
 /// Asks every room under `domain` that refers to the account to remove those references.
 pub(super) async fn revoke(context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
     let account = &context.account.jid;
     // The second pass checks in the store that no reference is left, instead of trusting the rooms' responses.
     for is_confirming in [false, true] {
-        for key in [person_key(account), made_by(account)] {
+        for key in [affiliation_key(account), creator_key(account)] {
             let mut after = None;
             loop {
-                let mut page = context.store().data_by_account(domain, &key, after.as_ref(), PAGE).await?;
+                let mut page = context.store().data_by_account(domain, &key, after.as_ref(), PAGE_SIZE).await?;
                 for (room, _) in page.iter().filter(|(_, value)| !is_ban(value)) {
                     if is_confirming {
                         return Err(OutcomeUnknown.into());
                     }
                     context.administer(room, Element::new(NAMESPACE, "forget").with("jid", account.as_str())).await?;
                 }
-                if page.len() < PAGE as usize {
+                if page.len() < PAGE_SIZE as usize {
                     break;
                 }
                 after = page.pop().map(|(room, _)| room);
@@ -46,12 +46,12 @@ pub(super) fn erase_request(account: &BareJid) -> Element {
 }
 
 /// Returns the account that `request` names, if its payload is the element `verb`.
-pub(super) fn requested(request: &Envelope, verb: &str) -> Option<BareJid> {
+pub(super) fn requested_account(request: &Envelope, verb: &str) -> Option<BareJid> {
     request.payload.as_ref().filter(|payload| payload.is(NAMESPACE, verb))?;
     BareJid::parse(request.payload_element().ok()??.attribute("jid")?).ok()
 }
 
 /// Whether the account's removal is still in progress. A delayed request may arrive after the name has a new owner.
-pub(super) async fn is_current(context: &Context<'_>, account: &BareJid) -> Result<bool, StoreError> {
+pub(super) async fn is_removal_pending(context: &Context<'_>, account: &BareJid) -> Result<bool, StoreError> {
     context.store().is_removal_pending(account).await
 }

@@ -13,59 +13,59 @@ use vesta_xmpp::payload::register::Register;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
-use super::room::{Effects, FASTENING, OWNERS, Room, VCARD, avatars};
-use super::service::{Outcome, bury};
+use super::room::{Effects, FASTENING, OWNERS_FIELD, Room, VCARD_KEY, avatar_hashes};
+use super::service::{Outcome, retract_from_archive};
 use super::{Rooms, discovery};
 use crate::xep0313_archive::pages;
 
 /// The maximum size of a room's vCard in bytes, including its avatars.
-const CARD_BYTES_MAX: usize = 128 * 1024;
+const VCARD_BYTES_MAX: usize = 128 * 1024;
 
 /// The effects of a request, and the payload of its result.
-type Answer = Result<(Effects, Option<Element>), StanzaError>;
+type IqOutcome = Result<(Effects, Option<Element>), StanzaError>;
 
 impl Rooms {
     /// Handles an IQ request to the room.
     ///
     /// # Errors
     /// The stanza error for the sender. The room is unchanged.
-    pub(super) async fn asked(
+    pub(super) async fn handle_iq(
         &self,
         context: &mut Context<'_>,
         room: &mut Room,
         from: &Jid,
         stanza: &Arc<Envelope>,
-    ) -> Answer {
+    ) -> IqOutcome {
         let payload = stanza.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
         let done = |effects: Effects| Ok((effects, None));
-        let tell = |result: Element| Ok((Effects::default(), Some(result)));
+        let reply_with = |result: Element| Ok((Effects::default(), Some(result)));
         match (payload.namespace(), stanza.kind == StanzaType::Iq(IqType::Set)) {
             (ns::PING, false) => done(Effects::default()),
-            (ns::DISCO_INFO, false) => tell(discovery::info(context, room, from, &payload)?),
-            (ns::DISCO_ITEMS, false) => tell(discovery::items(room, from, &payload)?),
-            (ns::ARCHIVE, is_set) => self.of_archive(context, room, from, &payload, is_set).await,
-            (ns::REGISTER, false) => tell(room.registration(from)?.to_element()),
+            (ns::DISCO_INFO, false) => reply_with(discovery::info(context, room, from, &payload)?),
+            (ns::DISCO_ITEMS, false) => reply_with(discovery::items(room, from, &payload)?),
+            (ns::ARCHIVE, is_set) => self.handle_archive_request(context, room, from, &payload, is_set).await,
+            (ns::REGISTER, false) => reply_with(room.registration_form(from)?.to_element()),
             (ns::REGISTER, true) => done(room.register(from, &Register::parse(&payload)?, context.now())?),
-            (ns::VCARD, false) => tell(card(context, room).await?),
-            (ns::VCARD, true) => done(set_card(room, from, &payload)?),
+            (ns::VCARD, false) => reply_with(load_vcard(context, room).await?),
+            (ns::VCARD, true) => done(set_vcard(room, from, &payload)?),
             (ns::COMMANDS, true) => {
-                let (answer, effects) = room.command(from, &Command::parse(&payload)?)?;
+                let (answer, effects) = room.execute_command(from, &Command::parse(&payload)?)?;
                 Ok((effects, Some(answer.to_element())))
             }
             (ns::MODERATION | FASTENING, true) => {
                 moderate(context, room, from, &payload, stanza).await?;
                 done(Effects::default())
             }
-            (ns::MUC_ADMIN, false) => tell(room.list(from, &admin::Query::parse(&payload)?)?.to_element()),
-            (ns::MUC_ADMIN, true) => done(room.change(from, &admin::Query::parse(&payload)?)?),
+            (ns::MUC_ADMIN, false) => reply_with(room.list(from, &admin::Query::parse(&payload)?)?.to_element()),
+            (ns::MUC_ADMIN, true) => done(room.apply_changes(from, &admin::Query::parse(&payload)?)?),
             (ns::MUC_OWNER, is_set) => {
                 room.check_owner(from)?;
                 match (owner::Query::parse(&payload)?, is_set) {
                     (owner::Query::Configure(None), false) => {
-                        tell(owner::Query::Configure(Some(room.configuration_form())).to_element())
+                        reply_with(owner::Query::Configure(Some(room.configuration_form())).to_element())
                     }
                     (owner::Query::Configure(Some(form)), true) => done(room.configure(from, &form)?),
-                    (owner::Query::Destroy(destroy), true) => done(room.end(&destroy)),
+                    (owner::Query::Destroy(destroy), true) => done(room.destroy(&destroy)),
                     _ => Err(Condition::BadRequest.into()),
                 }
             }
@@ -74,15 +74,15 @@ impl Rooms {
     }
 
     /// XEP-0313 for rooms: a user who may join may read the archive.
-    async fn of_archive(
+    async fn handle_archive_request(
         &self,
         context: &Context<'_>,
         room: &Room,
         from: &Jid,
         payload: &Element,
         is_set: bool,
-    ) -> Answer {
-        if !room.may_read(from) {
+    ) -> IqOutcome {
+        if !room.may_read_archive(from) {
             return Err(Condition::Forbidden.into());
         }
         match (payload.name(), is_set) {
@@ -90,42 +90,42 @@ impl Rooms {
             ("query", true) => {
                 let (results, end) = self
                     .pages
-                    .ask(context, &archive::Query::parse(payload)?, |message| room.shown_to(from, message))
+                    .run_query(context, &archive::Query::parse(payload)?, |message| room.redact_for(from, message))
                     .await?;
                 let send = results.into_iter().map(|result| Outgoing::to(from.clone(), result)).collect();
                 Ok((Effects { send, ..Effects::default() }, Some(end.to_element())))
             }
-            ("metadata", false) => Ok((Effects::default(), Some(pages::ends(context).await?))),
+            ("metadata", false) => Ok((Effects::default(), Some(pages::metadata(context).await?))),
             _ => Err(Condition::ServiceUnavailable.into()),
         }
     }
 }
 
 /// Whether a request submits a room configuration that names the owners.
-pub(super) fn names_owners(request: &Envelope) -> bool {
+pub(super) fn sets_owners(request: &Envelope) -> bool {
     let payload = request.payload_element().ok().flatten();
     let query = payload.and_then(|payload| owner::Query::parse(&payload).ok());
-    matches!(query, Some(owner::Query::Configure(Some(form))) if form.value(OWNERS).is_some_and(|it| !it.is_empty()))
+    matches!(query, Some(owner::Query::Configure(Some(form))) if form.value(OWNERS_FIELD).is_some_and(|it| !it.is_empty()))
 }
 
 /// XEP-0486 §4.4: everybody may read a room's vCard.
-async fn card(context: &Context<'_>, room: &Room) -> Result<Element, StanzaError> {
-    let Some(card) = context.store().data(&room.jid, VCARD).await? else {
+async fn load_vcard(context: &Context<'_>, room: &Room) -> Result<Element, StanzaError> {
+    let Some(card) = context.store().data(&room.jid, VCARD_KEY).await? else {
         return Ok(Element::new(ns::VCARD, "vCard"));
     };
     Element::parse(&card).map_err(|_| Condition::InternalServerError.into())
 }
 
 /// XEP-0486 §4.2: only owners may set the room's vCard. An empty vCard removes it.
-fn set_card(room: &mut Room, from: &Jid, card: &Element) -> Result<Effects, StanzaError> {
+fn set_vcard(room: &mut Room, from: &Jid, card: &Element) -> Result<Effects, StanzaError> {
     room.check_owner(from)?;
     let value = card.to_bytes(ns::CLIENT);
-    if value.len() > CARD_BYTES_MAX {
-        let text = format!("A vCard may have {CARD_BYTES_MAX} bytes.");
+    if value.len() > VCARD_BYTES_MAX {
+        let text = format!("A vCard may have {VCARD_BYTES_MAX} bytes.");
         return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
     }
-    room.avatars = avatars(card);
-    let key = VCARD.to_owned();
+    room.avatars = avatar_hashes(card);
+    let key = VCARD_KEY.to_owned();
     let change = match card.nodes().is_empty() {
         true => Change::DataRemove { key },
         false => Change::DataPut { key, value },
@@ -144,12 +144,12 @@ async fn moderate(
     stanza: &Arc<Envelope>,
 ) -> Outcome {
     let retraction = room.moderate(from, payload, context.stanza_key())?;
-    if !bury(context, room, &retraction).await? {
+    if !retract_from_archive(context, room, &retraction).await? {
         return Err(Condition::ItemNotFound.into());
     }
-    let (announcement, to) = (retraction.announcement(room), room.everybody());
+    let (announcement, to) = (retraction.announcement(room), room.all_sessions());
     if let Some(message) = context.post(stanza, announcement.clone(), &announcement, to).await? {
-        room.remember_message(message, context.now());
+        room.add_to_history(message, context.now());
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use vesta_management::{Call, Declarations};
 use vesta_xmpp::{BareJid, Element, ns};
 
 use super::KEY;
-use crate::entity::stored;
+use crate::entity::parse_stored_xml;
 
 pub(crate) fn declare(it: &mut Declarations) {
     it.command("user.profile", "GET /users/{account}/profile", Viewer, "Profile", profile);
@@ -55,28 +55,28 @@ const VCARD_FIELDS: [(&str, Option<&str>); 6] = [
 pub async fn vcard(call: &Call, account: &BareJid) -> Result<Element> {
     call.check_account(account).await?;
     let empty = Element::new(ns::VCARD, "vCard");
-    Ok(optional(call.ask_as_owner(account, false, empty.clone()).await)?.unwrap_or(empty))
+    Ok(optional(call.send_iq_as_owner(account, false, empty.clone()).await)?.unwrap_or(empty))
 }
 
-fn read(card: &Element, (outer, inner): (&str, Option<&str>)) -> Option<String> {
+fn read_field(card: &Element, (outer, inner): (&str, Option<&str>)) -> Option<String> {
     let field = card.child(ns::VCARD, outer)?;
     Some(inner.map_or(Some(field), |inner| field.child(ns::VCARD, inner))?.text())
 }
 
 async fn profile(call: Call, OneAccount { account }: OneAccount) -> Result<Profile> {
-    Ok(Profile::of(&vcard(&call, &account).await?))
+    Ok(Profile::from_vcard(&vcard(&call, &account).await?))
 }
 
 impl Profile {
-    fn of(card: &Element) -> Self {
-        let [name, nickname, email, phone, organisation, title] = VCARD_FIELDS.map(|field| read(card, field));
+    fn from_vcard(card: &Element) -> Self {
+        let [name, nickname, email, phone, organisation, title] = VCARD_FIELDS.map(|field| read_field(card, field));
         Self { name, nickname, email, phone, organisation, title }
     }
 
     /// Reads the profile directly from the database, which also works while the module is disabled.
     pub async fn stored(call: &Call, account: &BareJid) -> Result<Self> {
-        let card = call.database().data(account, KEY).await?.map(|value| stored(&value)).transpose()?;
-        Ok(card.as_ref().map(Self::of).unwrap_or_default())
+        let card = call.database().data(account, KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
+        Ok(card.as_ref().map(Self::from_vcard).unwrap_or_default())
     }
 }
 
@@ -87,7 +87,7 @@ pub async fn save(call: &Call, account: &BareJid, profile: Profile) -> Result<()
     for (field @ (outer, inner), value) in
         VCARD_FIELDS.into_iter().zip([name, nickname, email, phone, organisation, title])
     {
-        if read(&card, field) == value {
+        if read_field(&card, field) == value {
             continue;
         }
         let mut element = card
@@ -103,7 +103,7 @@ pub async fn save(call: &Call, account: &BareJid, profile: Profile) -> Result<()
             None => element.with_text(value),
         });
     }
-    call.ask_as_owner(account, true, card).await.map(drop)
+    call.send_iq_as_owner(account, true, card).await.map(drop)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -142,6 +142,6 @@ async fn set_vcard(call: Call, NewVCard { account, vcard }: NewVCard) -> Result<
     if !card.is(ns::VCARD, "vCard") {
         return Err(invalid(format!("the element must be <vCard xmlns='{}'>", ns::VCARD)));
     }
-    call.ask_as_owner(&account, true, card).await?;
+    call.send_iq_as_owner(&account, true, card).await?;
     done(format!("Saved the vCard of {account}."))
 }

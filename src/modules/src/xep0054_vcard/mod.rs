@@ -50,7 +50,7 @@ pub struct VCards {
 #[async_trait]
 pub(crate) trait Extension: Send + Sync {
     /// Called before a vCard is stored.
-    async fn saving(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError>;
+    async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError>;
 
     /// Called if a vCard is too large to store. Removes the parts that [`Extension::before_send`] adds back.
     async fn shorten(&self, _: &mut Context<'_>, _card: &mut Element) -> Result<(), StanzaError> {
@@ -58,7 +58,7 @@ pub(crate) trait Extension: Send + Sync {
     }
 
     /// Called before a vCard is sent to `reader`. May change the vCard.
-    async fn reading(
+    async fn before_send(
         &self,
         _: &mut Context<'_>,
         _reader: &Jid,
@@ -74,7 +74,7 @@ impl VCards {
         Self { bytes_max: config.bytes_max, extensions: Vec::new() }
     }
 
-    pub(crate) fn with(self, extensions: Vec<Arc<dyn Extension>>) -> Self {
+    pub(crate) fn with_extensions(self, extensions: Vec<Arc<dyn Extension>>) -> Self {
         Self { extensions, ..self }
     }
 
@@ -95,7 +95,7 @@ impl VCards {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         for extension in &self.extensions {
-            extension.saving(context, card).await?;
+            extension.before_save(context, card).await?;
         }
         context.write(vec![change]).await?;
         Ok(None)
@@ -130,7 +130,7 @@ impl IqHandler for VCards {
         }
         let mut card = load(context).await?;
         for extension in &self.extensions {
-            extension.reading(context, request.from, &mut card).await?;
+            extension.before_send(context, request.from, &mut card).await?;
         }
         match card {
             Some(card) => Ok(Some(card)),
@@ -155,7 +155,7 @@ mod tests {
     use super::*;
     use crate::transcript::iq_error;
 
-    const ASKED: &str = "<vCard xmlns='vcard-temp'/>";
+    const EMPTY_CARD: &str = "<vCard xmlns='vcard-temp'/>";
     const CARD: &str = "<vCard xmlns='vcard-temp'><FN>Juliet Capulet</FN><N><GIVEN>Juliet</GIVEN></N></vCard>";
 
     fn world(bytes_max: usize) -> World {
@@ -167,16 +167,16 @@ mod tests {
     fn vcard_is_writable_by_owner_and_readable_by_everyone() {
         let world = world(1000);
         let juliet = world.online("juliet@example.com/balcony");
-        juliet.sends(&format!("<iq type='get' id='v1' to='juliet@example.com'>{ASKED}</iq>"));
-        juliet.receives(&iq_error("id='v1' from='juliet@example.com'", ASKED, "cancel", "item-not-found"));
+        juliet.sends(&format!("<iq type='get' id='v1' to='juliet@example.com'>{EMPTY_CARD}</iq>"));
+        juliet.receives(&iq_error("id='v1' from='juliet@example.com'", EMPTY_CARD, "cancel", "item-not-found"));
 
         juliet.sends(&format!("<iq type='set' id='v2'>{CARD}</iq>"));
         juliet.receives("<iq type='result' id='v2'/>");
-        juliet.sends(&format!("<iq type='get' id='v3' to='juliet@example.com'>{ASKED}</iq>"));
+        juliet.sends(&format!("<iq type='get' id='v3' to='juliet@example.com'>{EMPTY_CARD}</iq>"));
         juliet.receives(&format!("<iq type='result' id='v3' from='juliet@example.com'>{CARD}</iq>"));
 
         let romeo = world.online("romeo@example.net/orchard");
-        romeo.sends(&format!("<iq type='get' id='v4' to='juliet@example.com'>{ASKED}</iq>"));
+        romeo.sends(&format!("<iq type='get' id='v4' to='juliet@example.com'>{EMPTY_CARD}</iq>"));
         romeo.receives(&format!("<iq type='result' id='v4' from='juliet@example.com'>{CARD}</iq>"));
         world.nobody_receives_anything();
     }
@@ -189,7 +189,7 @@ mod tests {
         world.account("juliet@example.com");
         for to in ["juliet@example.com", "nobody@example.com"] {
             for (kind, payload, error_type, condition) in
-                [("get", ASKED, "cancel", "service-unavailable"), ("set", CARD, "auth", "forbidden")]
+                [("get", EMPTY_CARD, "cancel", "service-unavailable"), ("set", CARD, "auth", "forbidden")]
             {
                 romeo.sends(&format!("<iq type='{kind}' id='v5' to='{to}'>{payload}</iq>"));
                 romeo.receives(&iq_error(&format!("id='v5' from='{to}'"), payload, error_type, condition));
@@ -201,12 +201,12 @@ mod tests {
     fn setting_an_empty_vcard_deletes_it() {
         let world = world(1000);
         let juliet = world.online("juliet@example.com/balcony");
-        for payload in [CARD, ASKED] {
+        for payload in [CARD, EMPTY_CARD] {
             juliet.sends(&format!("<iq type='set' id='v6' to='juliet@example.com'>{payload}</iq>"));
             juliet.receives("<iq type='result' id='v6' from='juliet@example.com'/>");
         }
-        juliet.sends(&format!("<iq type='get' id='v7' to='juliet@example.com'>{ASKED}</iq>"));
-        juliet.receives(&iq_error("id='v7' from='juliet@example.com'", ASKED, "cancel", "item-not-found"));
+        juliet.sends(&format!("<iq type='get' id='v7' to='juliet@example.com'>{EMPTY_CARD}</iq>"));
+        juliet.receives(&iq_error("id='v7' from='juliet@example.com'", EMPTY_CARD, "cancel", "item-not-found"));
     }
 
     /// T33: a card above the limit is refused, and the old one stays.
@@ -219,7 +219,7 @@ mod tests {
         let larger = CARD.replace("Juliet Capulet", "Juliet  Capulet");
         juliet.sends(&format!("<iq type='set' id='v9' to='juliet@example.com'>{larger}</iq>"));
         juliet.receives(&iq_error("id='v9' from='juliet@example.com'", &larger, "modify", "policy-violation"));
-        juliet.sends(&format!("<iq type='get' id='v10' to='juliet@example.com'>{ASKED}</iq>"));
+        juliet.sends(&format!("<iq type='get' id='v10' to='juliet@example.com'>{EMPTY_CARD}</iq>"));
         juliet.receives(&format!("<iq type='result' id='v10' from='juliet@example.com'>{CARD}</iq>"));
     }
 }

@@ -2,7 +2,7 @@
 
 /// A node's access model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Model {
+pub(super) enum AccessModel {
     Open,
     Presence,
     Roster,
@@ -58,33 +58,33 @@ use Affiliation::{Member, Outcast, Owner, PublishOnly, Publisher};
 /// A rule: the affiliations, models and condition that it matches, and its outcome. `None` matches anything.
 type Row<Models, Outcome> = (&'static [Affiliation], Models, Option<bool>, Outcome);
 
-const ANY_MODEL: &[Model] = &[Model::Open, Model::Presence, Model::Roster, Model::Authorize, Model::Whitelist];
+const ANY_MODEL: &[AccessModel] = &[AccessModel::Open, AccessModel::Presence, AccessModel::Roster, AccessModel::Authorize, AccessModel::Whitelist];
 
 /// The rules for subscribing and retrieving items. `qualifies` means that the requester meets the access model's condition: it sees an
 /// owner's presence, is in an allowed roster group, or has an approved subscription.
 #[rustfmt::skip]
-const READING: &[Row<&[Model], Access>] = &[
+const READ_RULES: &[Row<&[AccessModel], Access>] = &[
     // affiliation                   access model         qualifies
     (&[Outcast, PublishOnly],        ANY_MODEL,           None,        Access::Forbidden),
     (&[Owner, Publisher, Member],    ANY_MODEL,           None,        Access::Granted),
-    (&[Affiliation::None],           &[Model::Open],      None,        Access::Granted),
-    (&[Affiliation::None],           &[Model::Whitelist], None,        Access::Closed),
+    (&[Affiliation::None],           &[AccessModel::Open],      None,        Access::Granted),
+    (&[Affiliation::None],           &[AccessModel::Whitelist], None,        Access::Closed),
     (&[Affiliation::None],           ANY_MODEL,           Some(true),  Access::Granted),
-    (&[Affiliation::None],           &[Model::Presence],  Some(false), Access::NeedsPresence),
-    (&[Affiliation::None],           &[Model::Roster],    Some(false), Access::NeedsGroup),
-    (&[Affiliation::None],           &[Model::Authorize], Some(false), Access::NeedsApproval),
+    (&[Affiliation::None],           &[AccessModel::Presence],  Some(false), Access::NeedsPresence),
+    (&[Affiliation::None],           &[AccessModel::Roster],    Some(false), Access::NeedsGroup),
+    (&[Affiliation::None],           &[AccessModel::Authorize], Some(false), Access::NeedsApproval),
 ];
 
-pub(super) fn reading(affiliation: Affiliation, model: Model, qualifies: bool) -> Access {
-    let row = READING.iter().find(|(affiliations, models, its, _)| {
-        affiliations.contains(&affiliation) && models.contains(&model) && its.is_none_or(|it| it == qualifies)
+pub(super) fn read_access(affiliation: Affiliation, model: AccessModel, qualifies: bool) -> Access {
+    let row = READ_RULES.iter().find(|(affiliations, models, required, _)| {
+        affiliations.contains(&affiliation) && models.contains(&model) && required.is_none_or(|it| it == qualifies)
     });
     row.map_or(Access::Forbidden, |row| row.3)
 }
 
 /// A user's permission to change a node's items.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Writing {
+pub(super) enum WriteAccess {
     Nothing,
     /// May publish, and replace or retract their own items.
     OwnItems,
@@ -93,19 +93,19 @@ pub(super) enum Writing {
 }
 
 #[rustfmt::skip]
-const WRITING: &[Row<Option<&str>, Writing>] = &[
+const WRITE_RULES: &[Row<Option<&str>, WriteAccess>] = &[
     // affiliation                   publish model        subscribed
-    (&[Owner, Publisher],            None,                None,       Writing::AllItems),
-    (&[PublishOnly],                 None,                None,       Writing::OwnItems),
-    (&[Member, Affiliation::None],   Some("open"),        None,       Writing::OwnItems),
-    (&[Member, Affiliation::None],   Some("subscribers"), Some(true), Writing::OwnItems),
+    (&[Owner, Publisher],            None,                None,       WriteAccess::AllItems),
+    (&[PublishOnly],                 None,                None,       WriteAccess::OwnItems),
+    (&[Member, Affiliation::None],   Some("open"),        None,       WriteAccess::OwnItems),
+    (&[Member, Affiliation::None],   Some("subscribers"), Some(true), WriteAccess::OwnItems),
 ];
 
-pub(super) fn writing(affiliation: Affiliation, model: &str, is_subscribed: bool) -> Writing {
-    let row = WRITING.iter().find(|(affiliations, its, subscribed, _)| {
+pub(super) fn write_access(affiliation: Affiliation, model: &str, is_subscribed: bool) -> WriteAccess {
+    let row = WRITE_RULES.iter().find(|(affiliations, required, subscribed, _)| {
         affiliations.contains(&affiliation)
-            && its.is_none_or(|it| it == model)
+            && required.is_none_or(|it| it == model)
             && subscribed.is_none_or(|it| it == is_subscribed)
     });
-    row.map_or(Writing::Nothing, |row| row.3)
+    row.map_or(WriteAccess::Nothing, |row| row.3)
 }

@@ -16,7 +16,7 @@ use vesta_xmpp::{Element, ns};
 use super::configuration::Configuration;
 use super::node_address;
 use super::options::{FORM_TYPE, Options};
-use crate::entity::attribute;
+use crate::entity::attribute_or_empty;
 use crate::forms::{self, Setting};
 
 const PREFIX: &str = "pubsub#";
@@ -48,7 +48,7 @@ pub(super) fn declare(it: &mut Declarations) {
         "PUT /domains/{domain}/nodes/{node}/affiliations/{member}",
         Operator,
         "Set affiliation",
-        affiliate,
+        set_affiliation,
     );
     it.command(
         "pubsub.subscriptions",
@@ -93,7 +93,7 @@ impl Node {
     async fn send(&self, call: &Call, is_set: bool, request: Element) -> Result<Element> {
         let entity = node_address(&call.service("pubsub", self.domain.as_str())?, &self.node);
         let entity = entity.filter(|_| !self.node.is_empty()).ok_or_else(|| invalid("the node needs a name"))?;
-        optional(call.ask(&entity, is_set, request).await)?.ok_or_else(|| missing(format!("node {:?}", self.node)))
+        optional(call.send_iq(&entity, is_set, request).await)?.ok_or_else(|| missing(format!("node {:?}", self.node)))
     }
 
     async fn ask(&self, call: &Call, is_set: bool, verb: &str, child: Option<Element>) -> Result<Element> {
@@ -130,13 +130,13 @@ async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Row>> {
     let mut position = rsm::Position::First;
     loop {
         let request = Items::default().to_element().with_child(rsm::Request { max: None, position }.to_element());
-        let nodes = Items::parse(&call.ask(&service, false, request).await?)?.items;
+        let nodes = Items::parse(&call.send_iq(&service, false, request).await?)?.items;
         let Some(last) = nodes.last().and_then(|last| last.node.clone()) else { break };
         rows.extend(nodes.into_iter().map(|it| Row { node: it.node.unwrap_or_default(), title: it.name }));
         position = rsm::Position::After(last);
     }
-    rows.retain(|it| listing.finds(&it.node) || it.title.as_ref().is_some_and(|title| listing.finds(title)));
-    listing.arrange(rows, |it| it.node.clone())
+    rows.retain(|it| listing.matches_search(&it.node) || it.title.as_ref().is_some_and(|title| listing.matches_search(title)));
+    listing.sort_and_page(rows, |it| it.node.clone())
 }
 
 async fn show(call: Call, node: Node) -> Result<Page<Setting>> {
@@ -153,7 +153,7 @@ struct Settings {
 }
 
 fn form(settings: &[String], typed: &Configuration) -> Result<Element> {
-    let form = forms::merge(forms::submit(FORM_TYPE, PREFIX, settings)?, typed.fields())?;
+    let form = forms::merge(forms::parse_setting_lines(FORM_TYPE, PREFIX, settings)?, typed.fields())?;
     forms::check_names(&form, &Options::default().to_form(FormKind::Form), PREFIX)?;
     Ok(form.to_element())
 }
@@ -210,11 +210,11 @@ struct OneSetting {
 }
 
 async fn set(call: Call, OneSetting { of, name, value }: OneSetting) -> Result<Done> {
-    configure(call, Settings { of, settings: forms::lines(&name, value.as_ref().map(|it| it.as_str())) }).await
+    configure(call, Settings { of, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) }).await
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct People {
+struct MemberQuery {
     #[serde(flatten)]
     of: Node,
     #[serde(flatten)]
@@ -227,10 +227,10 @@ struct Affiliate {
     affiliation: String,
 }
 
-async fn affiliations(call: Call, People { of, listing }: People) -> Result<Page<Affiliate>> {
+async fn affiliations(call: Call, MemberQuery { of, listing }: MemberQuery) -> Result<Page<Affiliate>> {
     let list = of.ask(&call, false, "affiliations", None).await?;
     let rows = grandchildren(&list)
-        .map(|it| Affiliate { member: attribute(it, "jid"), affiliation: attribute(it, "affiliation") });
+        .map(|it| Affiliate { member: attribute_or_empty(it, "jid"), affiliation: attribute_or_empty(it, "affiliation") });
     listing.select(rows, |it| it.member.clone())
 }
 
@@ -240,10 +240,10 @@ struct Subscription {
     state: String,
 }
 
-async fn subscriptions(call: Call, People { of, listing }: People) -> Result<Page<Subscription>> {
+async fn subscriptions(call: Call, MemberQuery { of, listing }: MemberQuery) -> Result<Page<Subscription>> {
     let list = of.ask(&call, false, "subscriptions", None).await?;
     let rows = grandchildren(&list)
-        .map(|it| Subscription { subscriber: attribute(it, "jid"), state: attribute(it, "subscription") });
+        .map(|it| Subscription { subscriber: attribute_or_empty(it, "jid"), state: attribute_or_empty(it, "subscription") });
     listing.select(rows, |it| it.subscriber.clone())
 }
 
@@ -258,7 +258,7 @@ struct NewAffiliation {
     affiliation: String,
 }
 
-async fn affiliate(call: Call, NewAffiliation { of, member, affiliation }: NewAffiliation) -> Result<Done> {
+async fn set_affiliation(call: Call, NewAffiliation { of, member, affiliation }: NewAffiliation) -> Result<Done> {
     let change =
         Element::new(ns::PUBSUB_OWNER, "affiliation").with("jid", member.bare_str()).with("affiliation", &affiliation);
     of.ask(&call, true, "affiliations", Some(change)).await?;
@@ -279,7 +279,7 @@ async fn items(call: Call, node: Node) -> Result<Page<Item>> {
         |item: &Element| item.children().map(|it| String::from_utf8_lossy(&it.to_bytes("")).into_owned()).collect();
     Ok(grandchildren(&answer)
         .filter(|it| it.name() == "item")
-        .map(|it| Item { id: attribute(it, "id"), payload: payload(it) })
+        .map(|it| Item { id: attribute_or_empty(it, "id"), payload: payload(it) })
         .collect())
 }
 

@@ -27,7 +27,7 @@ pub(crate) const FEATURES: &[&str] = features!(
 );
 
 /// The options that a node's metadata shows.
-const SHOWN: [&str; 7] = ["title", "description", "type", "language", "access_model", "publish_model", "max_items"];
+const METADATA_OPTIONS: [&str; 7] = ["title", "description", "type", "language", "access_model", "publish_model", "max_items"];
 
 pub(super) fn title(node: &Node) -> Option<String> {
     Some(node.options.get("title").to_owned()).filter(|title| !title.is_empty())
@@ -50,8 +50,8 @@ impl Transaction<'_> {
             return self.info(context, name);
         }
         self.check_access(context, name, from).await?;
-        let entries = self.entries(context, name).await?;
-        let (range, set) = paging::page(query, &entries, |entry| (&entry.key, 0))?;
+        let entries = self.unexpired_entries(context, name).await?;
+        let (range, set) = paging::select_page(query, &entries, |entry| (&entry.key, 0))?;
         let items = entries[range]
             .iter()
             .map(|entry| Item { name: Some(entry.key.clone()), ..Item::new(self.address.clone()) });
@@ -80,7 +80,7 @@ impl Transaction<'_> {
                 .name
                 .as_deref()
                 .and_then(|name| name.strip_prefix("pubsub#"))
-                .is_some_and(|name| SHOWN.contains(&name))
+                .is_some_and(|name| METADATA_OPTIONS.contains(&name))
         };
         form.fields.extend(node.options.to_form(FormKind::Result).fields.into_iter().filter(is_shown));
         let identity = Identity { name: title(node), ..Identity::new("pubsub", "leaf") };

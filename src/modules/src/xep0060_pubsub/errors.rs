@@ -11,7 +11,7 @@ pub(super) fn error(condition: Condition, name: &str) -> Refusal {
 }
 
 /// Like [`error`], but with the type `cancel` instead of the condition's default type.
-pub(super) fn cancel(condition: Condition, name: &str) -> Refusal {
+pub(super) fn cancel_error(condition: Condition, name: &str) -> Refusal {
     Refusal::new(StanzaError::new(condition).with_type(ErrorType::Cancel), Element::new(ns::PUBSUB_ERRORS, name))
 }
 
@@ -26,11 +26,11 @@ pub(super) fn bad_request(text: &str) -> Refusal {
     Refusal::from(Condition::BadRequest).with_text(text)
 }
 
-pub(super) fn quota(text: String) -> Refusal {
+pub(super) fn quota_exceeded(text: String) -> Refusal {
     Refusal::from(Condition::PolicyViolation).with_text(text)
 }
 
 /// The error for a requester without a presence subscription. It is the same whether or not the account or the node exists (T14).
-pub(crate) fn stranger() -> Refusal {
+pub(crate) fn presence_subscription_required() -> Refusal {
     error(Condition::NotAuthorized, "presence-subscription-required")
 }

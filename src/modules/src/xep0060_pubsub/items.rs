@@ -10,13 +10,13 @@ use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, ns};
 
-use super::access::{self, Writing};
+use super::access::{self, WriteAccess};
 use super::errors::{bad_request, error, unsupported};
 use super::node::{Node, collection};
 use super::options::Preset;
 use super::quota::item_bytes;
-use super::transaction::{NAME_BYTES_MAX, Request, Transaction, form, wrap};
-use crate::entity::{boolean, hashed, stored};
+use super::transaction::{NAME_BYTES_MAX, Request, Transaction, submitted_form, wrap_in_pubsub};
+use crate::entity::{parse_boolean, hash_name, parse_stored_xml};
 use crate::paging;
 use crate::refusal::Refusal;
 
@@ -42,7 +42,7 @@ impl Item {
     }
 
     pub(super) fn parse((entry, value): (ItemEntry, bytes::Bytes)) -> Result<Self, StoreError> {
-        let element = stored(&value)?;
+        let element = parse_stored_xml(&value)?;
         let (payload, publisher) =
             (element.children().next().cloned(), element.attribute("publisher").unwrap_or_default().to_owned());
         Ok(Self { id: entry.key, payload, publisher, published: Timestamp(entry.position / 1_000) })
@@ -56,12 +56,12 @@ impl Item {
 }
 
 /// The positions of the items that have not expired.
-fn live(node: &Node, now: Timestamp) -> RangeInclusive<u64> {
+fn unexpired_positions(node: &Node, now: Timestamp) -> RangeInclusive<u64> {
     let lifetime = node.options.count("item_expire", u64::MAX).saturating_mul(1_000);
     now.0.checked_sub(lifetime).map_or(0, |oldest| (oldest + 1) * 1_000)..=*ALL_POSITIONS.end()
 }
 
-fn ids<'a>(request: &Request<'a>) -> Result<Vec<&'a str>, Refusal> {
+fn requested_ids<'a>(request: &Request<'a>) -> Result<Vec<&'a str>, Refusal> {
     let items = request.verb.children().filter(|child| child.is(ns::PUBSUB, "item"));
     let ids: Option<Vec<_>> = items.map(|item| item.attribute("id")).collect();
     let ids = ids.ok_or_else(|| error(Condition::BadRequest, "item-required"))?;
@@ -74,13 +74,13 @@ impl Transaction<'_> {
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, conditions) = (request.node()?, form(request.pubsub.child(ns::PUBSUB, "publish-options"))?);
+        let (name, conditions) = (request.node()?, submitted_form(request.pubsub.child(ns::PUBSUB, "publish-options"))?);
         if self.node(name).is_err() {
             let options = self.initial_options(name, conditions.as_ref())?;
             self.add_node(context, name, request.from, options)?;
         }
-        let (node, rights) = (self.node(name)?, self.rights(context, request)?);
-        conditions.map_or(Ok(()), |form| node.options.meet(&form, &self.profile.limits))?;
+        let (node, rights) = (self.node(name)?, self.check_write_access(context, request)?);
+        conditions.map_or(Ok(()), |form| node.options.check_preconditions(&form, &self.profile.limits))?;
         let Some(item) = self.checked_item(request, node)? else {
             self.announce(context, name, Element::new(ns::PUBSUB_EVENT, "items").with("node", name)).await?;
             return Ok(None);
@@ -89,10 +89,10 @@ impl Transaction<'_> {
         let id = item
             .attribute("id")
             .filter(|id| !id.is_empty())
-            .map_or_else(|| hashed(&context.stanza_key()), str::to_owned);
+            .map_or_else(|| hash_name(&context.stanza_key()), str::to_owned);
         self.check_ownership(context, request, rights, &id).await?;
-        self.put(context, name, &id, item.children().next().cloned(), request.from).await?;
-        Ok(wrap(
+        self.put_item(context, name, &id, item.children().next().cloned(), request.from).await?;
+        Ok(wrap_in_pubsub(
             Element::new(ns::PUBSUB, "publish")
                 .with("node", name)
                 .with_child(Element::new(ns::PUBSUB, "item").with("id", id)),
@@ -127,14 +127,14 @@ impl Transaction<'_> {
         }
     }
 
-    fn rights(&self, context: &Context<'_>, request: &Request<'_>) -> Result<Writing, Refusal> {
+    fn check_write_access(&self, context: &Context<'_>, request: &Request<'_>) -> Result<WriteAccess, Refusal> {
         let node = self.node(request.node()?)?;
-        match access::writing(
+        match access::write_access(
             self.affiliation(node, request.from),
             node.options.get("publish_model"),
             node.is_subscribed(request.from, context.now()),
         ) {
-            Writing::Nothing => Err(Condition::Forbidden.into()),
+            WriteAccess::Nothing => Err(Condition::Forbidden.into()),
             rights => Ok(rights),
         }
     }
@@ -143,10 +143,10 @@ impl Transaction<'_> {
         &mut self,
         context: &Context<'_>,
         request: &Request<'_>,
-        rights: Writing,
+        rights: WriteAccess,
         id: &str,
     ) -> Result<(), Refusal> {
-        let item = if rights < Writing::AllItems { self.item(context, request.node()?, id).await? } else { None };
+        let item = if rights < WriteAccess::AllItems { self.item(context, request.node()?, id).await? } else { None };
         if item.is_some_and(|item| item.publisher != request.from.bare_str()) {
             Err(Condition::Forbidden.into())
         } else {
@@ -155,15 +155,15 @@ impl Transaction<'_> {
     }
 
     /// Creates a personal node with these options, unless it exists.
-    pub(crate) fn ensure(&mut self, context: &Context<'_>, name: &str, preset: Preset) -> Result<(), Refusal> {
+    pub(crate) fn ensure_node(&mut self, context: &Context<'_>, name: &str, preset: Preset) -> Result<(), Refusal> {
         if self.node(name).is_ok() {
             return Ok(());
         }
-        self.add_node(context, name, &self.address.clone(), self.profile.defaults(name).with(preset))
+        self.add_node(context, name, &self.address.clone(), self.profile.defaults(name).with_preset(preset))
     }
 
     /// Stores an item as the node's newest, within the quotas, and announces it.
-    pub(crate) async fn put(
+    pub(crate) async fn put_item(
         &mut self,
         context: &mut Context<'_>,
         name: &str,
@@ -190,10 +190,10 @@ impl Transaction<'_> {
         if options.get("publish_node_full") != "retract-oldest" {
             return Ok(());
         }
-        let (kept, notifies) =
+        let (max_items, notifies) =
             (options.count("max_items", self.profile.limits.items_max), options.is_on("notify_retract"));
         let index = self.load_index(context, name).await?;
-        let is_full = index.len() as u64 >= kept && index.iter().all(|entry| entry.key != id);
+        let is_full = index.len() as u64 >= max_items && index.iter().all(|entry| entry.key != id);
         if let Some(oldest) = index.first().filter(|_| is_full).map(|entry| entry.key.clone()) {
             Box::pin(self.remove(context, name, &oldest, notifies)).await?;
         }
@@ -212,18 +212,18 @@ impl Transaction<'_> {
         let (bytes, count) = (item_bytes(name, &entry), index.len() as u64 + 1);
         index.push(entry);
         let node = self.node(name)?;
-        let (kept, live) = (node.options.count("max_items", limits.items_max), live(node, context.now()));
+        let (max_items, live) = (node.options.count("max_items", limits.items_max), unexpired_positions(node, context.now()));
         // A personal node with `max_items = max` holds data such as bookmarks, so no item may be dropped silently.
         let keeps_all = self.profile.is_personal && node.options.get("max_items") == "max";
         let unexpired = node.index.iter().flatten().filter(|entry| live.contains(&entry.position)).count() as u64;
         let is_full = replaced.is_none()
-            && ((keeps_all && count > kept) || (node.options.get("publish_node_full") == "reject" && unexpired > kept));
+            && ((keeps_all && count > max_items) || (node.options.get("publish_node_full") == "reject" && unexpired > max_items));
         self.changes.push(Change::ItemPut { collection: collection(name), key: item.id.clone(), position, value });
-        self.touched.insert(name.to_owned());
+        self.changed_item_nodes.insert(name.to_owned());
         self.state.bytes = Some((before + bytes).saturating_sub(replaced.unwrap_or(0)));
-        self.keep_newest(name, kept.min(unexpired))?;
+        self.keep_newest(name, max_items.min(unexpired))?;
         if is_full {
-            return Err(error(Condition::Conflict, "node-full").with_text(format!("A node can hold {kept} items.")));
+            return Err(error(Condition::Conflict, "node-full").with_text(format!("A node can hold {max_items} items.")));
         }
         self.state.bytes.filter(|all| *all > before).map_or(Ok(()), |all| self.check_items(all))
     }
@@ -256,7 +256,7 @@ impl Transaction<'_> {
                 .map(|all| all.saturating_sub(removed.iter().map(|entry| item_bytes(name, entry)).sum()));
             self.changes
                 .push(Change::ItemsRemove { collection: collection(name), positions: first.position..=last.position });
-            self.touched.insert(name.to_owned());
+            self.changed_item_nodes.insert(name.to_owned());
         }
         Ok(())
     }
@@ -266,7 +266,7 @@ impl Transaction<'_> {
         self.node_mut(name)?.index = Some(Vec::new());
         self.state.bytes = None;
         self.changes.push(Change::ItemsRemove { collection: collection(name), positions: ALL_POSITIONS });
-        self.touched.insert(name.to_owned());
+        self.changed_item_nodes.insert(name.to_owned());
         Ok(())
     }
 
@@ -275,7 +275,7 @@ impl Transaction<'_> {
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, rights, ids) = (request.node()?, self.rights(context, request)?, ids(request)?);
+        let (name, rights, ids) = (request.node()?, self.check_write_access(context, request)?, requested_ids(request)?);
         let options = &self.node(name)?.options;
         if !options.is_on("persist_items") {
             return Err(unsupported("persistent-items"));
@@ -283,7 +283,7 @@ impl Transaction<'_> {
         if ids.is_empty() {
             return Err(error(Condition::BadRequest, "item-required"));
         }
-        let notifies = request.verb.attribute("notify").and_then(boolean).unwrap_or(options.is_on("notify_retract"));
+        let notifies = request.verb.attribute("notify").and_then(parse_boolean).unwrap_or(options.is_on("notify_retract"));
         for id in ids {
             self.check_ownership(context, request, rights, id).await?;
             if !request.is_repeated && !self.load_index(context, name).await?.iter().any(|entry| entry.key == id) {
@@ -316,7 +316,7 @@ impl Transaction<'_> {
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
         let name = request.node()?;
-        if self.rights(context, request)? < Writing::AllItems {
+        if self.check_write_access(context, request)? < WriteAccess::AllItems {
             return Err(Condition::Forbidden.into());
         }
         if !self.node(name)?.options.is_on("persist_items") {
@@ -331,31 +331,31 @@ impl Transaction<'_> {
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, ids) = (request.node()?, ids(request)?);
+        let (name, ids) = (request.node()?, requested_ids(request)?);
         self.check_access(context, name, request.from).await?;
         let newest = request.verb.attribute("max_items").map(str::parse::<usize>).transpose();
         let newest = newest.map_err(|_| bad_request("max_items must be a number."))?;
-        let mut entries = self.entries(context, name).await?;
+        let mut entries = self.unexpired_entries(context, name).await?;
         entries.retain(|entry| ids.is_empty() || ids.contains(&entry.key.as_str()));
         entries.drain(..newest.map_or(0, |count| entries.len().saturating_sub(count)));
-        let (range, set) = paging::page(request.pubsub, &entries, |entry| (&entry.key, entry.bytes))?;
+        let (range, set) = paging::select_page(request.pubsub, &entries, |entry| (&entry.key, entry.bytes))?;
         let mut items = Vec::new();
         // Items requested by id need not be adjacent, so each is read separately.
         for run in entries[range].chunks(if ids.is_empty() { usize::MAX } else { 1 }) {
             if let (Some(first), Some(last)) = (run.first(), run.last()) {
-                items.extend(read(context, name, first.position..=last.position, run.len() as u32).await?);
+                items.extend(read_items(context, name, first.position..=last.position, run.len() as u32).await?);
             }
         }
         let node = self.node(name)?;
         let items = Element::new(ns::PUBSUB, "items")
             .with("node", name)
             .with_children(items.into_iter().map(|item| item.into_element(ns::PUBSUB, node)));
-        Ok(wrap(items).map(|pubsub| pubsub.with_children(set)))
+        Ok(wrap_in_pubsub(items).map(|pubsub| pubsub.with_children(set)))
     }
 
     /// The entries of the items that have not expired, oldest first.
-    pub(super) async fn entries(&mut self, context: &Context<'_>, name: &str) -> Result<Vec<ItemEntry>, Refusal> {
-        let live = live(self.node(name)?, context.now());
+    pub(super) async fn unexpired_entries(&mut self, context: &Context<'_>, name: &str) -> Result<Vec<ItemEntry>, Refusal> {
+        let live = unexpired_positions(self.node(name)?, context.now());
         Ok(self
             .load_index(context, name)
             .await?
@@ -370,27 +370,27 @@ impl Transaction<'_> {
         if self.node(name).is_err() {
             return Ok(None);
         }
-        Ok(self.entries(context, name).await?.pop().map(|entry| entry.key))
+        Ok(self.unexpired_entries(context, name).await?.pop().map(|entry| entry.key))
     }
 
     /// Reads an item from the store by its id. Uncommitted items are not visible.
     pub(crate) async fn item(&mut self, context: &Context<'_>, name: &str, id: &str) -> Result<Option<Item>, Refusal> {
-        let Some(entry) = self.entries(context, name).await?.into_iter().find(|entry| entry.key == id) else {
+        let Some(entry) = self.unexpired_entries(context, name).await?.into_iter().find(|entry| entry.key == id) else {
             return Ok(None);
         };
-        Ok(read(context, name, entry.position..=entry.position, 1).await?.pop())
+        Ok(read_items(context, name, entry.position..=entry.position, 1).await?.pop())
     }
 
     /// A node's newest committed items, oldest first. A missing node has none.
-    pub(crate) async fn newest(&self, context: &Context<'_>, name: &str, count: u32) -> Result<Vec<Item>, StoreError> {
+    pub(crate) async fn newest_items(&self, context: &Context<'_>, name: &str, count: u32) -> Result<Vec<Item>, StoreError> {
         match self.state.nodes.get(name) {
-            Some(node) => read(context, name, live(node, context.now()), count).await,
+            Some(node) => read_items(context, name, unexpired_positions(node, context.now()), count).await,
             None => Ok(Vec::new()),
         }
     }
 }
 
-async fn read(
+async fn read_items(
     context: &Context<'_>,
     name: &str,
     positions: RangeInclusive<u64>,

@@ -12,28 +12,28 @@ use super::access::Affiliation;
 use super::errors::{bad_request, error, unsupported};
 use super::node::{Node, creator_key};
 use super::options::Options;
-use super::transaction::{Request, Transaction, form, wrap};
-use crate::entity::hashed;
+use super::transaction::{Request, Transaction, submitted_form, wrap_in_pubsub};
+use crate::entity::hash_name;
 use crate::refusal::Refusal;
 
 /// Marks a `<create/>` whose node name the service has chosen, and which the result must therefore name.
 pub(super) const INSTANT: &str = "instant";
 
-pub(super) fn too_many_nodes(limit: u64, whose: &str) -> Refusal {
-    error(Condition::NotAllowed, "max-nodes-exceeded").with_text(format!("{whose} can have {limit} nodes."))
+pub(super) fn too_many_nodes(limit: u64, holder: &str) -> Refusal {
+    error(Condition::NotAllowed, "max-nodes-exceeded").with_text(format!("{holder} can have {limit} nodes."))
 }
 
 impl Transaction<'_> {
     pub(super) fn create(&mut self, context: &Context<'_>, request: &Request<'_>) -> Result<Option<Element>, Refusal> {
         let is_named = request.verb.attribute("node").is_some_and(|name| !name.is_empty());
-        let name = if is_named { request.node()?.to_owned() } else { hashed(&context.stanza_key()) };
-        let configuration = form(request.pubsub.child(ns::PUBSUB, "configure"))?;
+        let name = if is_named { request.node()?.to_owned() } else { hash_name(&context.stanza_key()) };
+        let configuration = submitted_form(request.pubsub.child(ns::PUBSUB, "configure"))?;
         if configuration.as_ref().is_some_and(|form| form.value("pubsub#node_type") == Some("collection")) {
             return Err(unsupported("collections"));
         }
         match self.state.nodes.get(&name) {
             Some(node) if request.is_repeated && node.creator.as_str() == request.from.bare_str() => {}
-            Some(_) if !self.profile.is_personal || self.is_master(request.from) => {
+            Some(_) if !self.profile.is_personal || self.owns_all_nodes(request.from) => {
                 return Err(Condition::Conflict.into());
             }
             _ => {
@@ -42,12 +42,12 @@ impl Transaction<'_> {
             }
         }
         let is_instant = !is_named || request.verb.attribute(INSTANT).is_some();
-        Ok(wrap(Element::new(ns::PUBSUB, "create").with("node", name)).filter(|_| is_instant))
+        Ok(wrap_in_pubsub(Element::new(ns::PUBSUB, "create").with("node", name)).filter(|_| is_instant))
     }
 
     pub(super) fn initial_options(&self, name: &str, form: Option<&Form>) -> Result<Options, Refusal> {
         let defaults = self.profile.defaults(name);
-        form.map_or(Ok(defaults.clone()), |form| defaults.changed_by(form)?.within(&self.profile.limits))
+        form.map_or(Ok(defaults.clone()), |form| defaults.changed_by(form)?.check_limits(&self.profile.limits))
     }
 
     /// Adds a node. Checks the permission and the node quota only for PEP; the service checks its own separately.
@@ -59,7 +59,7 @@ impl Transaction<'_> {
         options: Options,
     ) -> Result<(), Refusal> {
         let limit = self.profile.limits.nodes_per_account;
-        if self.profile.is_personal && !self.is_master(creator) {
+        if self.profile.is_personal && !self.owns_all_nodes(creator) {
             return Err(Condition::Forbidden.into());
         }
         if self.profile.is_personal && self.state.nodes.len() as u64 >= limit {
@@ -82,7 +82,7 @@ impl Transaction<'_> {
     }
 
     pub(super) fn default_configuration(&self) -> Option<Element> {
-        wrap(
+        wrap_in_pubsub(
             Element::new(ns::PUBSUB_OWNER, "default")
                 .with_child(self.profile.defaults("").to_form(FormKind::Form).to_element()),
         )
@@ -94,24 +94,24 @@ impl Transaction<'_> {
         request: &Request<'_>,
         is_set: bool,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, node) = self.owned(request)?;
+        let (name, node) = self.owned_node(request)?;
         if !is_set {
             let form = node.options.to_form(FormKind::Form).to_element();
-            return Ok(wrap(Element::new(ns::PUBSUB_OWNER, "configure").with("node", name).with_child(form)));
+            return Ok(wrap_in_pubsub(Element::new(ns::PUBSUB_OWNER, "configure").with("node", name).with_child(form)));
         }
         if request.verb.child(ns::DATA_FORMS, "x").is_none() {
             return Err(bad_request("The request has no form."));
         }
-        let Some(form) = form(Some(request.verb))? else { return Ok(None) };
-        let options = node.options.changed_by(&form)?.within(&self.profile.limits)?;
-        let kept =
+        let Some(form) = submitted_form(Some(request.verb))? else { return Ok(None) };
+        let options = node.options.changed_by(&form)?.check_limits(&self.profile.limits)?;
+        let max_items =
             if options.is_on("persist_items") { options.count("max_items", self.profile.limits.items_max) } else { 0 };
         let values = options.is_on("deliver_payloads").then(|| options.to_form(FormKind::Result).to_element());
         let is_announced = options.is_on("notify_config");
         self.load_index(context, name).await?;
         self.nodes_changed = true;
         self.node_mut(name)?.options = options;
-        self.keep_newest(name, kept)?;
+        self.keep_newest(name, max_items)?;
         if is_announced {
             let event = Element::new(ns::PUBSUB_EVENT, "configuration").with("node", name).with_children(values);
             self.announce(context, name, event).await?;
@@ -127,7 +127,7 @@ impl Transaction<'_> {
         if request.is_repeated && self.node(request.node()?).is_err() {
             return Ok(None);
         }
-        let (name, _) = self.owned(request)?;
+        let (name, _) = self.owned_node(request)?;
         let uri = request.verb.child(ns::PUBSUB_OWNER, "redirect").and_then(|redirect| redirect.attribute("uri"));
         self.remove_node(context, name, uri).await.map(|()| None)
     }

@@ -8,14 +8,14 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType
 use super::access::{self, Access, Affiliation};
 use super::errors::bad_request;
 use super::node::Subscription;
-use super::transaction::{Request, Transaction, wrap};
-use crate::entity::{boolean, jid_of};
+use super::transaction::{Request, Transaction, wrap_in_pubsub};
+use crate::entity::{parse_boolean, jid_attribute};
 use crate::refusal::Refusal;
 
 const AUTHORIZATION: &str = "http://jabber.org/protocol/pubsub#subscribe_authorization";
 
 /// Extracts an owner's answer to a subscription request from a message, if it has one.
-pub(crate) fn authorization(stanza: &Envelope) -> Option<Form> {
+pub(crate) fn authorization_form(stanza: &Envelope) -> Option<Form> {
     let is_message = matches!(stanza.kind, StanzaType::Message(_)) && !stanza.kind.is_error();
     // A cheap check first, so that most messages need not be parsed.
     let may_have_form = stanza.flags.has(Flags::OTHER)
@@ -28,7 +28,7 @@ pub(crate) fn authorization(stanza: &Envelope) -> Option<Form> {
 
 impl Transaction<'_> {
     /// §8.6: asks the owners to approve a subscription.
-    pub(super) fn ask_owners(&mut self, name: &str, subscriber: &Jid) -> Result<(), Refusal> {
+    pub(super) fn request_approval(&mut self, name: &str, subscriber: &Jid) -> Result<(), Refusal> {
         let field = |name, kind, label: &str, value: &str| Field {
             kind: Some(kind),
             label: Some(label.into()),
@@ -52,7 +52,7 @@ impl Transaction<'_> {
     ) -> Result<(), Refusal> {
         let subscriber = form.value("pubsub#subscriber_jid").and_then(|jid| Jid::parse(jid).ok());
         let (Some(name), Some(jid), Some(allows)) =
-            (form.value("pubsub#node"), subscriber, form.value("pubsub#allow").and_then(boolean))
+            (form.value("pubsub#node"), subscriber, form.value("pubsub#allow").and_then(parse_boolean))
         else {
             return Err(bad_request("The form needs pubsub#node, pubsub#subscriber_jid and pubsub#allow."));
         };
@@ -105,7 +105,7 @@ impl Transaction<'_> {
         request: &Request<'_>,
         is_set: bool,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, node) = self.owned(request)?;
+        let (name, node) = self.owned_node(request)?;
         if !is_set {
             let all = node
                 .members
@@ -113,10 +113,10 @@ impl Transaction<'_> {
                 .flat_map(|member| &member.subscriptions)
                 .filter(|it| !it.has_expired(context.now()));
             let list = Element::new(ns::PUBSUB_OWNER, "subscriptions").with("node", name);
-            return Ok(wrap(list.with_children(all.map(|it| it.to_element(ns::PUBSUB_OWNER, None)))));
+            return Ok(wrap_in_pubsub(list.with_children(all.map(|it| it.to_element(ns::PUBSUB_OWNER, None)))));
         }
         for change in request.verb.children() {
-            match (jid_of(change, "jid")?, change.attribute("subscription")) {
+            match (jid_attribute(change, "jid")?, change.attribute("subscription")) {
                 (jid, Some(state @ ("subscribed" | "none"))) => {
                     crate::xep0175_anonymous::check_recipient(context, request.from, &jid)?;
                     self.set_subscription(context, name, &jid, state == "subscribed").await?
@@ -136,7 +136,7 @@ impl Transaction<'_> {
         request: &Request<'_>,
         is_set: bool,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, node) = self.owned(request)?;
+        let (name, node) = self.owned_node(request)?;
         let (model, had_owner) = (node.options.model(), node.owners().next().is_some());
         if !is_set {
             let members = node
@@ -149,16 +149,16 @@ impl Transaction<'_> {
             let entry = |(jid, it): (&BareJid, Affiliation)| {
                 Element::new(ns::PUBSUB_OWNER, "affiliation").with("jid", jid.as_str()).with("affiliation", it.name())
             };
-            return Ok(wrap(
+            return Ok(wrap_in_pubsub(
                 Element::new(ns::PUBSUB_OWNER, "affiliations").with("node", name).with_children(members.map(entry)),
             ));
         }
         let refuse = |text| Err(Refusal::from(Condition::NotAcceptable).with_text(text));
         for change in request.verb.children() {
-            let (jid, Some(wanted)) = (jid_of(change, "jid")?, change.attribute("affiliation")) else { continue };
+            let (jid, Some(wanted)) = (jid_attribute(change, "jid")?, change.attribute("affiliation")) else { continue };
             let affiliation =
                 Affiliation::from_name(wanted).ok_or_else(|| bad_request("There is no such affiliation."))?;
-            match (self.profile.is_personal, self.is_master(&jid), affiliation == Affiliation::Owner) {
+            match (self.profile.is_personal, self.owns_all_nodes(&jid), affiliation == Affiliation::Owner) {
                 (true, true, true) => continue,
                 (true, true, false) | (true, false, true) => {
                     return refuse("A personal node's only owner is its account.");
@@ -167,7 +167,7 @@ impl Transaction<'_> {
             }
             self.change_member(name, &jid, |member| {
                 member.affiliation = affiliation;
-                if access::reading(affiliation, model, true) != Access::Granted {
+                if access::read_access(affiliation, model, true) != Access::Granted {
                     member.subscriptions.clear();
                 }
             })?;
@@ -180,7 +180,7 @@ impl Transaction<'_> {
     }
 
     /// Removes a deleted account from the nodes, and deletes those that it alone owned.
-    pub(crate) async fn forget(&mut self, context: &mut Context<'_>, account: &BareJid) -> Result<(), Refusal> {
+    pub(crate) async fn remove_account(&mut self, context: &mut Context<'_>, account: &BareJid) -> Result<(), Refusal> {
         for name in self.state.nodes.keys().cloned().collect::<Vec<_>>() {
             if self.node(&name)?.owners().eq([account]) {
                 self.remove_node(context, &name, None).await?;

@@ -47,9 +47,9 @@ use vesta_xmpp::{BareJid, Jid};
 use crate::entity;
 
 pub(crate) use discovery::FEATURES;
-pub(crate) use errors::stranger;
+pub(crate) use errors::presence_subscription_required;
 pub use items::Item;
-pub(crate) use management::authorization;
+pub(crate) use management::authorization_form;
 pub(crate) use node::collection;
 pub(crate) use notifications::Notification;
 pub(crate) use options::Preset;
@@ -84,13 +84,13 @@ impl Pubsub {
 }
 
 /// Registers outcast records as bans, so that they survive the removal of the banned account.
-pub(crate) fn keep_bans(hooks: &mut Hooks) {
-    hooks.bans(node::MEMBER, node::is_ban);
+pub(crate) fn register_bans(hooks: &mut Hooks) {
+    hooks.bans(node::MEMBER_PREFIX, node::is_ban);
 }
 
 /// The entity that holds a service's node, for administrators' requests.
 pub fn node_address(service: &BareJid, node: &str) -> Option<BareJid> {
-    Jid::from_parts(Some(&entity::hashed(node)), service.domain(), None).ok()?.as_bare()
+    Jid::from_parts(Some(&entity::hash_name(node)), service.domain(), None).ok()?.as_bare()
 }
 
 impl Module for Pubsub {
@@ -113,7 +113,7 @@ impl Module for Pubsub {
             node: None,
             name: Some("Publish-subscribe".into()),
         });
-        keep_bans(hooks);
+        register_bans(hooks);
         self.profile.administrators.iter().for_each(|account| hooks.privilege(account.clone(), Privilege::Operator));
         hooks.service(address.domain().to_owned(), self);
     }
@@ -121,5 +121,5 @@ impl Module for Pubsub {
 
 pub(crate) fn declare(declarations: &mut vesta_management::Declarations) {
     commands::declare(declarations);
-    declarations.personal_data.push(Box::new(personal_data::InNodes));
+    declarations.personal_data.push(Box::new(personal_data::PubsubPersonalData));
 }

@@ -18,11 +18,11 @@ use vesta_xmpp::{BareJid, Element, Jid, ns};
 use super::access::Affiliation;
 use super::options::Options;
 
-pub(crate) const NODES: &str = "pubsub";
-pub(super) const MEMBER: &str = "pubsub:member:";
+pub(crate) const NODES_KEY: &str = "pubsub";
+pub(super) const MEMBER_PREFIX: &str = "pubsub:member:";
 
 pub(super) fn member_key(jid: &Jid) -> String {
-    [MEMBER, jid.bare_str()].concat()
+    [MEMBER_PREFIX, jid.bare_str()].concat()
 }
 
 /// Whether a stored member record contains only bans.

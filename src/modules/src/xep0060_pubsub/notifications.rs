@@ -8,7 +8,7 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::delay::Delay;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
-use super::access::{Access, Model};
+use super::access::{Access, AccessModel};
 use super::node::Node;
 use super::transaction::Transaction;
 use crate::refusal::Refusal;
@@ -42,13 +42,13 @@ impl Notification {
         context.send(DeliveryClass::Durable, message, &to);
     }
 
-    pub(super) fn recipients(&self) -> usize {
+    pub(super) fn recipient_count(&self) -> usize {
         self.to.len()
     }
 }
 
 /// The byte budget for the last published items that one account sends to a resource that becomes available.
-const GREETINGS_BYTES_MAX: usize = 256 << 10;
+const LAST_ITEMS_BYTES_MAX: usize = 256 << 10;
 
 fn message_type(node: &Node) -> MessageType {
     // A headline reaches only online recipients.
@@ -90,14 +90,14 @@ impl Transaction<'_> {
         let subscribers =
             subscriptions.filter(|it| it.delivers && it.is_active(now)).map(|it| it.jid.clone()).collect();
         // Under these models, only a change of affiliation can end access, and that ends the subscription too.
-        let is_settled = matches!(node.options.model(), Model::Open | Model::Authorize);
-        let subscribers = if is_settled { subscribers } else { self.with_access(context, node, subscribers).await? };
+        let skips_access_check = matches!(node.options.model(), AccessModel::Open | AccessModel::Authorize);
+        let subscribers = if skips_access_check { subscribers } else { self.filter_by_access(context, node, subscribers).await? };
         let mut contacts = Vec::new();
         if self.profile.is_personal {
             contacts = context.contacts().await?.subscribers();
             contacts.push(self.address.clone().into());
             contacts.retain(|contact| node.subscription(contact, now).is_none());
-            contacts = self.with_access(context, node, contacts).await?;
+            contacts = self.filter_by_access(context, node, contacts).await?;
         }
         let (kind, event) = (message_type(node), Element::new(ns::PUBSUB_EVENT, "event").with_child(change));
         self.notify(name, kind, &[event], subscribers).contacts = contacts;
@@ -129,7 +129,7 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    async fn with_access(&self, context: &mut Context<'_>, node: &Node, jids: Vec<Jid>) -> Result<Vec<Jid>, Refusal> {
+    async fn filter_by_access(&self, context: &mut Context<'_>, node: &Node, jids: Vec<Jid>) -> Result<Vec<Jid>, Refusal> {
         let accesses = self.accesses(context, node, &jids).await?;
         Ok(jids
             .into_iter()
@@ -149,7 +149,7 @@ impl Transaction<'_> {
         {
             return Ok(());
         }
-        let Some(item) = self.newest(context, name, 1).await?.pop() else { return Ok(()) };
+        let Some(item) = self.newest_items(context, name, 1).await?.pop() else { return Ok(()) };
         let delay = Delay { from: None, stamp: DateTime::from_unix_ms(item.published.0), reason: None }.to_element();
         let items = Element::new(ns::PUBSUB_EVENT, "items")
             .with("node", name)
@@ -161,11 +161,11 @@ impl Transaction<'_> {
     }
 
     /// Sends a node's newest item to a resource that has become available, if the node is configured to do so and the resource has access.
-    pub(crate) async fn greet(&mut self, context: &mut Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
-        let greets =
+    pub(crate) async fn send_last_item_on_presence(&mut self, context: &mut Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
+        let sends_on_presence =
             self.options(name).is_some_and(|options| options.get("send_last_published_item") == "on_sub_and_presence");
         let bytes: usize = self.notifications.iter().map(|it| it.message.size()).sum();
-        if greets && bytes < GREETINGS_BYTES_MAX && self.access(context, name, to).await? == Access::Granted {
+        if sends_on_presence && bytes < LAST_ITEMS_BYTES_MAX && self.access(context, name, to).await? == Access::Granted {
             self.send_last_item(context, name, to).await?;
         }
         Ok(())

@@ -6,9 +6,9 @@ use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKi
 use vesta_xmpp::stanza_error::Condition;
 
 use super::Limits;
-use super::access::Model;
+use super::access::AccessModel;
 use super::errors::error;
-use crate::entity::boolean;
+use crate::entity::parse_boolean;
 use crate::refusal::Refusal;
 
 pub(super) const FORM_TYPE: &str = "http://jabber.org/protocol/pubsub#node_config";
@@ -23,7 +23,7 @@ enum Kind {
     Jids,
     Flag,
     /// An option of a feature that Vesta lacks. It can only be off or empty, and no form offers it.
-    Off,
+    Unsupported,
     Choice(&'static [&'static str]),
     /// A positive number, or `max`.
     Count,
@@ -55,10 +55,10 @@ const FIELDS: &[(&str, Kind, &str, &str)] = &[
     ("notify_retract",           Kind::Flag,  "1",     "Notify of removed items"),
     ("notify_sub",               Kind::Flag,  "0",     "Notify owners of new and ended subscriptions"),
     ("presence_based_delivery",  Kind::Flag,  "0",     "Notify only subscribers who are online"),
-    ("purge_offline",            Kind::Off,   "0",     ""),
-    ("tempsub",                  Kind::Off,   "0",     ""),
-    ("collection",               Kind::Off,   "0",     ""),
-    ("children",                 Kind::Off,   "0",     ""),
+    ("purge_offline",            Kind::Unsupported,   "0",     ""),
+    ("tempsub",                  Kind::Unsupported,   "0",     ""),
+    ("collection",               Kind::Unsupported,   "0",     ""),
+    ("children",                 Kind::Unsupported,   "0",     ""),
     ("notification_type",        Kind::Choice(&["headline", "normal"]), "headline", "Message type of notifications"),
     ("send_last_published_item", Kind::Choice(&["never", "on_sub", "on_sub_and_presence"]), "on_sub", "When to send the last item"),
     ("itemreply",                Kind::Choice(&["owner", "publisher"]), "owner", "Whom replies go to; publisher also reveals each item's publisher"),
@@ -78,7 +78,7 @@ impl Options {
         self.0.iter().map(|(name, values)| name.len() + values.iter().map(String::len).sum::<usize>()).sum()
     }
 
-    pub(crate) fn with(mut self, preset: Preset) -> Self {
+    pub(crate) fn with_preset(mut self, preset: Preset) -> Self {
         self.0.extend(preset.iter().map(|(name, value)| (*name, vec![(*value).to_owned()])));
         self
     }
@@ -105,13 +105,13 @@ impl Options {
         self.0.get(name).map_or(&[], Vec::as_slice)
     }
 
-    pub(super) fn model(&self) -> Model {
+    pub(super) fn model(&self) -> AccessModel {
         match self.get("access_model") {
-            "open" => Model::Open,
-            "presence" => Model::Presence,
-            "roster" => Model::Roster,
-            "authorize" => Model::Authorize,
-            _ => Model::Whitelist,
+            "open" => AccessModel::Open,
+            "presence" => AccessModel::Presence,
+            "roster" => AccessModel::Roster,
+            "authorize" => AccessModel::Authorize,
+            _ => AccessModel::Whitelist,
         }
     }
 
@@ -119,9 +119,9 @@ impl Options {
     pub(super) fn changed_by(&self, form: &Form) -> Result<Self, Refusal> {
         let mut changed = self.clone();
         for field in &form.fields {
-            let Some((name, kind, default, _)) = row(field) else { continue };
+            let Some((name, kind, default, _)) = field_definition(field) else { continue };
             let fault =
-                if matches!(kind, Kind::Off) { "can only be off at this server" } else { "has an invalid value" };
+                if matches!(kind, Kind::Unsupported) { "can only be off at this server" } else { "has an invalid value" };
             let invalid = || Refusal::from(Condition::NotAcceptable).with_text(format!("{PREFIX}{name} {fault}."));
             match normalize(*kind, &field.values).ok_or_else(invalid)? {
                 values if values.is_empty() || values == [*default] => changed.0.remove(name),
@@ -132,7 +132,7 @@ impl Options {
     }
 
     /// Refuses counts above the quotas.
-    pub(super) fn within(self, limits: &Limits) -> Result<Self, Refusal> {
+    pub(super) fn check_limits(self, limits: &Limits) -> Result<Self, Refusal> {
         for (name, limit) in [("max_items", limits.items_max), ("max_payload_size", limits.item_bytes_max)] {
             if self.0.contains_key(name) && self.get(name).parse().is_ok_and(|count: u64| count > limit) {
                 return Err(Refusal::from(Condition::NotAcceptable)
@@ -143,10 +143,10 @@ impl Options {
     }
 
     /// §7.1.5: checks the publish options. Each must be known, and equal to the node's setting.
-    pub(super) fn meet(&self, form: &Form, limits: &Limits) -> Result<(), Refusal> {
+    pub(super) fn check_preconditions(&self, form: &Form, limits: &Limits) -> Result<(), Refusal> {
         let wanted = self.changed_by(form)?;
         for field in form.fields.iter().filter(|field| field.name.as_deref().is_some_and(|name| name != "FORM_TYPE")) {
-            let is_met = row(field).is_some_and(|(name, kind, ..)| match (*name, kind) {
+            let is_met = field_definition(field).is_some_and(|(name, kind, ..)| match (*name, kind) {
                 ("max_items", _) => self.count(name, limits.items_max) == wanted.count(name, limits.items_max),
                 (_, Kind::Texts | Kind::Jids) => self.list(name) == wanted.list(name),
                 _ => self.get(name) == wanted.get(name),
@@ -162,15 +162,15 @@ impl Options {
 
     /// The form to fill in, or with `FormKind::Result` the current values.
     pub(super) fn to_form(&self, kind: FormKind) -> Form {
-        let field = |(name, of, _, label): &(&str, Kind, &str, &str)| {
-            let (field_kind, choices) = match of {
+        let field = |(name, option_kind, _, label): &(&str, Kind, &str, &str)| {
+            let (field_kind, choices) = match option_kind {
                 Kind::Text | Kind::Count => (FieldKind::TextSingle, Vec::new()),
                 Kind::Texts => (FieldKind::ListMulti, self.groups().iter().map(String::as_str).collect()),
                 Kind::Jids => (FieldKind::JidMulti, Vec::new()),
-                Kind::Flag | Kind::Off => (FieldKind::Boolean, Vec::new()),
+                Kind::Flag | Kind::Unsupported => (FieldKind::Boolean, Vec::new()),
                 Kind::Choice(choices) => (FieldKind::ListSingle, choices.to_vec()),
             };
-            let values = match of {
+            let values = match option_kind {
                 Kind::Texts | Kind::Jids => self.list(name).to_vec(),
                 _ => Some(self.get(name).to_owned()).filter(|value| !value.is_empty()).into_iter().collect(),
             };
@@ -187,7 +187,7 @@ impl Options {
         };
         FIELDS
             .iter()
-            .filter(|row| !matches!(row.1, Kind::Off))
+            .filter(|row| !matches!(row.1, Kind::Unsupported))
             .map(field)
             .fold(Form::of_type(kind, FORM_TYPE), Form::with)
     }
@@ -199,7 +199,7 @@ impl Options {
     }
 }
 
-fn row(field: &Field) -> Option<&'static (&'static str, Kind, &'static str, &'static str)> {
+fn field_definition(field: &Field) -> Option<&'static (&'static str, Kind, &'static str, &'static str)> {
     let name = field.name.as_deref()?.strip_prefix(PREFIX)?;
     FIELDS.iter().find(|row| row.0 == name)
 }
@@ -217,8 +217,8 @@ fn normalize(kind: Kind, values: &[String]) -> Option<Vec<String>> {
         }
         (_, []) => return Some(Vec::new()),
         (Kind::Text, [value]) | (Kind::Count, [value @ "max"]) => (*value).to_owned(),
-        (Kind::Flag, [value]) => u8::from(boolean(value)?).to_string(),
-        (Kind::Off, [value]) if boolean(value) == Some(false) => "0".into(),
+        (Kind::Flag, [value]) => u8::from(parse_boolean(value)?).to_string(),
+        (Kind::Unsupported, [value]) if parse_boolean(value) == Some(false) => "0".into(),
         (Kind::Choice(choices), [value]) if choices.contains(value) => (*value).to_owned(),
         (Kind::Count, [value]) => value.trim().parse::<std::num::NonZeroU64>().ok()?.to_string(),
         _ => return None,

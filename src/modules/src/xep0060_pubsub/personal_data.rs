@@ -7,23 +7,23 @@ use vesta_management::{Call, Database, Result, database};
 use vesta_xmpp::{BareJid, Element, ns};
 
 use super::Item;
-use super::node::{NODES, collection, member_key};
-use super::service::INTERNAL;
+use super::node::{NODES_KEY, collection, member_key};
+use super::service::INTERNAL_NAMESPACE;
 use super::transaction::Transaction;
-use crate::erasure::{ask_holders, names};
+use crate::erasure::{erase_from_values, refers_to};
 use crate::xep0490_displayed;
 
-pub(super) struct InNodes;
+pub(super) struct PubsubPersonalData;
 
 #[async_trait]
-impl PersonalData for InNodes {
+impl PersonalData for PubsubPersonalData {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let key = member_key(account);
         export.add_memberships(database, "pubsub", &key, &key).await
     }
 
     async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
-        ask_holders(call, erasure, DomainKind::Service, NODES, erase_request).await?;
+        erase_from_values(call, erasure, DomainKind::Service, NODES_KEY, erase_request).await?;
         if erasure.keep_conversations { Ok(()) } else { retract_items(call, erasure).await }
     }
 }
@@ -35,17 +35,17 @@ async fn retract_items(call: &Call, erasure: &mut Erasure) -> Result<()> {
         let mut items = call.database().items_after(&after, head.len()).await?;
         for item in &items {
             let (Some(node), Ok(owner)) = (node_of(&item.collection), BareJid::parse(&item.owner)) else { continue };
-            if item.head != head && (node, item.key.as_str()) != (xep0490_displayed::NODE, erasure.account.as_str()) {
+            if item.value_prefix != head && (node, item.key.as_str()) != (xep0490_displayed::NODE, erasure.account.as_str()) {
                 continue;
             }
             let retract = Element::new(ns::PUBSUB, "retract").with("node", node);
             let retract = retract.with_child(Element::new(ns::PUBSUB, "item").with("id", &item.key));
             let request = Element::new(ns::PUBSUB, "pubsub").with_child(retract);
             let outcome = match call.check_host(owner.domain()) {
-                Ok(()) => call.ask_as_owner(&owner, true, request).await,
-                Err(_) => call.ask(&owner, true, request).await,
+                Ok(()) => call.send_iq_as_owner(&owner, true, request).await,
+                Err(_) => call.send_iq(&owner, true, request).await,
             };
-            erasure.note(&owner, outcome)?;
+            erasure.record_outcome(&owner, outcome)?;
         }
         let Some(last) = items.pop() else { return Ok(()) };
         after = last;
@@ -54,8 +54,8 @@ async fn retract_items(call: &Call, erasure: &mut Erasure) -> Result<()> {
 
 /// Builds the erase request for the entity that stores `nodes`, if the account has created one of them.
 fn erase_request(nodes: &Element, account: &BareJid) -> Option<Element> {
-    let is_creator = nodes.children().any(|node| names(node, "creator", account));
-    is_creator.then(|| Element::new(INTERNAL, "erase").with("jid", account.as_str()))
+    let is_creator = nodes.children().any(|node| refers_to(node, "creator", account));
+    is_creator.then(|| Element::new(INTERNAL_NAMESPACE, "erase").with("jid", account.as_str()))
 }
 
 /// The start tag of a stored item, up to the end of its publisher.

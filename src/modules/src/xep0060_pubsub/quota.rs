@@ -6,7 +6,7 @@
 use vesta_engine::hooks::Context;
 use vesta_engine::store::ItemEntry;
 
-use super::errors::quota;
+use super::errors::quota_exceeded;
 use super::node::{Member, Node, collection};
 use super::transaction::Transaction;
 use crate::refusal::Refusal;
@@ -52,7 +52,7 @@ impl Transaction<'_> {
     pub(super) fn check_items(&self, bytes: u64) -> Result<(), Refusal> {
         let limit = self.profile.limits.bytes_max;
         match bytes + self.node_bytes() > limit {
-            true => Err(quota(format!("The items can have {limit} bytes in total, with their ids and their nodes."))),
+            true => Err(quota_exceeded(format!("The items can have {limit} bytes in total, with their ids and their nodes."))),
             false => Ok(()),
         }
     }
@@ -61,7 +61,7 @@ impl Transaction<'_> {
     pub(super) async fn check_growth(&mut self, context: &Context<'_>, before: Overhead) -> Result<(), Refusal> {
         let (after, limit) = (self.overhead(), self.profile.limits.bytes_max);
         if after.members > before.members.max(limit) {
-            return Err(quota(format!("The subscriptions and affiliations can have {limit} bytes in total.")));
+            return Err(quota_exceeded(format!("The subscriptions and affiliations can have {limit} bytes in total.")));
         }
         if after.nodes > before.nodes {
             let bytes = self.load_bytes(context).await?;

@@ -15,27 +15,27 @@ use super::access::{self, Access};
 use super::discovery::{FEATURES, title};
 use super::errors::error;
 use super::lifecycle::{INSTANT, too_many_nodes};
-use super::management::authorization;
-use super::node::{Member, NODES, Node, creator_key, member_key};
-use super::subscriptions::relations;
+use super::management::authorization_form;
+use super::node::{Member, NODES_KEY, Node, creator_key, member_key};
+use super::subscriptions::memberships_result;
 use super::transaction::{Transaction, verb};
 use super::{Creation, Notification, Pubsub, node_address};
-use crate::entity::{hashed, jid_of, scan, stored};
+use crate::entity::{hash_name, jid_attribute, values_by_account, parse_stored_xml};
 use crate::paging;
 use crate::refusal::{Refusal, respond};
 
 /// The namespace of requests between the service's own parts.
-pub(super) const INTERNAL: &str = "urn:vesta:pubsub";
+pub(super) const INTERNAL_NAMESPACE: &str = "urn:vesta:pubsub";
 
 /// The node that a stanza is about.
 fn node_of(stanza: &Envelope) -> Option<String> {
     if let StanzaType::Message(_) = stanza.kind {
-        return authorization(stanza)?.value("pubsub#node").map(str::to_owned);
+        return authorization_form(stanza)?.value("pubsub#node").map(str::to_owned);
     }
     let payload = stanza.payload_element().ok()??;
     let named = match payload.namespace() {
         ns::PUBSUB | ns::PUBSUB_OWNER => verb(&payload)?,
-        ns::DISCO_INFO | ns::DISCO_ITEMS | INTERNAL => &payload,
+        ns::DISCO_INFO | ns::DISCO_ITEMS | INTERNAL_NAMESPACE => &payload,
         _ => return None,
     };
     named.attribute("node").filter(|node| !node.is_empty()).map(str::to_owned)
@@ -44,7 +44,7 @@ fn node_of(stanza: &Envelope) -> Option<String> {
 #[async_trait]
 impl Service for Pubsub {
     fn locate(&self, stanza: &Envelope) -> Option<String> {
-        node_of(stanza).map(|node| hashed(&node))
+        node_of(stanza).map(|node| hash_name(&node))
     }
 
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
@@ -54,15 +54,15 @@ impl Service for Pubsub {
             // A node's entity cannot be addressed directly, only through the service's domain.
             _ if !stanza.to.as_ref().is_some_and(Jid::is_domain) => Err(Condition::ServiceUnavailable.into()),
             StanzaType::Presence(PresenceType::Available) => {
-                self.greet(context, from, &stanza, &mut notifications).await.map(|()| None)
+                self.handle_presence(context, from, &stanza, &mut notifications).await.map(|()| None)
             }
             StanzaType::Presence(_) => return,
             _ if !stanza.kind.may_be_answered() => return,
             _ if is_service_itself(&context.account.jid) => match self.name_instant_node(context, &stanza) {
                 true => return,
-                false => self.at_service(context, from, &stanza).await,
+                false => self.handle_service_request(context, from, &stanza).await,
             },
-            _ => self.at_node(context, from, &stanza, &mut notifications).await,
+            _ => self.handle_node_request(context, from, &stanza, &mut notifications).await,
         };
         if matches!((stanza.kind, &outcome), (StanzaType::Iq(_), _) | (StanzaType::Message(_), Err(_))) {
             respond(context, &stanza, outcome);
@@ -73,19 +73,19 @@ impl Service for Pubsub {
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
         let (from, mut notifications) = (Jid::from(context.account.jid.to_domain()), Vec::new());
         let payload = request.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
-        let answer = if payload.is(INTERNAL, "forget") {
-            self.forget(context, &jid_of(&payload, "jid")?.to_bare(), &mut notifications).await.map(|()| None)
-        } else if payload.is(INTERNAL, "erase") {
+        let answer = if payload.is(INTERNAL_NAMESPACE, "forget") {
+            self.remove_account(context, &jid_attribute(&payload, "jid")?.to_bare(), &mut notifications).await.map(|()| None)
+        } else if payload.is(INTERNAL_NAMESPACE, "erase") {
             let mut nodes = Transaction::open(context, &self.profile).await?;
-            nodes.erase_creator(&jid_of(&payload, "jid")?.to_bare());
+            nodes.erase_creator(&jid_attribute(&payload, "jid")?.to_bare());
             nodes.commit(context).await?;
             Ok(None)
         } else if is_service_itself(&context.account.jid) {
-            self.at_service(context, &from, request).await
+            self.handle_service_request(context, &from, request).await
         } else if node_of(request).and_then(|node| node_address(&context.account.jid, &node)).as_ref()
             == Some(&context.account.jid)
         {
-            self.at_node(context, &from, request, &mut notifications).await
+            self.handle_node_request(context, &from, request, &mut notifications).await
         } else {
             Err(Condition::BadRequest.into())
         };
@@ -96,8 +96,8 @@ impl Service for Pubsub {
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
         let account = &context.account.jid;
         for key in [member_key(account), creator_key(account)] {
-            for (entity, _) in scan(context, domain, &key).await? {
-                context.administer(&entity, Element::new(INTERNAL, "forget").with("jid", account.as_str())).await?;
+            for (entity, _) in values_by_account(context, domain, &key).await? {
+                context.administer(&entity, Element::new(INTERNAL_NAMESPACE, "forget").with("jid", account.as_str())).await?;
             }
         }
         Ok(())
@@ -106,7 +106,7 @@ impl Service for Pubsub {
 
 fn send(context: &Context<'_>, notifications: &[Notification]) {
     for notification in notifications {
-        context.count("pubsub", "notified", notification.recipients());
+        context.count("pubsub", "notified", notification.recipient_count());
         notification.send(context);
     }
 }
@@ -128,7 +128,7 @@ impl Pubsub {
             return false;
         }
         let create =
-            Element::new(ns::PUBSUB, "create").with("node", hashed(&context.stanza_key())).with(INSTANT, "true");
+            Element::new(ns::PUBSUB, "create").with("node", hash_name(&context.stanza_key())).with(INSTANT, "true");
         let pubsub = Element::new(ns::PUBSUB, "pubsub")
             .with_child(create)
             .with_children(pubsub.take_child(ns::PUBSUB, "configure"));
@@ -137,7 +137,7 @@ impl Pubsub {
         true
     }
 
-    async fn at_node(
+    async fn handle_node_request(
         &self,
         context: &mut Context<'_>,
         from: &Jid,
@@ -145,11 +145,11 @@ impl Pubsub {
         notifications: &mut Vec<Notification>,
     ) -> Result<Option<Element>, Refusal> {
         let mut nodes = Transaction::open(context, &self.profile).await?;
-        let (was_new, was_known) = (nodes.is_new(), nodes.knows(from));
+        let (was_new, was_known) = (nodes.is_new(), nodes.has_member(from));
         let is_disco =
             stanza.payload.as_ref().is_some_and(|it| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*it.namespace));
         let mut outcome =
-            match (authorization(stanza), is_disco.then(|| stanza.payload_element().ok().flatten()).flatten()) {
+            match (authorization_form(stanza), is_disco.then(|| stanza.payload_element().ok().flatten()).flatten()) {
                 (Some(form), _) => nodes.authorize(context, from, &form).await.map(|()| None),
                 (_, Some(query)) if stanza.kind == StanzaType::Iq(IqType::Get) => {
                     nodes.discover(context, from, &query).await.map(Some)
@@ -158,7 +158,7 @@ impl Pubsub {
             };
         if outcome.is_ok() && was_new && !nodes.state.nodes.is_empty() {
             outcome = self.check_creation(context, from).await.and(outcome);
-        } else if outcome.is_ok() && !was_known && nodes.knows(from) {
+        } else if outcome.is_ok() && !was_known && nodes.has_member(from) {
             outcome = self.check_subscriptions(context, from).await.and(outcome);
         }
         match outcome {
@@ -181,12 +181,12 @@ impl Pubsub {
                 return Err(Refusal::from(Condition::Forbidden).with_text("You may not create nodes here."));
             }
         }
-        for (key, limit, whose) in [
+        for (key, limit, holder) in [
             (creator_key(from), self.config.limits.nodes_per_account, "An account"),
-            (NODES.into(), self.config.nodes_max, "The service"),
+            (NODES_KEY.into(), self.config.nodes_max, "The service"),
         ] {
             if store.data_count(domain, &key).await? >= limit {
-                return Err(too_many_nodes(limit, whose));
+                return Err(too_many_nodes(limit, holder));
             }
         }
         Ok(())
@@ -201,7 +201,7 @@ impl Pubsub {
             .with_text(format!("An account can be subscribed to {limit} nodes.")))
     }
 
-    async fn at_service(
+    async fn handle_service_request(
         &self,
         context: &mut Context<'_>,
         from: &Jid,
@@ -221,7 +221,7 @@ impl Pubsub {
             (ns::DISCO_ITEMS, StanzaType::Iq(IqType::Get), _) => self.list(context, from, &payload).await.map(Some),
             (ns::PING, StanzaType::Iq(IqType::Get), _) => Ok(None),
             (ns::PUBSUB, StanzaType::Iq(IqType::Get), Some(verb)) => {
-                Ok(Some(relations(verb, &memberships(context, from).await?, context.now())))
+                Ok(Some(memberships_result(verb, &memberships(context, from).await?, context.now())))
             }
             // The service itself has no nodes, so its empty transaction correctly answers all other requests that name no node.
             (ns::PUBSUB | ns::PUBSUB_OWNER, StanzaType::Iq(_), _) => {
@@ -235,19 +235,19 @@ impl Pubsub {
     async fn list(&self, context: &Context<'_>, from: &Jid, query: &Element) -> Result<Element, Refusal> {
         let members: BTreeMap<_, _> = memberships(context, from).await?.into_iter().collect();
         let mut nodes = Vec::new();
-        for (_, value) in scan(context, context.account.jid.domain(), NODES).await? {
-            for node in stored(&value)?.children().map(Node::parse) {
+        for (_, value) in values_by_account(context, context.account.jid.domain(), NODES_KEY).await? {
+            for node in parse_stored_xml(&value)?.children().map(Node::parse) {
                 let (name, node) = node?;
                 let member = members.get(&name).cloned().unwrap_or_default();
                 let access =
-                    access::reading(member.affiliation, node.options.model(), !member.subscriptions.is_empty());
+                    access::read_access(member.affiliation, node.options.model(), !member.subscriptions.is_empty());
                 if matches!(access, Access::Granted | Access::NeedsApproval) || self.is_administrator(context, from) {
                     nodes.push((name, title(&node)));
                 }
             }
         }
         nodes.sort();
-        let (range, set) = paging::page(query, &nodes, |(name, title)| (name, paging::written_size(title.as_deref())))?;
+        let (range, set) = paging::select_page(query, &nodes, |(name, title)| (name, paging::escaped_size(title.as_deref())))?;
         let items = nodes.drain(range).map(|(node, name)| Item {
             jid: context.account.jid.clone().into(),
             node: Some(node),
@@ -258,7 +258,7 @@ impl Pubsub {
 
     /// Handles directed presence: the service forwards it to each node that the sender is subscribed to, and those nodes send their last
     /// items.
-    async fn greet(
+    async fn handle_presence(
         &self,
         context: &mut Context<'_>,
         from: &Jid,
@@ -268,14 +268,14 @@ impl Pubsub {
         if let Some(name) = node_of(stanza) {
             let mut nodes = Transaction::open(context, &self.profile).await?;
             if nodes.node(&name).is_ok_and(|node| node.is_subscribed(from, context.now())) {
-                nodes.greet(context, &name, from).await?;
+                nodes.send_last_item_on_presence(context, &name, from).await?;
             }
             *notifications = nodes.commit(context).await?;
             return Ok(());
         }
         for (name, _) in memberships(context, from).await?.iter().filter(|(_, member)| !member.subscriptions.is_empty())
         {
-            let marker = Envelope::iq(IqType::Get, "", Some(&Element::new(INTERNAL, "available").with("node", name)));
+            let marker = Envelope::iq(IqType::Get, "", Some(&Element::new(INTERNAL_NAMESPACE, "available").with("node", name)));
             let presence =
                 Envelope { kind: stanza.kind, id: None, flags: Flags::OTHER, ..marker }.with_from(from.clone());
             context.send(DeliveryClass::BestEffort, presence, &[context.account.jid.clone().into()]);
@@ -283,7 +283,7 @@ impl Pubsub {
         Ok(())
     }
 
-    async fn forget(
+    async fn remove_account(
         &self,
         context: &mut Context<'_>,
         account: &BareJid,
@@ -292,7 +292,7 @@ impl Pubsub {
         // A delayed request may arrive after the name has a new owner.
         if context.store().is_removal_pending(account).await? {
             let mut nodes = Transaction::open(context, &self.profile).await?;
-            nodes.forget(context, account).await?;
+            nodes.remove_account(context, account).await?;
             *notifications = nodes.commit(context).await?;
         }
         Ok(())
@@ -302,8 +302,8 @@ impl Pubsub {
 /// A JID's member records in all nodes of the service, by node name.
 async fn memberships(context: &Context<'_>, jid: &Jid) -> Result<Vec<(String, Member)>, StoreError> {
     let mut members = Vec::new();
-    for (_, value) in scan(context, context.account.jid.domain(), &member_key(jid)).await? {
-        members.extend(stored(&value)?.children().map(Member::parse).collect::<Result<Vec<_>, _>>()?);
+    for (_, value) in values_by_account(context, context.account.jid.domain(), &member_key(jid)).await? {
+        members.extend(parse_stored_xml(&value)?.children().map(Member::parse).collect::<Result<Vec<_>, _>>()?);
     }
     members.sort_by(|one, other| one.0.cmp(&other.0));
     Ok(members)

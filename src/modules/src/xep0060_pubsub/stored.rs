@@ -8,9 +8,9 @@ use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use super::access::Affiliation;
-use super::node::{MEMBER, Member, NODES, Node, Subscription, collection, creator_key, member_key};
+use super::node::{MEMBER_PREFIX, Member, NODES_KEY, Node, Subscription, collection, creator_key, member_key};
 use super::{Item, Profile};
-use crate::entity::stored;
+use crate::entity::parse_stored_xml;
 
 /// A node with its members and items, as it is imported or exported.
 #[derive(Clone, Debug)]
@@ -92,7 +92,7 @@ pub(crate) fn changes(profile: &Profile, owner: &BareJid, nodes: Vec<WholeNode>)
     changes.extend(
         records.into_iter().map(|(jid, record)| Change::DataPut { key: member_key(&jid), value: record.to_bytes("") }),
     );
-    changes.push(Change::DataPut { key: NODES.into(), value: list.to_bytes("") });
+    changes.push(Change::DataPut { key: NODES_KEY.into(), value: list.to_bytes("") });
     invalid.dedup();
     (changes, invalid)
 }
@@ -102,9 +102,9 @@ pub(crate) fn changes(profile: &Profile, owner: &BareJid, nodes: Vec<WholeNode>)
 /// # Errors
 /// Fails if the store fails or a stored value is malformed.
 pub async fn read_nodes(store: &dyn Store, owner: &BareJid) -> Result<Vec<WholeNode>, StoreError> {
-    let Some(list) = store.data(owner, NODES).await? else { return Ok(Vec::new()) };
+    let Some(list) = store.data(owner, NODES_KEY).await? else { return Ok(Vec::new()) };
     let mut nodes = BTreeMap::new();
-    for element in stored(&list)?.children() {
+    for element in parse_stored_xml(&list)?.children() {
         let (name, node) = Node::parse(element)?;
         let items = store.items(owner, &collection(&name), ALL_POSITIONS, u32::MAX).await?;
         let items = items.into_iter().map(Item::parse).collect::<Result<_, _>>()?;
@@ -113,10 +113,10 @@ pub async fn read_nodes(store: &dyn Store, owner: &BareJid) -> Result<Vec<WholeN
         options.fields.iter_mut().for_each(|field| field.label = None);
         nodes.insert(name.clone(), WholeNode { options, items, ..WholeNode::new(&name, node.creator, node.created) });
     }
-    for (key, value) in store.data_with_prefix(owner, MEMBER).await? {
+    for (key, value) in store.data_with_prefix(owner, MEMBER_PREFIX).await? {
         let jid =
-            BareJid::parse(&key[MEMBER.len()..]).map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
-        for element in stored(&value)?.children() {
+            BareJid::parse(&key[MEMBER_PREFIX.len()..]).map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
+        for element in parse_stored_xml(&value)?.children() {
             let (name, member) = Member::parse(element)?;
             let Some(node) = nodes.get_mut(&name) else { continue };
             if member.affiliation != Affiliation::None {

@@ -8,10 +8,10 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, ns};
 
 use super::access::{Access, Affiliation};
-use super::errors::{cancel, error, unsupported};
+use super::errors::{cancel_error, error, unsupported};
 use super::node::{Member, Subscription};
-use super::transaction::{Request, Transaction, form, wrap};
-use crate::entity::boolean;
+use super::transaction::{Request, Transaction, submitted_form, wrap_in_pubsub};
+use crate::entity::parse_boolean;
 use crate::refusal::Refusal;
 
 /// How many resources of one account may be subscribed to a node.
@@ -32,14 +32,14 @@ fn options_form(subscription: Option<&Subscription>) -> Element {
 }
 
 pub(super) fn default_options() -> Option<Element> {
-    wrap(Element::new(ns::PUBSUB, "default").with_child(options_form(None)))
+    wrap_in_pubsub(Element::new(ns::PUBSUB, "default").with_child(options_form(None)))
 }
 
 fn with_options(mut subscription: Subscription, options: Option<&Element>) -> Result<Subscription, Refusal> {
-    let Some(form) = form(options)? else { return Ok(subscription) };
+    let Some(form) = submitted_form(options)? else { return Ok(subscription) };
     let invalid = || error(Condition::BadRequest, "invalid-options");
     if let Some(value) = form.value("pubsub#deliver") {
-        subscription.delivers = boolean(value).ok_or_else(invalid)?;
+        subscription.delivers = parse_boolean(value).ok_or_else(invalid)?;
     }
     if form.field("pubsub#expire").is_some() {
         let value = form.value("pubsub#expire").filter(|value| !value.is_empty());
@@ -49,7 +49,7 @@ fn with_options(mut subscription: Subscription, options: Option<&Element>) -> Re
 }
 
 /// The answer to a request for one's own subscriptions or affiliations, from the member records by node name.
-pub(super) fn relations(verb: &Element, members: &[(String, Member)], now: Timestamp) -> Element {
+pub(super) fn memberships_result(verb: &Element, members: &[(String, Member)], now: Timestamp) -> Element {
     let mut list = Element::new(ns::PUBSUB, verb.name()).with_optional("node", verb.attribute("node"));
     for (node, member) in members.iter().filter(|(node, _)| verb.attribute("node").is_none_or(|asked| asked == node)) {
         if verb.name() == "subscriptions" {
@@ -105,10 +105,10 @@ impl Transaction<'_> {
             self.announce_subscription(name, &jid, "subscribed", Vec::new())?;
         }
         match is_pending {
-            true => self.ask_owners(name, &jid)?,
+            true => self.request_approval(name, &jid)?,
             false => self.send_last_item(context, name, &jid).await?,
         }
-        Ok(wrap(result))
+        Ok(wrap_in_pubsub(result))
     }
 
     pub(super) fn save_subscription(
@@ -141,7 +141,7 @@ impl Transaction<'_> {
             }
             Some(subscription) => Ok(subscription.clone()),
             None if request.is_repeated && request.verb.name() == "unsubscribe" => Ok(Subscription::new(jid, false)),
-            None => Err(cancel(Condition::UnexpectedRequest, "not-subscribed")),
+            None => Err(cancel_error(Condition::UnexpectedRequest, "not-subscribed")),
         }
     }
 
@@ -153,7 +153,7 @@ impl Transaction<'_> {
         let (name, jid) = (request.node()?, self.named_subscription(context, request)?.jid);
         self.change_member(name, &jid, |member| member.subscriptions.retain(|it| it.jid != jid))?;
         self.announce_subscription(name, &jid, "none", Vec::new())?;
-        Ok(wrap(
+        Ok(wrap_in_pubsub(
             Element::new(ns::PUBSUB, "subscription")
                 .with("node", name)
                 .with("jid", jid.as_str())
@@ -174,15 +174,15 @@ impl Transaction<'_> {
                 .map(|()| None);
         }
         let options = Element::new(ns::PUBSUB, "options").with("node", name).with("jid", subscription.jid.as_str());
-        Ok(wrap(options.with_child(options_form(Some(&subscription)))))
+        Ok(wrap_in_pubsub(options.with_child(options_form(Some(&subscription)))))
     }
 
-    pub(super) fn own_relations(&self, context: &Context<'_>, request: &Request<'_>) -> Option<Element> {
+    pub(super) fn own_memberships(&self, context: &Context<'_>, request: &Request<'_>) -> Option<Element> {
         let member = |node: &super::node::Node| {
             let member = node.members.get(request.from.bare_str()).cloned().unwrap_or_default();
             Member { affiliation: self.affiliation(node, request.from), ..member }
         };
         let members: Vec<_> = self.state.nodes.iter().map(|(name, node)| (name.clone(), member(node))).collect();
-        Some(relations(request.verb, &members, context.now()))
+        Some(memberships_result(request.verb, &members, context.now()))
     }
 }

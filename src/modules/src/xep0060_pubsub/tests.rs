@@ -4,8 +4,8 @@ use vesta_engine::engine::AdminCommand;
 use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::ns;
 
-use super::access::{self, Access, Affiliation, Model, Writing};
-use crate::transcript::{asks, between, form, gets, iq, received, users, world};
+use super::access::{self, Access, Affiliation, AccessModel, WriteAccess};
+use crate::transcript::{assert_iq_response, between, form, assert_receives, send_iq, received, online_users, world};
 
 const SERVICE: &str = "pubsub.example.com";
 const OK: &str = "'result'";
@@ -19,12 +19,12 @@ fn wrap(request: &str) -> String {
 
 #[track_caller]
 fn set(actor: &Actor<'_>, request: &str, pattern: &str) -> String {
-    asks(actor, "set", SERVICE, &wrap(request), pattern)
+    assert_iq_response(actor, "set", SERVICE, &wrap(request), pattern)
 }
 
 #[track_caller]
 fn get(actor: &Actor<'_>, request: &str, pattern: &str) -> String {
-    asks(actor, "get", SERVICE, &wrap(request), pattern)
+    assert_iq_response(actor, "get", SERVICE, &wrap(request), pattern)
 }
 
 fn create(node: &str, options: &str) -> String {
@@ -47,7 +47,7 @@ fn affiliate(name: &str, affiliation: &str) -> String {
 
 /// Creates the node `n`, and returns its owner Juliet and the unaffiliated user Romeo.
 fn with_node<'w>(world: &'w World, options: &str) -> [Actor<'w>; 2] {
-    let pair = users(world, ["juliet", "romeo"]);
+    let pair = online_users(world, ["juliet", "romeo"]);
     set(&pair[0], &create("n", options), OK);
     pair
 }
@@ -55,7 +55,7 @@ fn with_node<'w>(world: &'w World, options: &str) -> [Actor<'w>; 2] {
 #[test]
 fn reading_rules_match_the_specification_row_by_row() {
     use Access::{Closed, Forbidden, Granted, NeedsApproval, NeedsGroup, NeedsPresence};
-    let models = [Model::Open, Model::Presence, Model::Roster, Model::Authorize, Model::Whitelist];
+    let models = [AccessModel::Open, AccessModel::Presence, AccessModel::Roster, AccessModel::Authorize, AccessModel::Whitelist];
     for (affiliation, without, with) in [
         (Affiliation::Owner, [Granted; 5], [Granted; 5]),
         (Affiliation::Publisher, [Granted; 5], [Granted; 5]),
@@ -69,7 +69,7 @@ fn reading_rules_match_the_specification_row_by_row() {
         ),
     ] {
         assert_eq!(
-            [false, true].map(|qualifies| models.map(|model| access::reading(affiliation, model, qualifies))),
+            [false, true].map(|qualifies| models.map(|model| access::read_access(affiliation, model, qualifies))),
             [without, with],
             "{affiliation:?}"
         );
@@ -78,7 +78,7 @@ fn reading_rules_match_the_specification_row_by_row() {
 
 #[test]
 fn writing_rules_match_the_specification_row_by_row() {
-    use Writing::{AllItems, Nothing, OwnItems};
+    use WriteAccess::{AllItems, Nothing, OwnItems};
     let cases = [("publishers", true), ("subscribers", false), ("subscribers", true), ("open", false)];
     for (affiliation, expected) in [
         (Affiliation::Owner, [AllItems; 4]),
@@ -89,7 +89,7 @@ fn writing_rules_match_the_specification_row_by_row() {
         (Affiliation::Outcast, [Nothing; 4]),
     ] {
         assert_eq!(
-            cases.map(|(model, is_subscribed)| access::writing(affiliation, model, is_subscribed)),
+            cases.map(|(model, is_subscribed)| access::write_access(affiliation, model, is_subscribed)),
             expected,
             "{affiliation:?}"
         );
@@ -101,8 +101,8 @@ fn subscriber_is_notified_of_the_whole_life_of_a_node() {
     let world = world("");
     let [juliet, romeo] = with_node(&world, "notify_config=1");
     set(&juliet, &publish("1"), "result id='1'");
-    iq(&romeo, "set", SERVICE, &wrap(&subscribe("romeo")));
-    gets(&romeo, &["'subscribed'", "headline from='pubsub.example.com' text-1 <delay"]);
+    send_iq(&romeo, "set", SERVICE, &wrap(&subscribe("romeo")));
+    assert_receives(&romeo, &["'subscribed'", "headline from='pubsub.example.com' text-1 <delay"]);
     world.forget_caches();
     let configure = format!("owner:<configure node='n'>{}</configure>", form("pubsub#", "deliver_payloads=0"));
     for (request, event) in [
@@ -114,7 +114,7 @@ fn subscriber_is_notified_of_the_whole_life_of_a_node() {
         ("owner:<delete node='n'><redirect uri='xmpp:new'/></delete>".into(), "<delete xmpp:new"),
     ] {
         set(&juliet, &request, OK);
-        gets(&romeo, &[event]);
+        assert_receives(&romeo, &[event]);
     }
     get(&romeo, "<items node='n'/>", "item-not-found");
     set(&juliet, &create("n", ""), OK);
@@ -125,8 +125,8 @@ fn subscriber_is_notified_of_the_whole_life_of_a_node() {
 fn each_access_model_refuses_strangers_and_admits_its_own() {
     let world = world("");
     world.befriend("juliet@example.com", "nurse@example.com");
-    let [juliet, romeo, nurse] = users(&world, ["juliet", "romeo", "nurse"]);
-    iq(
+    let [juliet, romeo, nurse] = online_users(&world, ["juliet", "romeo", "nurse"]);
+    send_iq(
         &juliet,
         "set",
         "",
@@ -155,16 +155,16 @@ fn owner_approves_a_pending_subscription() {
     let world = world("");
     let [juliet, romeo] = with_node(&world, "access_model=authorize");
     set(&romeo, &subscribe("romeo"), "'pending'");
-    gets(&juliet, &["subscribe_authorization romeo@example.com"]);
+    assert_receives(&juliet, &["subscribe_authorization romeo@example.com"]);
     set(&romeo, &subscribe("romeo"), "pending-subscription");
     set(&juliet, &publish("1"), OK);
     get(&romeo, "<items node='n'/>", "not-subscribed");
     let fields = "FORM_TYPE=http://jabber.org/protocol/pubsub#subscribe_authorization pubsub#node=n pubsub#subscriber_jid=romeo@example.com pubsub#allow=true";
     let approval = format!("<message to='{SERVICE}'>{}</message>", form("", fields));
     romeo.sends(&approval);
-    gets(&romeo, &["forbidden"]);
+    assert_receives(&romeo, &["forbidden"]);
     juliet.sends(&approval);
-    gets(&romeo, &["'subscribed'", "text-1"]);
+    assert_receives(&romeo, &["'subscribed'", "text-1"]);
 }
 
 #[test]
@@ -225,7 +225,7 @@ fn subscription_options_mute_and_expire() {
     set(&romeo, &options("deliver=perhaps"), "invalid-options");
     set(&romeo, &options("deliver=1"), OK);
     romeo.sends(&format!("<presence to='{SERVICE}'/>"));
-    gets(&romeo, &["text-1"]);
+    assert_receives(&romeo, &["text-1"]);
     set(&romeo, &options("expire=1970-01-01T00:00:00Z"), OK);
     set(&juliet, &publish("2"), OK);
     get(&romeo, "<subscriptions/>", "result !'n'");
@@ -263,7 +263,7 @@ fn malformed_requests_get_their_errors_and_change_nothing() {
         set(&romeo, &request, "forbidden");
     }
     get(&juliet, "<items node='n'/>", "result !id='1'");
-    asks(&juliet, "get", SERVICE, &format!("<query xmlns='{}'/>", ns::DISCO_ITEMS), "node='n' !node='m'");
+    assert_iq_response(&juliet, "get", SERVICE, &format!("<query xmlns='{}'/>", ns::DISCO_ITEMS), "node='n' !node='m'");
 }
 
 #[test]
@@ -277,11 +277,11 @@ fn quotas_answer_with_their_limits() {
     set(&juliet, &publish("1"), OK);
     set(&juliet, &publish("2"), "policy-violation 150");
     set(&juliet, &publish("1"), OK);
-    iq(&romeo, "set", SERVICE, &wrap(&subscribe("romeo")));
+    send_iq(&romeo, "set", SERVICE, &wrap(&subscribe("romeo")));
     assert_eq!(received(&romeo).len(), 2);
     set(&romeo, "<subscribe node='o' jid='romeo@example.com'/>", "too-many-subscriptions");
     set(&romeo, &create("q", ""), OK);
-    let [nurse] = users(&world, ["nurse"]);
+    let [nurse] = online_users(&world, ["nurse"]);
     set(&nurse, &subscribe("nurse"), "too-many-subscriptions");
     set(&nurse, &create("r", ""), "max-nodes-exceeded service");
 }
@@ -294,16 +294,16 @@ fn discovery_shows_public_nodes_and_their_items() {
     set(&juliet, &publish("1"), OK);
     let instant = set(&juliet, "<create/>", "<create node=");
     let query = |namespace, node: &str| format!("<query xmlns='{namespace}' node='{node}'/>");
-    asks(
+    assert_iq_response(
         &romeo,
         "get",
         SERVICE,
         &query(ns::DISCO_ITEMS, ""),
         &format!("'News' !secret {}", between(&instant, "node='", '\'')),
     );
-    asks(&romeo, "get", SERVICE, &query(ns::DISCO_INFO, "n"), "'leaf' meta-data juliet@example.com");
-    asks(&romeo, "get", SERVICE, &query(ns::DISCO_ITEMS, "n"), "name='1'");
-    asks(&juliet, "get", SERVICE, &query(ns::DISCO_ITEMS, ""), "secret");
+    assert_iq_response(&romeo, "get", SERVICE, &query(ns::DISCO_INFO, "n"), "'leaf' meta-data juliet@example.com");
+    assert_iq_response(&romeo, "get", SERVICE, &query(ns::DISCO_ITEMS, "n"), "name='1'");
+    assert_iq_response(&juliet, "get", SERVICE, &query(ns::DISCO_ITEMS, ""), "secret");
 }
 
 #[test]
@@ -313,7 +313,7 @@ fn repeated_publish_stores_one_item() {
     let request = format!("<iq type='set' id='p' to='{SERVICE}'>{}</iq>", wrap(&publish("1")));
     juliet.sends(&request);
     juliet.sends_again(&request);
-    gets(&juliet, &[OK, OK]);
+    assert_receives(&juliet, &[OK, OK]);
     assert_eq!(get(&juliet, "<items node='n'/>", OK).matches("<entry").count(), 1);
 }
 
@@ -325,7 +325,7 @@ fn removed_account_leaves_its_successor_no_rights() {
     set(&romeo, &affiliate("juliet", "owner").replace("'n'", "'his'"), OK);
     juliet.disconnects();
     world.administer("juliet@example.com", AdminCommand::Remove).unwrap();
-    let [successor] = users(&world, ["juliet"]);
+    let [successor] = online_users(&world, ["juliet"]);
     get(&successor, "<items node='n'/>", "item-not-found");
     get(&successor, "<items node='his'/>", "closed-node");
 }
@@ -347,7 +347,7 @@ fn owners_are_notified_of_subscriptions_if_they_ask() {
     set(&romeo, &subscribe("romeo"), OK);
     set(&romeo, &subscribe("romeo"), OK);
     set(&romeo, "<unsubscribe node='n' jid='romeo@example.com'/>", OK);
-    gets(&juliet, &["jid='romeo@example.com' subscription='subscribed'", "subscription='none'"]);
+    assert_receives(&juliet, &["jid='romeo@example.com' subscription='subscribed'", "subscription='none'"]);
 }
 
 #[test]
@@ -361,6 +361,6 @@ fn a_full_node_rejects_or_retracts_as_configured() {
         set(&juliet, &publish("1"), OK);
         world.forget_received();
         set(&juliet, &publish("2"), answer);
-        gets(&romeo, notifications);
+        assert_receives(&romeo, notifications);
     }
 }

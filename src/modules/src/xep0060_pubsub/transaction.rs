@@ -10,12 +10,12 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, StanzaType, ns};
 
 use super::Limits;
-use super::access::{self, Access, Affiliation, Model};
-use super::errors::{bad_request, error, stranger, unsupported};
-use super::node::{MEMBER, Member, NODES, Node, member_key};
+use super::access::{self, Access, Affiliation, AccessModel};
+use super::errors::{bad_request, error, presence_subscription_required, unsupported};
+use super::node::{MEMBER_PREFIX, Member, NODES_KEY, Node, member_key};
 use super::notifications::Notification;
 use super::options::{Options, Preset};
-use crate::entity::stored;
+use crate::entity::parse_stored_xml;
 use crate::refusal::Refusal;
 
 /// The maximum size of a node name or an item id in bytes.
@@ -25,7 +25,7 @@ const CACHED_ENTRIES_MAX: usize = 4;
 /// The maximum number of owners whose rosters are consulted for the access models `presence` and `roster`.
 const OWNERS_MAX: usize = 8;
 /// The default options of a PEP node (XEP-0163 §5).
-const PERSONAL: Preset =
+const PEP_DEFAULTS: Preset =
     &[("access_model", "presence"), ("max_items", "1"), ("send_last_published_item", "on_sub_and_presence")];
 
 /// The settings in which the pubsub service and PEP differ.
@@ -40,8 +40,8 @@ pub(crate) struct Profile {
 
 impl Profile {
     pub(super) fn defaults(&self, node: &str) -> Options {
-        let options = Options::default().with(if self.is_personal { PERSONAL } else { &[] });
-        self.presets.iter().filter(|(name, _)| *name == node).fold(options, |options, (_, preset)| options.with(preset))
+        let options = Options::default().with_preset(if self.is_personal { PEP_DEFAULTS } else { &[] });
+        self.presets.iter().filter(|(name, _)| *name == node).fold(options, |options, (_, preset)| options.with_preset(preset))
     }
 }
 
@@ -84,12 +84,12 @@ pub(crate) fn verb(pubsub: &Element) -> Option<&Element> {
 }
 
 /// The submitted form in an element. `None` if there is none or it was cancelled.
-pub(super) fn form(parent: Option<&Element>) -> Result<Option<Form>, Refusal> {
+pub(super) fn submitted_form(parent: Option<&Element>) -> Result<Option<Form>, Refusal> {
     let form = parent.and_then(|parent| parent.child(ns::DATA_FORMS, "x")).map(Form::parse).transpose()?;
     Ok(form.filter(|form| form.kind != FormKind::Cancel))
 }
 
-pub(super) fn wrap(child: Element) -> Option<Element> {
+pub(super) fn wrap_in_pubsub(child: Element) -> Option<Element> {
     Some(Element::new(child.namespace(), "pubsub").with_child(child))
 }
 
@@ -104,7 +104,7 @@ pub(crate) struct Transaction<'p> {
     pub(super) nodes_changed: bool,
     pub(super) members_changed: BTreeSet<BareJid>,
     /// The nodes whose items have changed.
-    pub(crate) touched: BTreeSet<String>,
+    pub(crate) changed_item_nodes: BTreeSet<String>,
     pub(super) notifications: Vec<Notification>,
 }
 
@@ -115,8 +115,8 @@ impl<'p> Transaction<'p> {
             None => load(context, profile).await?,
         };
         let address = if profile.is_personal { context.account.jid.clone() } else { context.account.jid.to_domain() };
-        let (changes, nodes_changed, members_changed, touched, notifications) = Default::default();
-        Ok(Self { profile, address, state, changes, nodes_changed, members_changed, touched, notifications })
+        let (changes, nodes_changed, members_changed, changed_item_nodes, notifications) = Default::default();
+        Ok(Self { profile, address, state, changes, nodes_changed, members_changed, changed_item_nodes, notifications })
     }
 
     /// Whether the account has never had a node.
@@ -144,9 +144,9 @@ impl<'p> Transaction<'p> {
             stanza.payload_element().ok().flatten().filter(|it| it.name() == "pubsub").ok_or(Condition::BadRequest)?;
         let verb = verb(&pubsub).ok_or_else(|| bad_request("The request is empty."))?;
         let request = &Request { from, pubsub: &pubsub, verb, is_repeated: stanza.flags.has(Flags::MAYBE_APPLIED) };
-        let (is_owners, is_set) = (pubsub.namespace() == ns::PUBSUB_OWNER, stanza.kind == StanzaType::Iq(IqType::Set));
+        let (is_owner_request, is_set) = (pubsub.namespace() == ns::PUBSUB_OWNER, stanza.kind == StanzaType::Iq(IqType::Set));
         let before = is_set.then(|| self.overhead());
-        let answer = match (is_owners, verb.name(), is_set) {
+        let answer = match (is_owner_request, verb.name(), is_set) {
             (false, "create", true) => self.create(context, request),
             (false, "publish", true) => self.publish(context, request).await,
             (false, "retract", true) => self.retract(context, request).await,
@@ -155,7 +155,7 @@ impl<'p> Transaction<'p> {
             (false, "unsubscribe", true) => self.unsubscribe(context, request),
             (false, "options", _) => self.subscription_options(context, request, is_set),
             (false, "default", false) => Ok(super::subscriptions::default_options()),
-            (false, "subscriptions" | "affiliations", false) => Ok(self.own_relations(context, request)),
+            (false, "subscriptions" | "affiliations", false) => Ok(self.own_memberships(context, request)),
             (true, "default", false) => Ok(self.default_configuration()),
             (true, "configure", _) => self.configure(context, request, is_set).await,
             (true, "delete", true) => self.delete(context, request).await,
@@ -190,7 +190,7 @@ impl<'p> Transaction<'p> {
         if self.nodes_changed {
             let nodes = self.state.nodes.iter().map(|(name, node)| node.to_element(name));
             self.changes.push(Change::DataPut {
-                key: NODES.into(),
+                key: NODES_KEY.into(),
                 value: Element::new("", "nodes").with_children(nodes).to_bytes(""),
             });
             if !std::mem::replace(&mut self.state.is_stored, true) && !self.profile.is_personal {
@@ -231,20 +231,20 @@ impl<'p> Transaction<'p> {
     }
 
     /// Whether `jid` owns every node here.
-    pub(super) fn is_master(&self, jid: &Jid) -> bool {
+    pub(super) fn owns_all_nodes(&self, jid: &Jid) -> bool {
         jid.bare_str() == self.address.as_str()
             || self.profile.administrators.iter().any(|it| it.as_str() == jid.bare_str())
     }
 
     pub(super) fn affiliation(&self, node: &Node, jid: &Jid) -> Affiliation {
-        match self.is_master(jid) {
+        match self.owns_all_nodes(jid) {
             true => Affiliation::Owner,
             false => node.members.get(jid.bare_str()).map_or(Affiliation::None, |member| member.affiliation),
         }
     }
 
     /// Returns the name and the node that a request addresses, or `forbidden` unless the requester owns the node.
-    pub(super) fn owned<'r>(&self, request: &Request<'r>) -> Result<(&'r str, &Node), Refusal> {
+    pub(super) fn owned_node<'r>(&self, request: &Request<'r>) -> Result<(&'r str, &Node), Refusal> {
         let name = request.node()?;
         let node = self.node(name)?;
         if self.affiliation(node, request.from) == Affiliation::Owner {
@@ -263,7 +263,7 @@ impl<'p> Transaction<'p> {
     ) -> Result<Vec<Access>, StoreError> {
         let (model, now) = (node.options.model(), context.now());
         let mut rosters = Vec::new();
-        if matches!(model, Model::Presence | Model::Roster)
+        if matches!(model, AccessModel::Presence | AccessModel::Roster)
             && jids.iter().any(|jid| self.affiliation(node, jid) == Affiliation::None)
         {
             if self.profile.is_personal {
@@ -275,12 +275,12 @@ impl<'p> Transaction<'p> {
             }
         }
         let qualifies = |jid: &Jid| match model {
-            Model::Presence => rosters.iter().any(|roster| roster.sees_presence(jid)),
-            Model::Roster => rosters.iter().any(|roster| roster.is_in_any_group(jid, node.options.groups())),
-            Model::Authorize => node.is_subscribed(jid, now),
-            Model::Open | Model::Whitelist => false,
+            AccessModel::Presence => rosters.iter().any(|roster| roster.sees_presence(jid)),
+            AccessModel::Roster => rosters.iter().any(|roster| roster.is_in_any_group(jid, node.options.groups())),
+            AccessModel::Authorize => node.is_subscribed(jid, now),
+            AccessModel::Open | AccessModel::Whitelist => false,
         };
-        Ok(jids.iter().map(|jid| access::reading(self.affiliation(node, jid), model, qualifies(jid))).collect())
+        Ok(jids.iter().map(|jid| access::read_access(self.affiliation(node, jid), model, qualifies(jid))).collect())
     }
 
     pub(super) async fn access(&self, context: &mut Context<'_>, name: &str, jid: &Jid) -> Result<Access, Refusal> {
@@ -298,7 +298,7 @@ impl<'p> Transaction<'p> {
         match self.access(context, name, jid).await? {
             Access::Granted => Ok(()),
             Access::NeedsApproval => Err(error(Condition::NotAuthorized, "not-subscribed")),
-            Access::NeedsPresence => Err(stranger()),
+            Access::NeedsPresence => Err(presence_subscription_required()),
             Access::NeedsGroup => Err(error(Condition::NotAuthorized, "not-in-roster-group")),
             Access::Closed => Err(error(Condition::NotAllowed, "closed-node")),
             Access::Forbidden => Err(Condition::Forbidden.into()),
@@ -306,7 +306,7 @@ impl<'p> Transaction<'p> {
     }
 
     /// Whether `jid` has an affiliation or a subscription with any node here.
-    pub(crate) fn knows(&self, jid: &Jid) -> bool {
+    pub(crate) fn has_member(&self, jid: &Jid) -> bool {
         self.state
             .nodes
             .values()
@@ -342,19 +342,19 @@ impl<'p> Transaction<'p> {
 
 async fn load(context: &mut Context<'_>, profile: &Profile) -> Result<State, StoreError> {
     let value = if profile.is_personal {
-        context.data(NODES).await?
+        context.data(NODES_KEY).await?
     } else {
         context.wait_for_fence().await?;
-        context.store().data(&context.account.jid, NODES).await?
+        context.store().data(&context.account.jid, NODES_KEY).await?
     };
     let Some(value) = value else { return Ok(State::default()) };
-    let list = stored(&value)?;
+    let list = parse_stored_xml(&value)?;
     let mut nodes: BTreeMap<_, _> = list.children().map(Node::parse).collect::<Result<_, _>>()?;
     if list.children().any(|node| node.attribute("members").is_some()) {
-        for (key, value) in context.store().data_with_prefix(&context.account.jid, MEMBER).await? {
+        for (key, value) in context.store().data_with_prefix(&context.account.jid, MEMBER_PREFIX).await? {
             let jid =
-                BareJid::parse(&key[MEMBER.len()..]).map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
-            for member in stored(&value)?.children().map(Member::parse) {
+                BareJid::parse(&key[MEMBER_PREFIX.len()..]).map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
+            for member in parse_stored_xml(&value)?.children().map(Member::parse) {
                 let (name, member) = member?;
                 nodes.entry(name).and_modify(|node| drop(node.members.insert(jid.clone(), member)));
             }

@@ -11,7 +11,7 @@ const NOTIFY: &str = "+notify";
 
 /// The capabilities that a presence advertises.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Advertised {
+pub(super) struct AdvertisedCaps {
     /// The disco node to query.
     pub(super) node: String,
     is_version_2: bool,
@@ -20,26 +20,26 @@ pub(super) struct Advertised {
     hash: String,
 }
 
-fn function(name: &str) -> Option<Hash> {
+fn hash_function(name: &str) -> Option<Hash> {
     [("sha-1", Hash::Sha1), ("sha-256", Hash::Sha256), ("sha-512", Hash::Sha512)]
         .into_iter()
         .find(|it| it.0 == name)
         .map(|it| it.1)
 }
 
-impl Advertised {
+impl AdvertisedCaps {
     /// Reads the capabilities in `parent`. Prefers XEP-0390's if their hash function is supported, otherwise XEP-0115's.
-    pub(super) fn of(parent: &Element) -> Option<Self> {
+    pub(super) fn parse(parent: &Element) -> Option<Self> {
         let version_2 = |element: &Element| {
             let (name, hash) = (element.attribute("algo")?, element.text().trim().to_owned());
-            Some(Self { node: format!("{CAPS2}#{name}.{hash}"), is_version_2: true, function: function(name), hash })
+            Some(Self { node: format!("{CAPS2}#{name}.{hash}"), is_version_2: true, function: hash_function(name), hash })
         };
         let version_1 = parent.child(ns::CAPS, "c").and_then(|c| {
             let (node, hash) = (c.attribute("node")?, c.attribute("ver")?.to_owned());
             Some(Self {
                 node: format!("{node}#{hash}"),
                 is_version_2: false,
-                function: c.attribute("hash").and_then(function),
+                function: c.attribute("hash").and_then(hash_function),
                 hash,
             })
         });
@@ -48,12 +48,12 @@ impl Advertised {
     }
 
     /// Identifies the feature set independently of the client. `None` if the hash function is not supported.
-    pub(super) fn key(&self) -> Option<String> {
+    pub(super) fn cache_key(&self) -> Option<String> {
         Some(format!("{}:{:?}:{}", u8::from(self.is_version_2) + 1, self.function?, self.hash))
     }
 
     pub(super) fn is_verified_by(&self, info: &Info) -> bool {
-        let input = if self.is_version_2 { input_2(info) } else { input_1(info) };
+        let input = if self.is_version_2 { hash_input_v2(info) } else { hash_input_v1(info) };
         input
             .zip(self.function)
             .is_some_and(|(input, function)| encode_base64(&function.of(input.as_bytes())) == self.hash)
@@ -63,13 +63,13 @@ impl Advertised {
 /// The `<c/>` elements that advertise `info`, with the disco nodes that they name.
 pub(super) fn advertise(software: &str, info: &Info) -> Vec<(Element, String)> {
     let digest = |function: Hash, input: String| encode_base64(&function.of(input.as_bytes()));
-    let version_1 = input_1(info).map(|input| digest(Hash::Sha1, input)).map(|hash| {
+    let version_1 = hash_input_v1(info).map(|input| digest(Hash::Sha1, input)).map(|hash| {
         (
             Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", software).with("ver", &hash),
             format!("{software}#{hash}"),
         )
     });
-    let version_2 = input_2(info).map(|input| digest(Hash::Sha256, input)).map(|hash| {
+    let version_2 = hash_input_v2(info).map(|input| digest(Hash::Sha256, input)).map(|hash| {
         (
             Element::new(CAPS2, "c").with_child(Element::new(HASHES, "hash").with("algo", "sha-256").with_text(&hash)),
             format!("{CAPS2}#sha-256.{hash}"),
@@ -106,7 +106,7 @@ fn has_form_type(form: &Form) -> bool {
 }
 
 /// The hash input of XEP-0115 §5.1. `None` if `info` fails the checks of §5.4.
-fn input_1(info: &Info) -> Option<String> {
+fn hash_input_v1(info: &Info) -> Option<String> {
     let (identities, features) = (identities(info), sorted(info.features.iter().map(String::as_str)));
     let mut forms: Vec<_> = info.forms.iter().filter(|form| has_form_type(form)).collect();
     forms.sort_by_key(|form| form.form_type());
@@ -125,17 +125,17 @@ fn input_1(info: &Info) -> Option<String> {
     }
     // The hash input does not delimit its sections, so a response could move a feature into another section and keep the hash. Such a
     // response must not reach the shared cache.
-    let is_disguised =
+    let hides_notify_feature =
         identity_parts.iter().map(String::as_str).chain(form_parts.iter().copied()).any(|part| part.ends_with(NOTIFY));
     let form_types: Vec<_> = forms.iter().map(|form| form.form_type()).collect();
-    let is_valid = is_unique(&identities) && is_unique(&features) && is_unique(&form_types) && !is_disguised;
+    let is_valid = is_unique(&identities) && is_unique(&features) && is_unique(&form_types) && !hides_notify_feature;
     let parts: Vec<&str> = identity_parts.iter().map(String::as_str).chain(features).chain(form_parts).collect();
     (is_valid && !parts.iter().any(|part| part.contains('<')))
         .then(|| parts.iter().flat_map(|part| [*part, "<"]).collect())
 }
 
 /// The hash input of XEP-0390 §4.1. `None` if `info` has a form that the XEP forbids.
-fn input_2(info: &Info) -> Option<String> {
+fn hash_input_v2(info: &Info) -> Option<String> {
     if info.forms.iter().any(|form| !has_form_type(form) || !form.reported.is_empty() || !form.items.is_empty()) {
         return None;
     }
@@ -182,7 +182,7 @@ mod tests {
     #[test]
     fn answer_that_hides_a_feature_in_a_form_is_not_verified() {
         let honest = info(Identity::new("client", "pc"), "a z+notify");
-        let advertised = Advertised::of(&Element::new("", "presence").with_child(advertise("n", &honest).remove(0).0))
+        let advertised = AdvertisedCaps::parse(&Element::new("", "presence").with_child(advertise("n", &honest).remove(0).0))
             .expect("caps");
         let form = Form::new(FormKind::Result)
             .with(Field { kind: Some(FieldKind::Hidden), ..Field::new("FORM_TYPE", ["z+notify"]) });

@@ -19,9 +19,9 @@ use vesta_engine::{Session, StoreError};
 use vesta_xmpp::payload::disco::Info;
 use vesta_xmpp::{Element, IqType, StanzaType, ns};
 
-use crate::entity::hashed;
+use crate::entity::hash_name;
 use crate::xep0030_disco;
-use hashes::Advertised;
+use hashes::AdvertisedCaps;
 
 pub use crate::switch::Switch as Config;
 
@@ -44,7 +44,7 @@ const VERSION_2: Spec = Spec {
 };
 
 const SOFTWARE: &str = "urn:vesta:server";
-const PREFIX: &str = "caps:";
+const KEY_PREFIX: &str = "caps:";
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of hashes in a router's cache, which is emptied when it is full.
 const CACHED_MAX: usize = 4_096;
@@ -58,11 +58,11 @@ pub(crate) type Interests = Arc<BTreeSet<String>>;
 
 /// Receives the PEP nodes whose notifications a session has newly requested.
 #[async_trait]
-pub(crate) trait Listener: Send + Sync {
-    async fn interested(&self, context: &mut Context<'_>, session: &Session, nodes: Vec<&String>);
+pub(crate) trait InterestListener: Send + Sync {
+    async fn on_session_interests(&self, context: &mut Context<'_>, session: &Session, nodes: Vec<&String>);
 
     /// Reports the nodes whose notifications a resource of a remote contact has requested.
-    async fn contact_interested(&self, context: &mut Context<'_>, resource: &vesta_xmpp::Jid, nodes: &Interests);
+    async fn on_contact_interests(&self, context: &mut Context<'_>, resource: &vesta_xmpp::Jid, nodes: &Interests);
 }
 
 /// The entity capabilities module.
@@ -73,9 +73,9 @@ pub struct Capabilities {
 
 /// The account's sessions that advertise capabilities.
 #[derive(Default)]
-struct Sessions(Vec<Known>);
+struct Sessions(Vec<SessionCaps>);
 
-struct Known {
+struct SessionCaps {
     session: u64,
     /// The disco node that the session advertises ([`AdvertisedCaps::node`]).
     node: String,
@@ -118,18 +118,18 @@ impl DiscoNodes for OwnNodes {
     }
 }
 
-fn advertised(session: &Session) -> Option<Advertised> {
+fn advertised_caps(session: &Session) -> Option<AdvertisedCaps> {
     let presence = &session.available.as_ref()?.stanza;
     presence.payload.as_ref()?;
-    Advertised::of(&presence.to_element().ok()?)
+    AdvertisedCaps::parse(&presence.to_element().ok()?)
 }
 
-fn known<'a>(context: &'a Context<'_>, session: u64) -> Option<&'a Known> {
+fn session_caps<'a>(context: &'a Context<'_>, session: u64) -> Option<&'a SessionCaps> {
     context.account.cached::<Sessions>()?.0.iter().find(|known| known.session == session)
 }
 
 /// Replaces a session's cached capabilities, and removes those of sessions that have ended.
-fn remember(context: &mut Context<'_>, session: u64, known: Option<Known>) {
+fn set_session_caps(context: &mut Context<'_>, session: u64, known: Option<SessionCaps>) {
     let Some(mut sessions) =
         context.account.take_cached::<Sessions>().or_else(|| known.as_ref().map(|_| Sessions::default()))
     else {
@@ -147,7 +147,7 @@ impl Capabilities {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn share(&self, key: String, interests: Interests) {
+    fn add_to_cache(&self, key: String, interests: Interests) {
         let mut cache = self.cache();
         if cache.len() >= CACHED_MAX {
             cache.clear();
@@ -156,17 +156,17 @@ impl Capabilities {
     }
 
     /// Whether an available session wants a node's notifications. If its client must be queried, `listener` gets the result later.
-    pub(crate) async fn wants(
+    pub(crate) async fn wants_node(
         self: &Arc<Self>,
         context: &mut Context<'_>,
         session: &Session,
         node: &str,
-        listener: Arc<dyn Listener>,
+        listener: Arc<dyn InterestListener>,
     ) -> bool {
-        if known(context, session.key.number).is_none() {
+        if session_caps(context, session.key.number).is_none() {
             self.resolve(context, session, Interests::default(), listener).await;
         }
-        known(context, session.key.number).is_some_and(|known| known.interests.contains(node))
+        session_caps(context, session.key.number).is_some_and(|known| known.interests.contains(node))
     }
 
     /// Handles a session's presence. `listener` gets the newly requested nodes, immediately or when the client has answered.
@@ -175,15 +175,15 @@ impl Capabilities {
         context: &mut Context<'_>,
         session: &Session,
         is_initial: bool,
-        listener: Arc<dyn Listener>,
+        listener: Arc<dyn InterestListener>,
     ) {
-        let before = known(context, session.key.number).filter(|_| !is_initial);
-        if before.is_some_and(|before| advertised(session).is_none_or(|now| now.node == before.node)) {
+        let before = session_caps(context, session.key.number).filter(|_| !is_initial);
+        if before.is_some_and(|before| advertised_caps(session).is_none_or(|now| now.node == before.node)) {
             return;
         }
         let before = before.map(|known| known.interests.clone()).unwrap_or_default();
         if let Some(now) = self.resolve(context, session, before.clone(), listener.clone()).await {
-            listener.interested(context, session, now.difference(&before).collect()).await;
+            listener.on_session_interests(context, session, now.difference(&before).collect()).await;
         }
     }
 
@@ -193,28 +193,28 @@ impl Capabilities {
         context: &mut Context<'_>,
         session: &Session,
         before: Interests,
-        listener: Arc<dyn Listener>,
+        listener: Arc<dyn InterestListener>,
     ) -> Option<Interests> {
         let number = session.key.number;
-        let Some(advertised) = advertised(session) else {
-            remember(context, number, None);
+        let Some(advertised) = advertised_caps(session) else {
+            set_session_caps(context, number, None);
             return None;
         };
-        let found = self.find(context, &advertised).await;
+        let found = self.find_interests(context, &advertised).await;
         let known =
-            Known { session: number, node: advertised.node.clone(), interests: found.clone().unwrap_or(before) };
-        let is_settled = found.is_some() || {
+            SessionCaps { session: number, node: advertised.node.clone(), interests: found.clone().unwrap_or(before) };
+        let is_found_or_requested = found.is_some() || {
             let query = Element::new(ns::DISCO_INFO, "query").with("node", &advertised.node);
-            let handler = Arc::new(Query { caps: self.clone(), session: number, advertised, listener });
+            let handler = Arc::new(CapsQuery { caps: self.clone(), session: number, advertised, listener });
             context.count("caps", "queried", 1);
             context.request(IqType::Get, session.jid.clone().into(), &query, TIMEOUT, handler).is_ok()
         };
-        remember(context, number, is_settled.then_some(known));
+        set_session_caps(context, number, is_found_or_requested.then_some(known));
         found
     }
 
-    async fn find(&self, context: &Context<'_>, advertised: &Advertised) -> Option<Interests> {
-        let key = [PREFIX, &hashed(&advertised.key()?)].concat();
+    async fn find_interests(&self, context: &Context<'_>, advertised: &AdvertisedCaps) -> Option<Interests> {
+        let key = [KEY_PREFIX, &hash_name(&advertised.cache_key()?)].concat();
         let cached = self.cache().get(&key).cloned();
         if cached.is_some() || context.store().is_away() {
             return cached;
@@ -225,17 +225,17 @@ impl Capabilities {
             .ok()?
             .pop()?;
         let interests = Interests::new(String::from_utf8_lossy(&value).lines().map(str::to_owned).collect());
-        self.share(key, interests.clone());
+        self.add_to_cache(key, interests.clone());
         Some(interests)
     }
 
     /// Stores verified capabilities with the account that has supplied them.
     async fn store(&self, context: &Context<'_>, key: String, interests: &Interests) -> Result<(), StoreError> {
-        self.share(key.clone(), interests.clone());
+        self.add_to_cache(key.clone(), interests.clone());
         if context.store().is_away() {
             return Ok(());
         }
-        let stored = context.store().data_with_prefix(&context.account.jid, PREFIX).await?;
+        let stored = context.store().data_with_prefix(&context.account.jid, KEY_PREFIX).await?;
         let mut changes: Vec<_> =
             stored.into_iter().skip(STORED_MAX - 1).map(|(key, _)| Change::DataRemove { key }).collect();
         changes.push(Change::DataPut {
@@ -252,18 +252,18 @@ fn interests_in(info: &Info) -> Interests {
 }
 
 /// A pending disco#info query to a session.
-struct Query {
+struct CapsQuery {
     caps: Arc<Capabilities>,
     session: u64,
-    advertised: Advertised,
-    listener: Arc<dyn Listener>,
+    advertised: AdvertisedCaps,
+    listener: Arc<dyn InterestListener>,
 }
 
 #[async_trait]
-impl Hook<IqResponse> for Query {
+impl Hook<IqResponse> for CapsQuery {
     async fn on(&self, context: &mut Context<'_>, response: &mut IqResponse) -> Flow {
         let session = context.sessions().into_iter().find(|session| session.key.number == self.session);
-        let before = known(context, self.session)
+        let before = session_caps(context, self.session)
             .filter(|known| known.node == self.advertised.node)
             .map(|known| known.interests.clone());
         let (Some(session), Some(before)) = (session, before) else { return Flow::Continue };
@@ -271,25 +271,25 @@ impl Hook<IqResponse> for Query {
         let Some(info) = result.and_then(|stanza| Info::parse(&stanza.payload_element().ok()??).ok()) else {
             // A detached client could not answer, so it is queried again at the next notification.
             if context.activity(&session) == Activity::Detached {
-                remember(context, self.session, None);
+                set_session_caps(context, self.session, None);
             }
             return Flow::Continue;
         };
         let interests = interests_in(&info);
-        match self.advertised.key().filter(|_| self.advertised.is_verified_by(&info)) {
+        match self.advertised.cache_key().filter(|_| self.advertised.is_verified_by(&info)) {
             Some(key) => {
-                if let Err(error) = self.caps.store(context, [PREFIX, &hashed(&key)].concat(), &interests).await {
+                if let Err(error) = self.caps.store(context, [KEY_PREFIX, &hash_name(&key)].concat(), &interests).await {
                     tracing::debug!(%error, "cannot store capabilities; other routers will ask the client");
                 }
             }
             None => context.count("caps", "unverified", 1),
         }
-        remember(
+        set_session_caps(
             context,
             self.session,
-            Some(Known { session: self.session, node: self.advertised.node.clone(), interests: interests.clone() }),
+            Some(SessionCaps { session: self.session, node: self.advertised.node.clone(), interests: interests.clone() }),
         );
-        self.listener.interested(context, &session, interests.difference(&before).collect()).await;
+        self.listener.on_session_interests(context, &session, interests.difference(&before).collect()).await;
         Flow::Continue
     }
 }
@@ -298,6 +298,6 @@ impl Hook<IqResponse> for Query {
 pub(crate) fn interests_by_session(context: &Context<'_>) -> Vec<(Arc<Session>, Interests)> {
     let available = context.sessions().into_iter().filter(|session| session.available.is_some());
     available
-        .filter_map(|session| known(context, session.key.number).map(|known| (session, known.interests.clone())))
+        .filter_map(|session| session_caps(context, session.key.number).map(|known| (session, known.interests.clone())))
         .collect()
 }

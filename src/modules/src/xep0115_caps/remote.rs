@@ -8,9 +8,9 @@ use vesta_engine::hooks::{Context, Flow, Hook, Interceptor, IqResponse};
 use vesta_xmpp::payload::disco::Info;
 use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, PresenceType, StanzaType, ns};
 
-use super::hashes::Advertised;
-use super::{Capabilities, Interests, Listener, PREFIX, TIMEOUT, interests_in};
-use crate::entity::hashed;
+use super::hashes::AdvertisedCaps;
+use super::{Capabilities, Interests, InterestListener, KEY_PREFIX, TIMEOUT, interests_in};
+use crate::entity::hash_name;
 
 /// Maximum number of remote resources tracked per account. Further ones are treated as unknown.
 const RESOURCES_MAX: usize = 1_024;
@@ -23,18 +23,18 @@ struct Resources(HashMap<Jid, (String, Option<Interests>)>);
 /// (XEP-0163 §4.3.2).
 pub(crate) fn recipients(context: &Context<'_>, contact: &Jid, node: &str) -> Vec<Jid> {
     let all = context.account.cached::<Resources>().into_iter().flat_map(|resources| &resources.0);
-    let mut own = all.filter(|(resource, _)| resource.bare_str() == contact.as_str()).peekable();
-    if own.peek().is_none() {
+    let mut contact_resources = all.filter(|(resource, _)| resource.bare_str() == contact.as_str()).peekable();
+    if contact_resources.peek().is_none() {
         return vec![contact.clone()];
     }
-    own.filter(|(_, (_, interests))| interests.as_ref().is_some_and(|it| it.contains(node)))
+    contact_resources.filter(|(_, (_, interests))| interests.as_ref().is_some_and(|it| it.contains(node)))
         .map(|(resource, _)| resource.clone())
         .collect()
 }
 
-fn change<T>(context: &mut Context<'_>, change: impl FnOnce(&mut HashMap<Jid, (String, Option<Interests>)>) -> T) -> T {
+fn update_resources<T>(context: &mut Context<'_>, update_resources: impl FnOnce(&mut HashMap<Jid, (String, Option<Interests>)>) -> T) -> T {
     let mut resources = context.account.take_cached::<Resources>().unwrap_or_default();
-    let result = change(&mut resources.0);
+    let result = update_resources(&mut resources.0);
     if !resources.0.is_empty() {
         context.account.cache(resources);
     }
@@ -43,38 +43,38 @@ fn change<T>(context: &mut Context<'_>, change: impl FnOnce(&mut HashMap<Jid, (S
 
 /// Watches remote contacts' presence, and reports their interests to the listener.
 #[derive(Clone)]
-pub(crate) struct Tracker(pub(crate) Arc<Capabilities>, pub(crate) Arc<dyn Listener>);
+pub(crate) struct Tracker(pub(crate) Arc<Capabilities>, pub(crate) Arc<dyn InterestListener>);
 
 impl Tracker {
-    async fn available(&self, context: &mut Context<'_>, resource: &Jid, advertised: Advertised) {
-        let is_news = change(context, |resources| {
-            let is_news =
+    async fn handle_available(&self, context: &mut Context<'_>, resource: &Jid, advertised: AdvertisedCaps) {
+        let is_new = update_resources(context, |resources| {
+            let is_new =
                 resources.get(resource).map_or(resources.len() < RESOURCES_MAX, |(node, _)| *node != advertised.node);
-            if is_news {
+            if is_new {
                 resources.insert(resource.clone(), (advertised.node.clone(), None));
             }
-            is_news
+            is_new
         });
-        if !is_news {
+        if !is_new {
             return;
         }
-        if let Some(interests) = self.0.find(context, &advertised).await {
-            return self.learn(context, resource, &advertised, interests).await;
+        if let Some(interests) = self.0.find_interests(context, &advertised).await {
+            return self.record_interests(context, resource, &advertised, interests).await;
         }
         let query = Element::new(ns::DISCO_INFO, "query").with("node", &advertised.node);
-        let handler = Arc::new(Query { tracker: self.clone(), resource: resource.clone(), advertised });
+        let handler = Arc::new(CapsQuery { tracker: self.clone(), resource: resource.clone(), advertised });
         if context.request(IqType::Get, resource.clone(), &query, TIMEOUT, handler).is_err() {
-            change(context, |resources| resources.remove(resource));
+            update_resources(context, |resources| resources.remove(resource));
         }
     }
 
-    async fn learn(&self, context: &mut Context<'_>, resource: &Jid, advertised: &Advertised, interests: Interests) {
-        let is_current = change(context, |resources| {
+    async fn record_interests(&self, context: &mut Context<'_>, resource: &Jid, advertised: &AdvertisedCaps, interests: Interests) {
+        let is_current = update_resources(context, |resources| {
             let known = resources.get_mut(resource).filter(|(node, _)| *node == advertised.node);
             known.map(|(_, known)| *known = Some(interests.clone())).is_some()
         });
         if is_current {
-            self.1.contact_interested(context, resource, &interests).await;
+            self.1.on_contact_interests(context, resource, &interests).await;
         }
     }
 }
@@ -93,35 +93,35 @@ impl Interceptor for Tracker {
     async fn take(&self, context: &mut Context<'_>, stanza: &Envelope) -> bool {
         let Some(from) = &stanza.from else { return false };
         let is_available = stanza.kind == StanzaType::Presence(PresenceType::Available);
-        match stanza.to_element().ok().filter(|_| is_available).and_then(|it| Advertised::of(&it)) {
+        match stanza.to_element().ok().filter(|_| is_available).and_then(|it| AdvertisedCaps::parse(&it)) {
             Some(advertised) if context.presence_is_visible_to(from).await.is_ok_and(|it| it) => {
-                self.available(context, from, advertised).await
+                self.handle_available(context, from, advertised).await
             }
-            _ => drop(change(context, |resources| resources.remove(from))),
+            _ => drop(update_resources(context, |resources| resources.remove(from))),
         }
         false
     }
 }
 
-struct Query {
+struct CapsQuery {
     tracker: Tracker,
     resource: Jid,
-    advertised: Advertised,
+    advertised: AdvertisedCaps,
 }
 
 #[async_trait]
-impl Hook<IqResponse> for Query {
+impl Hook<IqResponse> for CapsQuery {
     async fn on(&self, context: &mut Context<'_>, response: &mut IqResponse) -> Flow {
         let result = response.stanza.as_ref().filter(|stanza| stanza.kind == StanzaType::Iq(IqType::Result));
         let Some(info) = result.and_then(|stanza| Info::parse(&stanza.payload_element().ok()??).ok()) else {
-            change(context, |resources| resources.remove(&self.resource));
+            update_resources(context, |resources| resources.remove(&self.resource));
             return Flow::Continue;
         };
         let interests = interests_in(&info);
-        if let Some(key) = self.advertised.key().filter(|_| self.advertised.is_verified_by(&info)) {
-            self.tracker.0.share([PREFIX, &hashed(&key)].concat(), interests.clone());
+        if let Some(key) = self.advertised.cache_key().filter(|_| self.advertised.is_verified_by(&info)) {
+            self.tracker.0.add_to_cache([KEY_PREFIX, &hash_name(&key)].concat(), interests.clone());
         }
-        self.tracker.learn(context, &self.resource, &self.advertised, interests).await;
+        self.tracker.record_interests(context, &self.resource, &self.advertised, interests).await;
         Flow::Continue
     }
 }

@@ -21,17 +21,17 @@ use crate::xep0313_archive::{self, Archive};
 #[derive(Clone, Copy, Debug)]
 enum Step {
     /// Romeo sends a message to Juliet's bare or full JID.
-    Says { kind: Kind, to_resource: bool },
+    Send { kind: Kind, to_resource: bool },
     /// Juliet binds her resource. She is not yet available for messages.
-    Binds,
+    Bind,
     /// Juliet sends initial presence.
-    Comes,
+    SendPresence,
     /// Juliet loses her connection after receiving `after` more stanzas.
-    IsLost { after: usize },
+    LoseConnection { after: usize },
     /// The store commits its oldest pending write, but does not report that yet.
-    Commits,
+    Commit,
     /// The store reports the commit.
-    Tells,
+    ReportCommit,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -39,7 +39,7 @@ enum Kind {
     /// The message is archived.
     Archived,
     /// The message is not archived, but is stored as an offline message if no session takes it.
-    Waits,
+    OfflineOnly,
 }
 
 fn steps(
@@ -47,51 +47,51 @@ fn steps(
     to_resource: impl Strategy<Value = bool>,
 ) -> impl Strategy<Value = Vec<Step>> {
     let step = prop_oneof![
-        6 => (kind, to_resource).prop_map(|(kind, to_resource)| Step::Says { kind, to_resource }),
-        2 => Just(Step::Binds),
-        2 => Just(Step::Comes),
-        2 => (0..4_usize).prop_map(|after| Step::IsLost { after }),
-        4 => Just(Step::Commits),
-        8 => Just(Step::Tells),
+        6 => (kind, to_resource).prop_map(|(kind, to_resource)| Step::Send { kind, to_resource }),
+        2 => Just(Step::Bind),
+        2 => Just(Step::SendPresence),
+        2 => (0..4_usize).prop_map(|after| Step::LoseConnection { after }),
+        4 => Just(Step::Commit),
+        8 => Just(Step::ReportCommit),
     ];
     prop::collection::vec(step, 1..40)
 }
 
 /// The messages that Romeo has sent and those that Juliet has received, by number.
-struct Talk {
+struct Conversation {
     /// Each message's kind, and whether it went to the full JID.
-    said: Vec<(Kind, bool)>,
+    sent: Vec<(Kind, bool)>,
     /// The kind of message whose order is checked.
-    ordered: Kind,
+    ordered_kind: Kind,
     seen: BTreeSet<usize>,
     seen_in_session: BTreeSet<usize>,
 }
 
-impl Talk {
+impl Conversation {
     /// Records a delivery. Checks that first deliveries are in order, and that no session receives a message twice.
-    fn sees(&mut self, number: usize) -> TestCaseResult {
+    fn record_delivery(&mut self, number: usize) -> TestCaseResult {
         prop_assert!(self.seen_in_session.insert(number), "{} came twice in one session", number);
-        if self.seen.insert(number) && self.said[number].0 == self.ordered {
-            let younger = self.seen.range(number + 1..).find(|other| self.said[**other] == self.said[number]);
-            prop_assert_eq!(younger, None, "came before {}", number);
+        if self.seen.insert(number) && self.sent[number].0 == self.ordered_kind {
+            let later = self.seen.range(number + 1..).find(|other| self.sent[**other] == self.sent[number]);
+            prop_assert_eq!(later, None, "came before {}", number);
         }
         Ok(())
     }
 }
 
-fn number(stanza: &Envelope) -> Option<usize> {
+fn message_number(stanza: &Envelope) -> Option<usize> {
     let is_message = matches!(stanza.kind, StanzaType::Message(_));
     stanza.to_element().ok().filter(|_| is_message)?.child(ns::CLIENT, "body")?.text().parse().ok()
 }
 
-fn reads(juliet: Actor<'_>, talk: &mut Talk, stanzas: usize) -> TestCaseResult {
+fn read_stanzas(juliet: Actor<'_>, conversation: &mut Conversation, stanzas: usize) -> TestCaseResult {
     for stanza in std::iter::from_fn(|| juliet.takes()).take(stanzas) {
-        number(&stanza).map_or(Ok(()), |number| talk.sees(number))?;
+        message_number(&stanza).map_or(Ok(()), |number| conversation.record_delivery(number))?;
     }
     Ok(())
 }
 
-fn happens(steps: &[Step], ordered: Kind, is_slow: bool) -> TestCaseResult {
+fn run_scenario(steps: &[Step], ordered_kind: Kind, is_slow: bool) -> TestCaseResult {
     let world = World::new(vec![
         Arc::new(Archive::new(&xep0313_archive::Config::default())),
         Arc::new(OfflineMessages::new(&Config::default())),
@@ -103,32 +103,32 @@ fn happens(steps: &[Step], ordered: Kind, is_slow: bool) -> TestCaseResult {
     if is_slow {
         world.set_slow();
     }
-    let mut talk = Talk { said: Vec::new(), ordered, seen: BTreeSet::new(), seen_in_session: BTreeSet::new() };
+    let mut conversation = Conversation { sent: Vec::new(), ordered_kind, seen: BTreeSet::new(), seen_in_session: BTreeSet::new() };
     let mut juliet: Option<Actor<'_>> = None;
     for step in steps {
         match (*step, juliet) {
-            (Step::Says { kind, to_resource }, _) => {
-                let number = talk.said.len();
-                talk.said.push((kind, to_resource));
+            (Step::Send { kind, to_resource }, _) => {
+                let number = conversation.sent.len();
+                conversation.sent.push((kind, to_resource));
                 let to = if to_resource { "juliet@example.com/balcony" } else { "juliet@example.com" };
                 let hint = match kind {
                     Kind::Archived => "",
-                    Kind::Waits => "<no-permanent-store xmlns='urn:xmpp:hints'/>",
+                    Kind::OfflineOnly => "<no-permanent-store xmlns='urn:xmpp:hints'/>",
                 };
                 let id = format!("<origin-id xmlns='urn:xmpp:sid:0' id='{number}'/>");
                 romeo.sends(&format!("<message type='chat' to='{to}'><body>{number}</body>{hint}{id}</message>"));
             }
-            (Step::Binds, None) => juliet = Some(world.connect("juliet@example.com/balcony")),
-            (Step::Comes, Some(juliet)) => juliet.sends("<presence/>"),
-            (Step::IsLost { after }, Some(actor)) => {
-                reads(actor, &mut talk, after)?;
+            (Step::Bind, None) => juliet = Some(world.connect("juliet@example.com/balcony")),
+            (Step::SendPresence, Some(juliet)) => juliet.sends("<presence/>"),
+            (Step::LoseConnection { after }, Some(actor)) => {
+                read_stanzas(actor, &mut conversation, after)?;
                 actor.loses_connection();
-                talk.seen_in_session.clear();
+                conversation.seen_in_session.clear();
                 juliet = None;
             }
-            (Step::Commits, _) => drop(world.store().commit_next()),
-            (Step::Tells, _) => drop(world.release_next()),
-            (Step::Binds | Step::Comes | Step::IsLost { .. }, _) => {}
+            (Step::Commit, _) => drop(world.store().commit_next()),
+            (Step::ReportCommit, _) => drop(world.release_next()),
+            (Step::Bind | Step::SendPresence | Step::LoseConnection { .. }, _) => {}
         }
     }
     while world.release_next() {}
@@ -136,25 +136,25 @@ fn happens(steps: &[Step], ordered: Kind, is_slow: bool) -> TestCaseResult {
     juliet.sends("<presence/>");
     while world.release_next() {}
     loop {
-        let seen = talk.seen.len();
-        reads(juliet, &mut talk, usize::MAX)?;
+        let seen = conversation.seen.len();
+        read_stanzas(juliet, &mut conversation, usize::MAX)?;
         while world.release_next() {}
-        if talk.seen.len() == seen {
+        if conversation.seen.len() == seen {
             break;
         }
     }
-    prop_assert_eq!(talk.seen, (0..talk.said.len()).collect::<BTreeSet<_>>(), "a message was never delivered");
+    prop_assert_eq!(conversation.seen, (0..conversation.sent.len()).collect::<BTreeSet<_>>(), "a message was never delivered");
     romeo.receives_nothing();
     Ok(())
 }
 
 #[test]
 fn an_unarchived_message_flushes_nothing_past_an_undelivered_one() -> TestCaseResult {
-    let says = |kind, to_resource| Step::Says { kind, to_resource };
+    let send = |kind, to_resource| Step::Send { kind, to_resource };
     let (to_bare, to_full, unarchived) =
-        (says(Kind::Archived, false), says(Kind::Archived, true), says(Kind::Waits, true));
-    happens(
-        &[Step::Binds, to_bare, unarchived, to_full, Step::IsLost { after: 0 }, to_full, Step::Binds],
+        (send(Kind::Archived, false), send(Kind::Archived, true), send(Kind::OfflineOnly, true));
+    run_scenario(
+        &[Step::Bind, to_bare, unarchived, to_full, Step::LoseConnection { after: 0 }, to_full, Step::Bind],
         Kind::Archived,
         false,
     )
@@ -165,17 +165,17 @@ proptest! {
 
     #[test]
     fn messages_are_never_reordered_lost_or_duplicated(
-        steps in steps(prop_oneof![3 => Just(Kind::Archived), 1 => Just(Kind::Waits)], any::<bool>()),
+        steps in steps(prop_oneof![3 => Just(Kind::Archived), 1 => Just(Kind::OfflineOnly)], any::<bool>()),
         is_slow: bool,
     ) {
-        happens(&steps, Kind::Archived, is_slow)?;
+        run_scenario(&steps, Kind::Archived, is_slow)?;
     }
 
     #[test]
     fn messages_are_never_reordered_lost_or_duplicated_without_an_archive(
-        steps in any::<bool>().prop_flat_map(|to_resource| steps(Just(Kind::Waits), Just(to_resource))),
+        steps in any::<bool>().prop_flat_map(|to_resource| steps(Just(Kind::OfflineOnly), Just(to_resource))),
         is_slow: bool,
     ) {
-        happens(&steps, Kind::Waits, is_slow)?;
+        run_scenario(&steps, Kind::OfflineOnly, is_slow)?;
     }
 }

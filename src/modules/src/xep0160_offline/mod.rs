@@ -88,10 +88,10 @@ pub struct OfflineMessages {
 
 /// The handling of a message that no session takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fate {
-    Waits,
-    Dropped,
-    SentBack,
+enum Disposition {
+    Store,
+    Drop,
+    Bounce,
 }
 
 impl OfflineMessages {
@@ -101,34 +101,34 @@ impl OfflineMessages {
     }
 
     /// Whether the account's quota allows another offline message from this sender.
-    async fn has_room(&self, context: &mut Context<'_>, sender: Option<BareJid>) -> Result<bool, StoreError> {
-        let waiting = context.offline_messages().await?;
-        let known = context.account.take_cached::<Senders>().filter(|it| it.waiting <= waiting);
-        if waiting < self.messages_max {
+    async fn has_capacity(&self, context: &mut Context<'_>, sender: Option<BareJid>) -> Result<bool, StoreError> {
+        let offline_count = context.offline_messages().await?;
+        let cached = context.account.take_cached::<SenderCounts>().filter(|it| it.offline_count <= offline_count);
+        if offline_count < self.messages_max {
             return Ok(true);
         }
         // Another domain can invent any number of senders, so remote senders get only half of the reserve beyond the limit.
         let is_local = sender.as_ref().is_some_and(|sender| sender.domain() == context.host.domain);
         let (reserve, share) = (self.messages_max / if is_local { 1 } else { 2 }, self.messages_max / 10);
-        let mut counts = known.map(|it| it.counts).unwrap_or_default();
-        let mut has_room = false;
-        if let Some(sender) = sender.filter(|_| share > 0 && waiting - self.messages_max < reserve) {
+        let mut counts = cached.map(|it| it.counts).unwrap_or_default();
+        let mut has_capacity = false;
+        if let Some(sender) = sender.filter(|_| share > 0 && offline_count - self.messages_max < reserve) {
             let count = match counts.get(&sender) {
                 Some(count) => *count,
                 None => context.offline_messages_from(&sender).await?,
             };
-            has_room = count < share;
-            counts.insert(sender, count + u64::from(has_room));
+            has_capacity = count < share;
+            counts.insert(sender, count + u64::from(has_capacity));
         }
-        context.account.cache(Senders { waiting, counts });
-        Ok(has_room)
+        context.account.cache(SenderCounts { offline_count, counts });
+        Ok(has_capacity)
     }
 }
 
 /// Cached offline message counts per sender for an account that is over its limit, so that a flood costs only one query.
-struct Senders {
+struct SenderCounts {
     /// The account's offline message count at the last update. If it has dropped since, messages were delivered and `counts` is stale.
-    waiting: u64,
+    offline_count: u64,
     counts: BTreeMap<BareJid, u64>,
 }
 
@@ -150,12 +150,12 @@ impl Module for OfflineMessages {
 #[async_trait]
 impl Hook<UndeliverableMessage> for OfflineMessages {
     async fn on(&self, context: &mut Context<'_>, event: &mut UndeliverableMessage) -> Flow {
-        match fate(event.stanza.flags) {
-            Fate::SentBack => Flow::Continue,
-            Fate::Dropped => Flow::Handled,
+        match disposition(event.stanza.flags) {
+            Disposition::Bounce => Flow::Continue,
+            Disposition::Drop => Flow::Handled,
             // A nonexistent account must appear to store the message, so that senders cannot probe for accounts (T14).
-            Fate::Waits if !event.account_exists => Flow::Handled,
-            Fate::Waits => match self.has_room(context, event.stanza.from_bare()).await {
+            Disposition::Store if !event.account_exists => Flow::Handled,
+            Disposition::Store => match self.has_capacity(context, event.stanza.from_bare()).await {
                 Ok(false) => Flow::Reject(Condition::ServiceUnavailable.into()),
                 Ok(true) => {
                     event.waits = true;
@@ -168,12 +168,12 @@ impl Hook<UndeliverableMessage> for OfflineMessages {
 }
 
 /// Decides whether a message is stored, dropped or bounced (§3, XEP-0334 §4).
-fn fate(flags: Flags) -> Fate {
+fn disposition(flags: Flags) -> Disposition {
     if flags.is_chat_state_alone() {
-        Fate::Dropped
+        Disposition::Drop
     } else if flags.has(Flags::NO_STORE) {
-        Fate::SentBack
+        Disposition::Bounce
     } else {
-        Fate::Waits
+        Disposition::Store
     }
 }

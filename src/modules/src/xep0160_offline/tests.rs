@@ -17,14 +17,14 @@ fn message(to: &str, content: &str) -> String {
     format!("<message type='chat' to='{to}'>{content}</message>")
 }
 
-fn comes_late(actor: &Actor<'_>, content: &str) {
+fn expect_offline_message(actor: &Actor<'_>, content: &str) {
     actor.receives(&format!(
         "<message type='chat' from='romeo@example.net/orchard'>{content}\
          <delay xmlns='urn:xmpp:delay' from='example.com' stamp='*'>Offline Storage</delay></message>"
     ));
 }
 
-fn is_sent_back(actor: &Actor<'_>, from: &str, content: &str) {
+fn expect_bounce(actor: &Actor<'_>, from: &str, content: &str) {
     actor.receives(&format!(
         "<message type='error' from='{from}'>{content}<error type='cancel'>\
          <service-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>"
@@ -32,7 +32,7 @@ fn is_sent_back(actor: &Actor<'_>, from: &str, content: &str) {
 }
 
 /// Connects, sends initial presence and consumes its echo, which these tests ignore.
-fn logs_in<'w>(world: &'w World, jid: &str, presence: &str) -> Actor<'w> {
+fn log_in<'w>(world: &'w World, jid: &str, presence: &str) -> Actor<'w> {
     let actor = world.connect(jid);
     actor.sends(presence);
     actor.receives(&presence.replace("<presence", &format!("<presence from='{jid}'")));
@@ -50,7 +50,7 @@ fn offline_messages_are_delivered_in_order_after_initial_presence() {
     romeo.sends(&message("juliet@example.com/balcony", "<body>I am afeard.</body>"));
     romeo.receives_nothing();
 
-    let juliet = logs_in(&world, "juliet@example.com/balcony", "<presence/>");
+    let juliet = log_in(&world, "juliet@example.com/balcony", "<presence/>");
     juliet.receives(
         "<message type='chat' from='romeo@example.net/orchard' to='juliet@example.com'>\
          <body>O blessed, blessed night!</body>\
@@ -64,7 +64,7 @@ fn offline_messages_are_delivered_in_order_after_initial_presence() {
          </message>",
     );
     juliet.disconnects();
-    logs_in(&world, "juliet@example.com/balcony", "<presence/>");
+    log_in(&world, "juliet@example.com/balcony", "<presence/>");
     world.nobody_receives_anything();
 }
 
@@ -75,11 +75,11 @@ fn negative_priority_resource_gets_no_offline_messages() {
     let romeo = world.online("romeo@example.net/orchard");
     let body = "<body>Good night</body>";
     romeo.sends(&message("juliet@example.com", body));
-    let juliet = logs_in(&world, "juliet@example.com/bot", "<presence><priority>-1</priority></presence>");
+    let juliet = log_in(&world, "juliet@example.com/bot", "<presence><priority>-1</priority></presence>");
     juliet.receives_nothing();
     juliet.sends("<presence><priority>1</priority></presence>");
     juliet.receives("<presence from='juliet@example.com/bot'><priority>1</priority></presence>");
-    comes_late(&juliet, body);
+    expect_offline_message(&juliet, body);
     juliet.sends("<presence><priority>2</priority></presence>");
     juliet.receives("<presence from='juliet@example.com/bot'><priority>2</priority></presence>");
     world.nobody_receives_anything();
@@ -97,7 +97,7 @@ fn standalone_chat_states_are_dropped_and_no_store_messages_bounce() {
         romeo.sends(&message(to, &format!("{composing}<no-store xmlns='urn:xmpp:hints'/>")));
         romeo.receives_nothing();
         romeo.sends(&message(to, no_store));
-        is_sent_back(&romeo, to, no_store);
+        expect_bounce(&romeo, to, no_store);
         romeo.sends(&format!("<message type='headline' to='{to}'><body>News</body></message>"));
         romeo.receives_nothing();
     }
@@ -107,9 +107,9 @@ fn standalone_chat_states_are_dropped_and_no_store_messages_bounce() {
     for content in [&*with_body, &*stored_by_hint, receipt] {
         romeo.sends(&message("juliet@example.com", content));
     }
-    let juliet = logs_in(&world, "juliet@example.com/balcony", "<presence/>");
+    let juliet = log_in(&world, "juliet@example.com/balcony", "<presence/>");
     for content in [&*with_body, &*stored_by_hint, receipt] {
-        comes_late(&juliet, content);
+        expect_offline_message(&juliet, content);
     }
     world.nobody_receives_anything();
 }
@@ -135,7 +135,7 @@ fn messages_over_the_offline_limit_are_bounced() {
         romeo.receives_nothing();
     }
     romeo.sends(&message("juliet@example.com", "<body>3</body>"));
-    is_sent_back(&romeo, "juliet@example.com", "<body>3</body>");
+    expect_bounce(&romeo, "juliet@example.com", "<body>3</body>");
 }
 
 /// P1: messages that are unacked when a session ends are stored again with their original timestamps.
@@ -147,11 +147,11 @@ fn unacked_messages_are_stored_again_with_original_timestamps() {
         romeo.sends(&message("juliet@example.com", body));
     }
     world.advance(60_000);
-    let juliet = logs_in(&world, "juliet@example.com/balcony", "<presence/>");
+    let juliet = log_in(&world, "juliet@example.com/balcony", "<presence/>");
     juliet.loses_connection();
     world.forget_received();
     world.advance(60_000);
-    let juliet = logs_in(&world, "juliet@example.com/balcony", "<presence/>");
+    let juliet = log_in(&world, "juliet@example.com/balcony", "<presence/>");
     for body in ["<body>1</body>", "<body>2</body>"] {
         juliet.receives(&format!(
             "<message type='chat' from='romeo@example.net/orchard'>{body}\
@@ -169,9 +169,9 @@ fn offline_messages_spanning_several_pages_arrive_in_order() {
     for number in 0..count {
         romeo.sends(&message("juliet@example.com", &format!("<body>{number}</body>")));
     }
-    let juliet = logs_in(&world, "juliet@example.com/balcony", "<presence/>");
+    let juliet = log_in(&world, "juliet@example.com/balcony", "<presence/>");
     for number in 0..count {
-        comes_late(&juliet, &format!("<body>{number}</body>"));
+        expect_offline_message(&juliet, &format!("<body>{number}</body>"));
     }
     world.nobody_receives_anything();
 }
@@ -185,9 +185,9 @@ fn flush_marks_each_page_delivered_before_reading_the_next() {
         romeo.sends(&message("juliet@example.com", &format!("<body>{number}</body>")));
     }
     world.store().take_calls();
-    logs_in(&world, "juliet@example.com/balcony", "<presence/>");
-    let asked = world.store().take_calls().into_iter().filter(|call| ["log_page", "write"].contains(call));
-    assert_eq!(asked.collect::<Vec<_>>(), ["log_page", "write"].repeat(3));
+    log_in(&world, "juliet@example.com/balcony", "<presence/>");
+    let calls = world.store().take_calls().into_iter().filter(|call| ["log_page", "write"].contains(call));
+    assert_eq!(calls.collect::<Vec<_>>(), ["log_page", "write"].repeat(3));
 }
 
 #[test]
@@ -202,7 +202,7 @@ fn sender_gets_wait_error_while_store_is_unavailable() {
     );
 }
 
-fn with_archive() -> World {
+fn world_with_archive() -> World {
     let world = World::new(vec![
         Arc::new(Archive::new(&xep0313_archive::Config::default())),
         Arc::new(OfflineMessages::new(&Config::default())),
@@ -224,7 +224,7 @@ fn bodies(actor: &Actor<'_>) -> Vec<String> {
 /// XEP-0313: the flush skips only the messages that the client has found in the archive.
 #[test]
 fn messages_arriving_after_a_mam_query_are_flushed() {
-    let world = with_archive();
+    let world = world_with_archive();
     let romeo = world.online("romeo@example.net/orchard");
     romeo.sends(&message("juliet@example.com", "<body>found</body>"));
     let juliet = world.connect("juliet@example.com/balcony");
@@ -237,26 +237,26 @@ fn messages_arriving_after_a_mam_query_are_flushed() {
 /// A client that queries only the last hour has not read the older messages.
 #[test]
 fn messages_older_than_the_queried_mam_range_are_flushed() {
-    let world = with_archive();
+    let world = world_with_archive();
     let romeo = world.online("romeo@example.net/orchard");
     romeo.sends(&message("juliet@example.com", "<body>old</body>"));
     world.advance(3_600_000);
     romeo.sends(&message("juliet@example.com", "<body>new</body>"));
     let juliet = world.connect("juliet@example.com/balcony");
-    let from = |start: &str| {
+    let query_since = |start: &str| {
         format!(
             "<iq type='set' id='1'><query xmlns='urn:xmpp:mam:2'><x xmlns='jabber:x:data' type='submit'>\
              <field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field>\
              <field var='start'><value>{start}</value></field></x></query></iq>"
         )
     };
-    juliet.sends(&from("2002-09-10T23:30:00Z"));
+    juliet.sends(&query_since("2002-09-10T23:30:00Z"));
     juliet.sends("<presence/>");
     assert_eq!(bodies(&juliet), ["old", "new"]);
     juliet.disconnects();
     romeo.sends(&message("juliet@example.com", "<body>next</body>"));
     let juliet = world.connect("juliet@example.com/balcony");
-    juliet.sends(&from("2002-09-11T00:00:00Z"));
+    juliet.sends(&query_since("2002-09-11T00:00:00Z"));
     juliet.sends("<presence/>");
     assert_eq!(bodies(&juliet), [""; 0], "no older offline message remains");
 }
@@ -266,7 +266,7 @@ fn messages_older_than_the_queried_mam_range_are_flushed() {
 fn negative_priority_resource_gets_only_messages_to_its_full_jid() {
     let world = world(500);
     let romeo = world.online("romeo@example.net/orchard");
-    let bot = logs_in(&world, "juliet@example.com/bot", "<presence><priority>-1</priority></presence>");
+    let bot = log_in(&world, "juliet@example.com/bot", "<presence><priority>-1</priority></presence>");
     romeo.sends(&message("juliet@example.com", "<body>for whoever takes it</body>"));
     romeo.sends(&message("juliet@example.com/bot", "<body>for the bot</body>"));
     assert_eq!(bodies(&bot), ["for the bot"]);
@@ -275,7 +275,7 @@ fn negative_priority_resource_gets_only_messages_to_its_full_jid() {
 /// A client's clock may be ahead. Messages that arrive after a query for a future time do not count as read.
 #[test]
 fn mam_query_for_a_future_time_does_not_suppress_later_messages() {
-    let world = with_archive();
+    let world = world_with_archive();
     let romeo = world.online("romeo@example.net/orchard");
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends(
@@ -292,7 +292,7 @@ fn mam_query_for_a_future_time_does_not_suppress_later_messages() {
 /// RFC 6120 §10.1: a request is processed after the client's earlier stanzas, and still belongs to that client's session.
 #[test]
 fn mam_query_includes_the_message_sent_just_before_it() {
-    let world = with_archive();
+    let world = world_with_archive();
     let juliet = world.online("juliet@example.com/balcony");
     world.account("romeo@example.net");
     world.hold_store();
@@ -323,7 +323,7 @@ fn unstorable_message_is_delivered_immediately_during_a_flush() {
 /// One device has read the archive while offline messages are still being flushed to the other.
 #[test]
 fn mam_query_by_one_session_does_not_suppress_flush_to_another() {
-    let world = with_archive();
+    let world = world_with_archive();
     let romeo = world.online("romeo@example.net/orchard");
     world.set_slow();
     romeo.sends(&message("juliet@example.com", "<body>1</body>"));
@@ -340,7 +340,7 @@ fn mam_query_by_one_session_does_not_suppress_flush_to_another() {
 /// A client reads its archive page by page before it sends presence.
 #[test]
 fn messages_read_by_paged_mam_queries_are_not_flushed() {
-    let world = with_archive();
+    let world = world_with_archive();
     let romeo = world.online("romeo@example.net/orchard");
     for body in ["1", "2", "3", "4"] {
         romeo.sends(&message("juliet@example.com", &format!("<body>{body}</body>")));
@@ -435,26 +435,26 @@ fn leader_change_during_flush_neither_reorders_nor_duplicates_messages() {
 
 /// RFC 6121 §8.5.3.1. Messages are ordered per address (P3), so offline messages to the bare JID do not delay those to a full JID.
 #[test]
-fn a_resource_without_presence_gets_what_is_addressed_to_it() {
-    for world in [world(500), with_archive()] {
+fn resource_without_presence_gets_messages_to_its_full_jid() {
+    for world in [world(500), world_with_archive()] {
         let romeo = world.online("romeo@example.net/orchard");
-        let says = |to: &str, body: &str| {
+        let send = |to: &str, body: &str| {
             romeo.sends(&message(&format!("juliet@example.com{to}"), &format!("<body>{body}</body>")))
         };
         // More than a page, with the two addresses mixed.
         let numbers = || (0..FLUSH_PAGE_MAX + 3).map(|number| number.to_string());
         for number in numbers() {
-            says("", &number);
-            says("/bot", &format!("early {number}"));
+            send("", &number);
+            send("/bot", &format!("early {number}"));
         }
         let bot = world.connect("juliet@example.com/bot");
-        says("", "last");
-        says("/bot", "command");
+        send("", "last");
+        send("/bot", "command");
         let early = numbers().map(|number| format!("early {number}"));
         assert_eq!(bodies(&bot), early.chain(["command".into()]).collect::<Vec<_>>());
 
         world.store().take_calls();
-        says("/bot", "another command");
+        send("/bot", "another command");
         assert_eq!(bodies(&bot), ["another command"]);
         assert!(!world.store().take_calls().contains(&"log_page"), "the offline messages are searched once");
 
@@ -465,7 +465,7 @@ fn a_resource_without_presence_gets_what_is_addressed_to_it() {
 
 #[test]
 fn unacked_messages_of_a_removed_account_are_not_stored() {
-    for world in [world(500), with_archive()] {
+    for world in [world(500), world_with_archive()] {
         let (romeo, juliet) = (world.online("romeo@example.net/orchard"), world.online("juliet@example.com/balcony"));
         (0..10).for_each(|_| romeo.sends(&message("juliet@example.com/balcony", "<body>Hi</body>")));
         world.administer("juliet@example.com", vesta_engine::engine::AdminCommand::Remove).expect("removed");

@@ -9,16 +9,16 @@ use vesta_management::types::{Account, Done, OneAccount, done};
 use vesta_management::{Call, Declarations};
 use vesta_xmpp::{Element, ns};
 
-use crate::entity::attribute;
+use crate::entity::attribute_or_empty;
 use crate::xep0060_pubsub::collection;
 
 /// The nodes with OMEMO's device lists.
 const DEVICE_LISTS: [&str; 2] = ["eu.siacs.conversations.axolotl.devicelist", "urn:xmpp:omemo:2:devices"];
 
-pub(crate) fn declare(it: &mut Declarations) {
-    it.command("user.devices", "GET /users/{account}/devices", Viewer, "Devices", devices);
-    it.command("user.nodes", "GET /users/{account}/nodes", UserManager, "Personal nodes", nodes);
-    it.command(
+pub(crate) fn declare(declarations: &mut Declarations) {
+    declarations.command("user.devices", "GET /users/{account}/devices", Viewer, "Devices", devices);
+    declarations.command("user.nodes", "GET /users/{account}/nodes", UserManager, "Personal nodes", nodes);
+    declarations.command(
         "user.remove-node",
         "DELETE /users/{account}/nodes/{node}",
         UserManager,
@@ -36,9 +36,9 @@ struct Device {
     label: String,
 }
 
-fn descendants<'a>(element: &'a Element, found: &mut Vec<&'a Element>) {
+fn collect_descendants<'a>(element: &'a Element, found: &mut Vec<&'a Element>) {
     found.push(element);
-    element.children().for_each(|child| descendants(child, found));
+    element.children().for_each(|child| collect_descendants(child, found));
 }
 
 async fn devices(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Device>> {
@@ -58,12 +58,12 @@ async fn devices(call: Call, OneAccount { account }: OneAccount) -> Result<Page<
     let mut devices = Vec::new();
     for (kind, name, value) in values {
         let (root, mut elements) = (Element::parse(&value).map_err(|error| invalid(error.to_string()))?, Vec::new());
-        descendants(&root, &mut elements);
+        collect_descendants(&root, &mut elements);
         elements.retain(|element| element.attribute(name).is_some() && (kind == "push" || element.name() == "device"));
         devices.extend(elements.iter().map(|it| Device {
             kind,
-            id: attribute(it, name),
-            label: attribute(it, "label"),
+            id: attribute_or_empty(it, name),
+            label: attribute_or_empty(it, "label"),
         }));
     }
     Ok(devices.into_iter().collect())
@@ -79,7 +79,7 @@ struct Node {
 
 async fn node_names(call: &Call, account: &Account) -> Result<Vec<String>> {
     call.check_account(account).await?;
-    let items = call.ask_as_owner(account, false, Element::new(ns::DISCO_ITEMS, "query")).await?;
+    let items = call.send_iq_as_owner(account, false, Element::new(ns::DISCO_ITEMS, "query")).await?;
     Ok(items.children().filter_map(|item| item.attribute("node")).map(str::to_owned).collect())
 }
 
@@ -105,10 +105,10 @@ async fn remove_node(call: Call, OneNode { account, node }: OneNode) -> Result<D
         return Err(missing(format!("node {node:?}")));
     }
     let delete = Element::new(ns::PUBSUB_OWNER, "delete").with("node", &node);
-    call.ask_as_owner(&account, true, Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(delete)).await?;
+    call.send_iq_as_owner(&account, true, Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(delete)).await?;
     // That request returns no result, so list the nodes again to check that it succeeded.
     match node_names(&call, &account).await?.contains(&node) {
-        true => Err(ErrorKind::Unavailable.because("the node could not be removed; try again")),
+        true => Err(ErrorKind::Unavailable.with_detail("the node could not be removed; try again")),
         false => done(format!("Removed the node {node:?}.")),
     }
 }

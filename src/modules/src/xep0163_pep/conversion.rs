@@ -5,7 +5,7 @@ use vesta_xmpp::Element;
 use vesta_xmpp::stanza_error::Condition;
 
 use super::Pep;
-use crate::entity::stored;
+use crate::entity::parse_stored_xml;
 use crate::refusal::Refusal;
 use crate::xep0060_pubsub::{Item, Notification, Preset, Transaction};
 
@@ -58,7 +58,7 @@ impl Pep {
         // A corrupt value is skipped here. The module that owns the value reports it.
         let publications = values
             .iter()
-            .flat_map(|(import, value)| stored(value).map(|it| (import.convert)(&it)).unwrap_or_default())
+            .flat_map(|(import, value)| parse_stored_xml(value).map(|it| (import.convert)(&it)).unwrap_or_default())
             .collect();
         Box::pin(self.import(context, nodes, publications)).await?;
         Ok(Transaction::open(context, &self.profile).await?)
@@ -90,7 +90,7 @@ impl Pep {
         publications: Vec<Publication>,
     ) -> Result<(), Refusal> {
         publish(context, &mut nodes, publications).await?;
-        self.finish(context, nodes).await
+        self.commit_and_notify(context, nodes).await
     }
 
     /// Commits a transaction, then updates the mirrors of its nodes. Appends each successful commit's notifications to `notifications`.
@@ -100,11 +100,11 @@ impl Pep {
         nodes: Transaction<'_>,
         notifications: &mut Vec<Notification>,
     ) -> Result<(), Refusal> {
-        let mirrors: Vec<_> = self.mirrors.iter().filter(|mirror| nodes.touched.contains(mirror.from)).collect();
+        let mirrors: Vec<_> = self.mirrors.iter().filter(|mirror| nodes.changed_item_nodes.contains(mirror.from)).collect();
         notifications.extend(nodes.commit(context).await?);
         for mirror in mirrors {
             let mut nodes = Transaction::open(context, &self.profile).await?;
-            Box::pin(update(context, &mut nodes, mirror)).await?;
+            Box::pin(update_mirror(context, &mut nodes, mirror)).await?;
             notifications.extend(nodes.commit(context).await?);
         }
         Ok(())
@@ -118,15 +118,15 @@ async fn publish(
 ) -> Result<(), Refusal> {
     let owner = context.account.jid.clone();
     for Publication { node, options, id, payload } in publications {
-        nodes.ensure(context, node, options)?;
-        nodes.put(context, node, &id, Some(payload), &owner).await?;
+        nodes.ensure_node(context, node, options)?;
+        nodes.put_item(context, node, &id, Some(payload), &owner).await?;
     }
     Ok(())
 }
 
-async fn update(context: &mut Context<'_>, nodes: &mut Transaction<'_>, mirror: &Mirror) -> Result<(), Refusal> {
+async fn update_mirror(context: &mut Context<'_>, nodes: &mut Transaction<'_>, mirror: &Mirror) -> Result<(), Refusal> {
     let (source, target) =
-        (nodes.newest(context, mirror.from, u32::MAX).await?, nodes.newest(context, mirror.to, u32::MAX).await?);
+        (nodes.newest_items(context, mirror.from, u32::MAX).await?, nodes.newest_items(context, mirror.to, u32::MAX).await?);
     let Some(mut wanted) = (mirror.convert)(&source, &target) else { return Ok(()) };
     for item in target.iter().filter(|item| !wanted.iter().any(|(id, _)| *id == item.id)) {
         nodes.remove(context, mirror.to, &item.id, true).await?;

@@ -32,10 +32,10 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
-use crate::entity::stored;
+use crate::entity::parse_stored_xml;
 use crate::refusal::{Refusal, respond};
-use crate::xep0060_pubsub::{FEATURES, Limits, Notification, Profile, Transaction, authorization, stranger};
-use crate::xep0115_caps::{Capabilities, Interests, Listener, remote};
+use crate::xep0060_pubsub::{FEATURES, Limits, Notification, Profile, Transaction, authorization_form, presence_subscription_required};
+use crate::xep0115_caps::{Capabilities, Interests, InterestListener, remote};
 
 pub(crate) use conversion::{Conversions, Import, Mirror, Publication};
 
@@ -81,8 +81,8 @@ const OMEMO: Spec = Spec {
     note: "the server's part: open nodes with publish options, and archived messages",
 };
 
-const EVENT: &str = "event";
-const INTEREST: &str = "interest";
+const EVENT_SIGNAL: &str = "event";
+const INTEREST_SIGNAL: &str = "interest";
 
 /// Key `pep`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -134,10 +134,10 @@ impl Module for Pep {
         }
         hooks.iq_namespace(ns::PUBSUB, self.clone());
         hooks.iq_namespace(ns::PUBSUB_OWNER, self.clone());
-        crate::xep0060_pubsub::keep_bans(hooks);
+        crate::xep0060_pubsub::register_bans(hooks);
         hooks.grantee_removed(Order::Changes, self.clone());
-        hooks.signal(EVENT, self.clone());
-        hooks.signal(INTEREST, self.clone());
+        hooks.signal(EVENT_SIGNAL, self.clone());
+        hooks.signal(INTEREST_SIGNAL, self.clone());
         hooks.session_available(Order::Copies, self.clone());
         hooks.inbound_subscription(Order::Copies, self.clone());
         hooks.inbound_message(Order::Changes, self.clone());
@@ -157,14 +157,14 @@ impl Pep {
     }
 
     /// Commits a transaction and sends its notifications.
-    pub(crate) async fn finish(&self, context: &mut Context<'_>, nodes: Transaction<'_>) -> Result<(), Refusal> {
+    pub(crate) async fn commit_and_notify(&self, context: &mut Context<'_>, nodes: Transaction<'_>) -> Result<(), Refusal> {
         let mut notifications = Vec::new();
         let outcome = self.commit(context, nodes, &mut notifications).await;
-        self.send(context, notifications).await;
+        self.send_notifications(context, notifications).await;
         outcome
     }
 
-    async fn send(&self, context: &mut Context<'_>, notifications: Vec<Notification>) {
+    async fn send_notifications(&self, context: &mut Context<'_>, notifications: Vec<Notification>) {
         for mut notification in notifications {
             notification.send(context);
             let (account, content) = (context.account.jid.clone(), notification.message.content.clone());
@@ -181,7 +181,7 @@ impl Pep {
                     Notification::message(context.account.jid.clone(), MessageType::Headline, content.clone());
                 context.fan_out(vesta_xmpp::Envelope { id: Some(context.random_id().into()), ..message }, &remote);
             }
-            context.signal_online(EVENT, &notification.node, content, &notification.contacts);
+            context.signal_online(EVENT_SIGNAL, &notification.node, content, &notification.contacts);
         }
     }
 
@@ -190,7 +190,7 @@ impl Pep {
         let (Some(caps), Some(this)) = (&self.caps, self.this.upgrade()) else { return };
         let mut targets = Vec::new();
         for session in context.sessions().iter().filter(|session| session.available.is_some()) {
-            if caps.wants(context, session, node, this.clone()).await {
+            if caps.wants_node(context, session, node, this.clone()).await {
                 targets.push(session.key);
             }
         }
@@ -203,18 +203,18 @@ impl Pep {
     }
 
     /// Sends a resource the last items of these nodes.
-    async fn greet(&self, context: &mut Context<'_>, to: &Jid, names: Vec<&str>) -> Result<(), Refusal> {
+    async fn send_last_items(&self, context: &mut Context<'_>, to: &Jid, names: Vec<&str>) -> Result<(), Refusal> {
         let mut nodes = self.open(context).await?;
         if !nodes.is_new() && context.presence_is_visible_to(to).await? {
             for name in names {
-                nodes.greet(context, name, to).await?;
+                nodes.send_last_item_on_presence(context, name, to).await?;
             }
         }
-        self.finish(context, nodes).await
+        self.commit_and_notify(context, nodes).await
     }
 
     /// The error to return to `from`. Strangers get the same error for all but open nodes, so they cannot probe for nodes (T14).
-    async fn conceal(
+    async fn conceal_refusal(
         &self,
         context: &mut Context<'_>,
         nodes: Transaction<'_>,
@@ -224,11 +224,11 @@ impl Pep {
     ) -> Refusal {
         let is_open =
             node.and_then(|node| nodes.options(node)).is_some_and(|options| options.get("access_model") == "open");
-        let may_know = is_open || nodes.knows(from);
+        let may_know = is_open || nodes.has_member(from);
         nodes.close(context);
         match context.presence_is_visible_to(from).await {
             Ok(is_contact) if is_contact || may_know => refusal,
-            Ok(_) => stranger(),
+            Ok(_) => presence_subscription_required(),
             Err(error) => error.into(),
         }
     }
@@ -245,7 +245,7 @@ impl Pep {
             Err(refusal) => {
                 let payload = request.payload().ok();
                 let node = payload.as_ref().and_then(|pubsub| crate::xep0060_pubsub::verb(pubsub)?.attribute("node"));
-                Err(self.conceal(context, nodes, request.from, node, refusal).await)
+                Err(self.conceal_refusal(context, nodes, request.from, node, refusal).await)
             }
         }
     }
@@ -258,7 +258,7 @@ fn log_failure(context: &Context<'_>, outcome: Result<(), Refusal>) -> Flow {
     Flow::Continue
 }
 
-fn interest<'a>(nodes: impl IntoIterator<Item = &'a String>) -> Bytes {
+fn interest_payload<'a>(nodes: impl IntoIterator<Item = &'a String>) -> Bytes {
     Element::new("", "nodes")
         .with_children(nodes.into_iter().map(|node| Element::new("", "node").with("name", node)))
         .to_bytes("")
@@ -270,18 +270,18 @@ impl IqResponder for Pep {
         let mut notifications = Vec::new();
         let outcome = self.process(context, request, &mut notifications).await;
         respond(context, request.stanza, outcome);
-        self.send(context, notifications).await;
+        self.send_notifications(context, notifications).await;
     }
 }
 
 #[async_trait]
 impl Hook<Signal> for Pep {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
-        if signal.name == EVENT {
+        if signal.name == EVENT_SIGNAL {
             self.deliver(context, signal.from.clone(), &signal.topic, signal.body.clone()).await;
-        } else if let (Ok(to), Ok(nodes)) = (signal.from.with_resource(&signal.topic), stored(&signal.body)) {
+        } else if let (Ok(to), Ok(nodes)) = (signal.from.with_resource(&signal.topic), parse_stored_xml(&signal.body)) {
             let outcome =
-                self.greet(context, &to, nodes.children().filter_map(|node| node.attribute("name")).collect()).await;
+                self.send_last_items(context, &to, nodes.children().filter_map(|node| node.attribute("name")).collect()).await;
             log_failure(context, outcome);
         }
         Flow::Continue
@@ -299,25 +299,25 @@ impl Hook<SessionAvailable> for Pep {
 }
 
 #[async_trait]
-impl Listener for Pep {
-    async fn contact_interested(&self, context: &mut Context<'_>, resource: &Jid, nodes: &Interests) {
+impl InterestListener for Pep {
+    async fn on_contact_interests(&self, context: &mut Context<'_>, resource: &Jid, nodes: &Interests) {
         if !nodes.is_empty() && !context.store().is_away() {
-            let outcome = self.greet(context, resource, nodes.iter().map(String::as_str).collect()).await;
+            let outcome = self.send_last_items(context, resource, nodes.iter().map(String::as_str).collect()).await;
             log_failure(context, outcome);
         }
     }
 
-    async fn interested(&self, context: &mut Context<'_>, session: &Session, nodes: Vec<&String>) {
+    async fn on_session_interests(&self, context: &mut Context<'_>, session: &Session, nodes: Vec<&String>) {
         if nodes.is_empty() || context.store().is_away() {
             return;
         }
         let outcome = async {
-            let ((contacts, mates), body) =
-                (context.contacts().await?.subscriptions(), interest(nodes.iter().copied()));
-            context.signal(INTEREST, session.jid.resource(), body.clone(), &contacts);
+            let ((contacts, group_members), body) =
+                (context.contacts().await?.subscriptions(), interest_payload(nodes.iter().copied()));
+            context.signal(INTEREST_SIGNAL, session.jid.resource(), body.clone(), &contacts);
             // Only online group members are signalled. Otherwise each login would cost a database read per member.
-            context.signal_online(INTEREST, session.jid.resource(), body, &mates);
-            self.greet(context, &session.jid, nodes.iter().map(|node| node.as_str()).collect()).await
+            context.signal_online(INTEREST_SIGNAL, session.jid.resource(), body, &group_members);
+            self.send_last_items(context, &session.jid, nodes.iter().map(|node| node.as_str()).collect()).await
         }
         .await;
         log_failure(context, outcome);
@@ -338,7 +338,7 @@ impl Hook<InboundSubscription> for Pep {
             && context.roster().await.is_ok_and(|roster| roster.get(&contact).is_some_and(|item| item.pending_out))
         {
             for (session, nodes) in interests {
-                context.signal(INTEREST, session.jid.resource(), interest(nodes.iter()), &[contact.clone().into()]);
+                context.signal(INTEREST_SIGNAL, session.jid.resource(), interest_payload(nodes.iter()), &[contact.clone().into()]);
             }
         }
         Flow::Continue
@@ -349,11 +349,11 @@ impl Hook<InboundSubscription> for Pep {
 #[async_trait]
 impl Hook<InboundMessage> for Pep {
     fn applies(&self, event: &InboundMessage) -> bool {
-        authorization(&event.stanza).is_some()
+        authorization_form(&event.stanza).is_some()
     }
 
     async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
-        let Some(form) = authorization(&event.stanza) else { return Flow::Continue };
+        let Some(form) = authorization_form(&event.stanza) else { return Flow::Continue };
         let Some(from) = event.stanza.from.as_ref().filter(|from| from.bare_str() == context.account.jid.as_str())
         else {
             return Flow::Continue;
@@ -361,7 +361,7 @@ impl Hook<InboundMessage> for Pep {
         let outcome = async {
             let mut nodes = self.open(context).await?;
             nodes.authorize(context, from, &form).await?;
-            self.finish(context, nodes).await
+            self.commit_and_notify(context, nodes).await
         };
         Box::pin(outcome).await.map_or_else(|refusal| Flow::Reject(refusal.into()), |()| Flow::Handled)
     }
@@ -402,11 +402,11 @@ impl Hook<GranteeRemoved> for Pep {
         if !context.routes.is_host(context.account.jid.domain()) {
             return Flow::Continue;
         }
-        let forgotten = async {
+        let removal = async {
             let mut nodes = Transaction::open(context, &self.profile).await?;
-            nodes.forget(context, &event.account).await?;
+            nodes.remove_account(context, &event.account).await?;
             Ok::<_, Refusal>(nodes.commit(context).await?)
         };
-        forgotten.await.map_or_else(|_| Flow::Reject(Condition::ResourceConstraint.into()), |_| Flow::Continue)
+        removal.await.map_or_else(|_| Flow::Reject(Condition::ResourceConstraint.into()), |_| Flow::Continue)
     }
 }

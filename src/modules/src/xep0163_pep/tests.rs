@@ -4,7 +4,7 @@ use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::ns;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 
-use crate::transcript::{asks, between, form, gets, iq, received, users, world};
+use crate::transcript::{assert_iq_response, between, form, assert_receives, send_iq, received, online_users, world};
 
 const JULIET: &str = "juliet@example.com";
 const OK: &str = "'result'";
@@ -27,7 +27,7 @@ fn publication(node: &str, id: &str, payload: &str, options: &str) -> String {
     ))
 }
 
-fn nick(name: &str, options: &str) -> String {
+fn nick_publication(name: &str, options: &str) -> String {
     publication(NICK, "current", &format!("<nick xmlns='{NICK}'>{name}</nick>"), options)
 }
 
@@ -35,7 +35,7 @@ fn items(node: &str) -> String {
     pubsub(&format!("<items node='{node}'/>"))
 }
 
-fn private(content: &str) -> String {
+fn private_storage_query(content: &str) -> String {
     format!("<query xmlns='jabber:iq:private'>{content}</query>")
 }
 
@@ -57,17 +57,17 @@ fn advertise(actor: &Actor<'_>, claimed: &str, answered: &str) -> Vec<String> {
     all
 }
 
-fn couple(world: &World) -> [Actor<'_>; 2] {
+fn mutual_contacts(world: &World) -> [Actor<'_>; 2] {
     world.befriend(JULIET, "romeo@example.com");
-    users(world, ["juliet", "romeo"])
+    online_users(world, ["juliet", "romeo"])
 }
 
 #[test]
 fn only_interested_sessions_of_contacts_get_the_last_item_and_later_ones() {
     let world = world("");
-    let ([juliet, romeo], [stranger]) = (couple(&world), users(&world, ["tybalt"]));
-    let indifferent = world.online("romeo@example.com/other");
-    asks(&juliet, "set", "", &nick("Jules", ""), OK);
+    let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
+    let uninterested = world.online("romeo@example.com/other");
+    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
     let last = advertise(&romeo, NICK, NICK);
     assert!(last.len() == 1 && last[0].contains("Jules") && last[0].contains("<delay"), "{last:?}");
     assert_eq!((advertise(&stranger, NICK, NICK).len(), advertise(&juliet, NICK, NICK).len()), (0, 1));
@@ -75,18 +75,18 @@ fn only_interested_sessions_of_contacts_get_the_last_item_and_later_ones() {
     assert!(advertise(&romeo, NICK, NICK).is_empty());
     world.forget_received();
     world.forget_caches();
-    iq(&juliet, "set", "", &nick("Julie", ""));
-    gets(&juliet, &[OK, "Julie"]);
-    gets(&romeo, &["headline from='juliet@example.com' to='romeo@example.com/pc' Julie"]);
-    indifferent.receives_nothing();
+    send_iq(&juliet, "set", "", &nick_publication("Julie", ""));
+    assert_receives(&juliet, &[OK, "Julie"]);
+    assert_receives(&romeo, &["headline from='juliet@example.com' to='romeo@example.com/pc' Julie"]);
+    uninterested.receives_nothing();
     stranger.receives_nothing();
 }
 
 #[test]
 fn answer_that_does_not_match_its_hash_is_not_shared() {
     let world = world("");
-    let ([juliet, romeo], [liar]) = (couple(&world), users(&world, ["tybalt"]));
-    asks(&juliet, "set", "", &nick("Jules", ""), OK);
+    let ([juliet, romeo], [liar]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
+    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
     advertise(&liar, NICK, "other");
     assert_eq!(advertise(&romeo, NICK, NICK).len(), 1);
     assert_eq!((world.count("caps queried"), world.count("caps unverified")), (2, 1));
@@ -95,39 +95,39 @@ fn answer_that_does_not_match_its_hash_is_not_shared() {
 #[test]
 fn new_contact_gets_the_last_item_and_a_blocked_one_gets_nothing() {
     let world = world("");
-    let [juliet, romeo] = users(&world, ["juliet", "romeo"]);
-    asks(&juliet, "set", "", &nick("Jules", ""), OK);
+    let [juliet, romeo] = online_users(&world, ["juliet", "romeo"]);
+    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
     advertise(&romeo, NICK, NICK);
     romeo.sends(&format!("<presence type='subscribe' to='{JULIET}'/>"));
     juliet.sends("<presence type='subscribed' to='romeo@example.com'/>");
     assert_eq!(received(&romeo).iter().filter(|it| it.contains("Jules")).count(), 1);
-    iq(&juliet, "set", "", "<block xmlns='urn:xmpp:blocking'><item jid='romeo@example.com'/></block>");
+    send_iq(&juliet, "set", "", "<block xmlns='urn:xmpp:blocking'><item jid='romeo@example.com'/></block>");
     world.forget_received();
-    asks(&juliet, "set", "", &nick("Julie", ""), OK);
+    assert_iq_response(&juliet, "set", "", &nick_publication("Julie", ""), OK);
     romeo.receives_nothing();
 }
 
 #[test]
 fn private_nodes_stay_private_and_open_ones_serve_strangers() {
     let world = world("");
-    let ([juliet, romeo], [stranger]) = (couple(&world), users(&world, ["tybalt"]));
+    let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
     advertise(&romeo, NICK, NICK);
     world.forget_received();
-    asks(&juliet, "set", "", &nick("Secret", "access_model=whitelist persist_items=true"), OK);
-    asks(&romeo, "get", JULIET, &items(NICK), "closed-node");
-    asks(&juliet, "set", "", &nick("Public", "access_model=open"), "precondition-not-met");
-    asks(&juliet, "set", "", &publication("keys", "1", "<key xmlns='x'/>", "access_model=open max_items=max"), OK);
-    asks(&stranger, "get", JULIET, &items("keys"), "<key");
-    asks(&stranger, "set", JULIET, &publication("keys", "1", "<forged xmlns='x'/>", ""), "forbidden");
-    asks(&romeo, "get", JULIET, &format!("<query xmlns='{}'/>", ns::DISCO_ITEMS), "'keys' !nick");
+    assert_iq_response(&juliet, "set", "", &nick_publication("Secret", "access_model=whitelist persist_items=true"), OK);
+    assert_iq_response(&romeo, "get", JULIET, &items(NICK), "closed-node");
+    assert_iq_response(&juliet, "set", "", &nick_publication("Public", "access_model=open"), "precondition-not-met");
+    assert_iq_response(&juliet, "set", "", &publication("keys", "1", "<key xmlns='x'/>", "access_model=open max_items=max"), OK);
+    assert_iq_response(&stranger, "get", JULIET, &items("keys"), "<key");
+    assert_iq_response(&stranger, "set", JULIET, &publication("keys", "1", "<forged xmlns='x'/>", ""), "forbidden");
+    assert_iq_response(&romeo, "get", JULIET, &format!("<query xmlns='{}'/>", ns::DISCO_ITEMS), "'keys' !nick");
 }
 
 #[test]
 fn strangers_cannot_tell_whether_an_account_or_a_node_exists() {
     let world = world("");
-    let [juliet, stranger] = users(&world, ["juliet", "tybalt"]);
-    asks(&juliet, "set", "", &nick("Jules", ""), OK);
-    asks(&juliet, "set", "", &publication("private", "1", "<x xmlns='x'/>", "access_model=whitelist"), OK);
+    let [juliet, stranger] = online_users(&world, ["juliet", "tybalt"]);
+    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
+    assert_iq_response(&juliet, "set", "", &publication("private", "1", "<x xmlns='x'/>", "access_model=whitelist"), OK);
     let requests = |node: &str| {
         let disco = |namespace| ("get", format!("<query xmlns='{namespace}' node='{node}'/>"));
         let subscribe = pubsub(&format!("<subscribe node='{node}' jid='tybalt@example.com'/>"));
@@ -143,7 +143,7 @@ fn strangers_cannot_tell_whether_an_account_or_a_node_exists() {
         requests(node).map(|(kind, request)| {
             // XEP-0030 §8 asks for an empty list.
             let pattern = if request.contains(ns::DISCO_ITEMS) { "'result' !jid=" } else { "'error'" };
-            asks(&stranger, kind, to, &request, pattern).replace(to, "")
+            assert_iq_response(&stranger, kind, to, &request, pattern).replace(to, "")
         })
     };
     for node in [NICK, "private", "absent"] {
@@ -154,22 +154,22 @@ fn strangers_cannot_tell_whether_an_account_or_a_node_exists() {
 #[test]
 fn full_node_of_private_data_refuses_instead_of_dropping_an_item() {
     let world = world("[pep.limits]\nitems_max = 1\nnodes_per_account = 1");
-    let [juliet] = users(&world, ["juliet"]);
-    asks(&juliet, "set", "", &publication("n", "1", "<x xmlns='x'/>", "max_items=max"), OK);
-    asks(&juliet, "set", "", &publication("n", "2", "<x xmlns='x'/>", ""), "node-full");
-    asks(&juliet, "set", "", &nick("Jules", ""), "max-nodes-exceeded");
-    asks(&juliet, "get", "", &items("n"), "id='1' !id='2'");
+    let [juliet] = online_users(&world, ["juliet"]);
+    assert_iq_response(&juliet, "set", "", &publication("n", "1", "<x xmlns='x'/>", "max_items=max"), OK);
+    assert_iq_response(&juliet, "set", "", &publication("n", "2", "<x xmlns='x'/>", ""), "node-full");
+    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), "max-nodes-exceeded");
+    assert_iq_response(&juliet, "get", "", &items("n"), "id='1' !id='2'");
 }
 
 #[test]
 fn avatar_is_the_same_in_vcard_pep_and_presence() {
     let world = world("");
-    let [juliet, romeo] = couple(&world);
-    asks(&juliet, "set", "", CARD, OK);
-    asks(&romeo, "get", JULIET, &items("urn:xmpp:avatar:metadata"), &format!("{PHOTO_HASH} bytes='3' image/jpeg"));
-    asks(&romeo, "get", JULIET, &items("urn:xmpp:avatar:data"), "YWJj");
+    let [juliet, romeo] = mutual_contacts(&world);
+    assert_iq_response(&juliet, "set", "", CARD, OK);
+    assert_iq_response(&romeo, "get", JULIET, &items("urn:xmpp:avatar:metadata"), &format!("{PHOTO_HASH} bytes='3' image/jpeg"));
+    assert_iq_response(&romeo, "get", JULIET, &items("urn:xmpp:avatar:data"), "YWJj");
     let id = "b".repeat(40);
-    asks(
+    assert_iq_response(
         &juliet,
         "set",
         "",
@@ -178,28 +178,28 @@ fn avatar_is_the_same_in_vcard_pep_and_presence() {
     );
     let metadata =
         format!("<metadata xmlns='urn:xmpp:avatar:metadata'><info id='{id}' bytes='3' type='image/png'/></metadata>");
-    asks(&juliet, "set", "", &publication("urn:xmpp:avatar:metadata", &id, &metadata, ""), OK);
-    asks(&romeo, "get", JULIET, "<vCard xmlns='vcard-temp'/>", "<FN>Juliet bmV3 image/png !image/jpeg");
+    assert_iq_response(&juliet, "set", "", &publication("urn:xmpp:avatar:metadata", &id, &metadata, ""), OK);
+    assert_iq_response(&romeo, "get", JULIET, "<vCard xmlns='vcard-temp'/>", "<FN>Juliet bmV3 image/png !image/jpeg");
     juliet.sends("<presence/>");
-    gets(&romeo, &[&format!("<photo>{id}<")]);
+    assert_receives(&romeo, &[&format!("<photo>{id}<")]);
     world.forget_received();
-    asks(&juliet, "set", "", "<vCard xmlns='vcard-temp'><FN>Juliet</FN></vCard>", OK);
-    asks(&romeo, "get", JULIET, "<vCard xmlns='vcard-temp'/>", "<FN> !PHOTO");
+    assert_iq_response(&juliet, "set", "", "<vCard xmlns='vcard-temp'><FN>Juliet</FN></vCard>", OK);
+    assert_iq_response(&romeo, "get", JULIET, "<vCard xmlns='vcard-temp'/>", "<FN> !PHOTO");
     juliet.sends("<presence/>");
-    gets(&romeo, &["<presence !<photo>"]);
+    assert_receives(&romeo, &["<presence !<photo>"]);
 }
 
 #[test]
 fn bookmarks_are_converted_both_ways() {
     let world = world("");
-    let [juliet, romeo] = couple(&world);
+    let [juliet, romeo] = mutual_contacts(&world);
     advertise(&juliet, BOOKMARKS, BOOKMARKS);
     world.forget_received();
-    iq(&juliet, "set", "", &private(OLD_BOOKMARKS));
-    gets(&juliet, &["<event id='ball@rooms.example.com' <nick>J", OK]);
+    send_iq(&juliet, "set", "", &private_storage_query(OLD_BOOKMARKS));
+    assert_receives(&juliet, &["<event id='ball@rooms.example.com' <nick>J", OK]);
     let conference =
         format!("<conference xmlns='{BOOKMARKS}' name='Tomb'><extensions><pin xmlns='x'/></extensions></conference>");
-    iq(
+    send_iq(
         &juliet,
         "set",
         "",
@@ -210,38 +210,38 @@ fn bookmarks_are_converted_both_ways() {
             "max_items=max access_model=whitelist send_last_published_item=never",
         ),
     );
-    iq(
+    send_iq(
         &juliet,
         "set",
         "",
         &pubsub(&format!("<retract node='{BOOKMARKS}' notify='1'><item id='ball@rooms.example.com'/></retract>")),
     );
-    gets(&juliet, &[OK, "Tomb", OK, "<retract"]);
+    assert_receives(&juliet, &[OK, "Tomb", OK, "<retract"]);
     let expected = "jid='tomb@rooms.example.com' <url !ball@";
-    asks(&juliet, "get", "", &private("<storage xmlns='storage:bookmarks'/>"), expected);
-    asks(&juliet, "get", "", &items("storage:bookmarks"), expected);
-    iq(
+    assert_iq_response(&juliet, "get", "", &private_storage_query("<storage xmlns='storage:bookmarks'/>"), expected);
+    assert_iq_response(&juliet, "get", "", &items("storage:bookmarks"), expected);
+    send_iq(
         &juliet,
         "set",
         "",
-        &private(
+        &private_storage_query(
             "<storage xmlns='storage:bookmarks'><conference jid='tomb@rooms.example.com' name='Vault'/></storage>",
         ),
     );
-    gets(&juliet, &["Vault <pin", OK]);
-    asks(&romeo, "get", JULIET, &items(BOOKMARKS), "closed-node");
+    assert_receives(&juliet, &["Vault <pin", OK]);
+    assert_iq_response(&romeo, "get", JULIET, &items(BOOKMARKS), "closed-node");
 }
 
 #[test]
 fn photo_and_bookmarks_from_before_pep_appear_in_its_nodes() {
     let (old, new) = (world("pep.enabled = false"), world(""));
-    let [before] = users(&old, ["juliet"]);
-    asks(&before, "set", "", CARD, OK);
-    asks(&before, "set", "", &private(OLD_BOOKMARKS), OK);
+    let [before] = online_users(&old, ["juliet"]);
+    assert_iq_response(&before, "set", "", CARD, OK);
+    assert_iq_response(&before, "set", "", &private_storage_query(OLD_BOOKMARKS), OK);
     new.copy_values(&old, JULIET);
-    let [stranger] = users(&new, ["tybalt"]);
-    asks(&stranger, "get", JULIET, &items("urn:xmpp:avatar:metadata"), PHOTO_HASH);
-    asks(
+    let [stranger] = online_users(&new, ["tybalt"]);
+    assert_iq_response(&stranger, "get", JULIET, &items("urn:xmpp:avatar:metadata"), PHOTO_HASH);
+    assert_iq_response(
         &new.online("juliet@example.com/pc"),
         "get",
         "",
@@ -253,31 +253,31 @@ fn photo_and_bookmarks_from_before_pep_appear_in_its_nodes() {
 #[test]
 fn displayed_marker_is_published_and_hidden_from_the_contact() {
     let world = world("");
-    let [juliet, romeo] = couple(&world);
+    let [juliet, romeo] = mutual_contacts(&world);
     let markers = "<displayed xmlns='urn:xmpp:chat-markers:0' id='1'/><displayed xmlns='urn:xmpp:mds:displayed:0'><stanza-id xmlns='urn:xmpp:sid:0' by='juliet@example.com' id='s1'/></displayed>";
     juliet.sends(&format!("<message type='chat' to='romeo@example.com'>{markers}</message>"));
-    gets(&romeo, &["chat-markers !mds"]);
-    asks(&juliet, "get", "", &items("urn:xmpp:mds:displayed:0"), "id='romeo@example.com' id='s1'");
+    assert_receives(&romeo, &["chat-markers !mds"]);
+    assert_iq_response(&juliet, "get", "", &items("urn:xmpp:mds:displayed:0"), "id='romeo@example.com' id='s1'");
 }
 
 #[test]
 fn vcard4_requests_are_a_view_of_its_node() {
     let world = world("");
-    let ([juliet, romeo], [stranger]) = (couple(&world), users(&world, ["tybalt"]));
+    let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
     let card = |content| format!("<vcard xmlns='urn:ietf:params:xml:ns:vcard-4.0'>{content}</vcard>");
-    asks(&juliet, "set", "", &card("<fn><text>Capulet</text></fn>"), OK);
-    asks(&romeo, "get", JULIET, &items("urn:xmpp:vcard4"), "Capulet");
-    asks(&romeo, "get", JULIET, &card(""), "Capulet");
-    asks(&stranger, "get", JULIET, &card(""), "result !Capulet");
+    assert_iq_response(&juliet, "set", "", &card("<fn><text>Capulet</text></fn>"), OK);
+    assert_iq_response(&romeo, "get", JULIET, &items("urn:xmpp:vcard4"), "Capulet");
+    assert_iq_response(&romeo, "get", JULIET, &card(""), "Capulet");
+    assert_iq_response(&stranger, "get", JULIET, &card(""), "result !Capulet");
 }
 
 #[test]
 fn server_answers_for_the_node_of_its_own_capabilities() {
     let world = world("");
-    let [juliet] = users(&world, ["juliet"]);
+    let [juliet] = online_users(&world, ["juliet"]);
     let features = String::from_utf8_lossy(&world.engine().stream_features("example.com")).replace('"', "'");
     let hash = between(&features, "ver='", '\'');
-    asks(
+    assert_iq_response(
         &juliet,
         "get",
         "example.com",
@@ -290,55 +290,55 @@ fn publish_avatar(actor: &Actor<'_>, image: &[u8]) -> String {
     let id = crate::entity::hex(&Hash::Sha1.of(image));
     let data = format!("<data xmlns='urn:xmpp:avatar:data'>{}</data>", encode_base64(image));
     let metadata = format!("<metadata xmlns='urn:xmpp:avatar:metadata'><info id='{id}' type='image/png'/></metadata>");
-    asks(actor, "set", "", &publication("urn:xmpp:avatar:data", &id, &data, ""), OK);
-    asks(actor, "set", "", &publication("urn:xmpp:avatar:metadata", &id, &metadata, ""), OK);
+    assert_iq_response(actor, "set", "", &publication("urn:xmpp:avatar:data", &id, &data, ""), OK);
+    assert_iq_response(actor, "set", "", &publication("urn:xmpp:avatar:metadata", &id, &metadata, ""), OK);
     id
 }
 
 #[test]
 fn an_avatar_without_options_shows_in_rooms_and_not_to_other_strangers() {
     let world = world("");
-    let ([juliet, stranger], room) = (users(&world, ["juliet", "stranger"]), "ball@rooms.example.com");
+    let ([juliet, stranger], room) = (online_users(&world, ["juliet", "stranger"]), "ball@rooms.example.com");
     let (id, card) = (publish_avatar(&juliet, b"abc"), "<vCard xmlns='vcard-temp'/>");
     juliet.sends(&format!("<presence to='{room}/J'><x xmlns='{}'/></presence>", ns::MUC));
-    iq(&juliet, "set", room, &format!("<query xmlns='{}'>{}</query>", ns::MUC_OWNER, form("", "")));
+    send_iq(&juliet, "set", room, &format!("<query xmlns='{}'>{}</query>", ns::MUC_OWNER, form("", "")));
     stranger.sends(&format!("<presence to='{room}/S'><x xmlns='{}'/></presence>", ns::MUC));
     assert!(received(&stranger).concat().contains(&format!("<photo>{id}<")));
-    asks(&stranger, "get", &format!("{room}/J"), card, "YWJj");
-    asks(&stranger, "get", JULIET, card, "!YWJj");
+    assert_iq_response(&stranger, "get", &format!("{room}/J"), card, "YWJj");
+    assert_iq_response(&stranger, "get", JULIET, card, "!YWJj");
 }
 
 #[test]
-fn a_vcard_can_be_saved_as_it_was_read_beside_a_large_avatar() {
+fn vcard_with_large_avatar_can_be_saved_unchanged() {
     let world = world("");
-    let [juliet] = users(&world, ["juliet"]);
+    let [juliet] = online_users(&world, ["juliet"]);
     publish_avatar(&juliet, &[7; 100 << 10]);
-    let read = asks(&juliet, "get", "", "<vCard xmlns='vcard-temp'/>", "<PHOTO>");
+    let read = assert_iq_response(&juliet, "get", "", "<vCard xmlns='vcard-temp'/>", "<PHOTO>");
     let card = read[read.find("<vCard").unwrap()..].replace("</vCard></iq>", "<FN>Juliet</FN></vCard>");
-    asks(&juliet, "set", "", &card, OK);
-    asks(&juliet, "get", "", "<vCard xmlns='vcard-temp'/>", "<FN>Juliet <BINVAL>BwcH");
-    asks(&juliet, "set", "", &card.replacen("BwcH", "AAAA", 1), "policy-violation");
+    assert_iq_response(&juliet, "set", "", &card, OK);
+    assert_iq_response(&juliet, "get", "", "<vCard xmlns='vcard-temp'/>", "<FN>Juliet <BINVAL>BwcH");
+    assert_iq_response(&juliet, "set", "", &card.replacen("BwcH", "AAAA", 1), "policy-violation");
 }
 
 #[test]
-fn each_form_of_a_bookmark_keeps_what_the_other_does_not_know() {
+fn bookmark_conversion_preserves_format_specific_fields() {
     let world = world("");
-    let [juliet] = users(&world, ["juliet"]);
+    let [juliet] = online_users(&world, ["juliet"]);
     let native = |name: &str| {
         let extensions = "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>";
         let conference = format!("<conference xmlns='{BOOKMARKS}' name='{name}'>{extensions}</conference>");
         publication(BOOKMARKS, "tomb@rooms.example.com", &conference, "")
     };
-    asks(&juliet, "set", "", &native("Tomb"), OK);
+    assert_iq_response(&juliet, "set", "", &native("Tomb"), OK);
     let saved = "<conference jid='tomb@rooms.example.com' name='Tomb' minimize='1'><print_status>all</print_status><pin xmlns='x'/></conference>";
-    asks(&juliet, "set", "", &private(&format!("<storage xmlns='storage:bookmarks'>{saved}</storage>")), OK);
-    asks(&juliet, "get", "", &items(BOOKMARKS), "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>");
-    asks(&juliet, "set", "", &native("Vault"), OK);
-    asks(
+    assert_iq_response(&juliet, "set", "", &private_storage_query(&format!("<storage xmlns='storage:bookmarks'>{saved}</storage>")), OK);
+    assert_iq_response(&juliet, "get", "", &items(BOOKMARKS), "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>");
+    assert_iq_response(&juliet, "set", "", &native("Vault"), OK);
+    assert_iq_response(
         &juliet,
         "get",
         "",
-        &private("<storage xmlns='storage:bookmarks'/>"),
+        &private_storage_query("<storage xmlns='storage:bookmarks'/>"),
         "Vault minimize='1' <print_status>all <pin <mute",
     );
 }

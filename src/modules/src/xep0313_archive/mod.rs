@@ -129,7 +129,7 @@ const PAGE_MAX: u32 = 500;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// Sets the retention of a host's archives, including those of its rooms, to `days`. 0 keeps messages forever.
-pub(crate) fn keep_for(days: u32, hooks: &mut Hooks) {
+pub(crate) fn set_retention(days: u32, hooks: &mut Hooks) {
     if days > 0 {
         hooks.archive_retention(u64::from(days) * DAY_MS);
     }
@@ -147,14 +147,14 @@ impl Archive {
     }
 
     /// Whether a message belongs in the account's archive. `peer` is the other party.
-    async fn keeps(
+    async fn should_archive(
         &self,
         context: &mut Context<'_>,
         stanza: &Envelope,
         peer: Option<&Jid>,
     ) -> Result<bool, vesta_engine::StoreError> {
         match peer {
-            Some(peer) if rules::is_kept(stanza) => preferences::want(context, self.default_policy(), peer).await,
+            Some(peer) if rules::is_archivable(stanza) => preferences::allow_archiving(context, self.default_policy(), peer).await,
             _ => Ok(false),
         }
     }
@@ -182,7 +182,7 @@ impl Module for Archive {
         if self.config.is_searchable {
             hooks.account.feature(pages::FULL_TEXT);
         }
-        keep_for(self.config.retention_days, hooks);
+        set_retention(self.config.retention_days, hooks);
         hooks.outbound_message(Order::Records, self.clone());
         hooks.inbound_message(Order::Records, self.clone());
         pages::register(&self.config, hooks);
@@ -193,7 +193,7 @@ impl Module for Archive {
 #[async_trait]
 impl Hook<OutboundMessage> for Archive {
     async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
-        match self.keeps(context, &event.stanza, event.stanza.to.as_ref()).await {
+        match self.should_archive(context, &event.stanza, event.stanza.to.as_ref()).await {
             Ok(archived) => event.archived |= archived,
             Err(error) => return Flow::Reject(error.into()),
         }
@@ -204,7 +204,7 @@ impl Hook<OutboundMessage> for Archive {
 #[async_trait]
 impl Hook<InboundMessage> for Archive {
     async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
-        match self.keeps(context, &event.stanza, event.stanza.from.as_ref()).await {
+        match self.should_archive(context, &event.stanza, event.stanza.from.as_ref()).await {
             Ok(archived) => event.archived |= archived,
             Err(error) => return Flow::Reject(error.into()),
         }
@@ -213,5 +213,5 @@ impl Hook<InboundMessage> for Archive {
 }
 
 pub(crate) fn declare(declarations: &mut vesta_management::Declarations) {
-    declarations.personal_data.push(Box::new(preferences::InPreferences));
+    declarations.personal_data.push(Box::new(preferences::PreferenceEntries));
 }

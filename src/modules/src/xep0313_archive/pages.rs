@@ -35,24 +35,24 @@ const FULL_TEXT_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
 
 /// Answers `<query/>`. Rooms use it too.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pages {
+pub(crate) struct QueryHandler {
     page_default: u32,
     page_max: u32,
     is_searchable: bool,
 }
 
 /// Answers `<metadata/>`.
-struct Ends;
+struct MetadataHandler;
 
 pub(super) fn register(config: &Config, hooks: &mut Hooks) {
-    let pages = Arc::new(Pages::new(config));
+    let pages = Arc::new(QueryHandler::new(config));
     hooks.iq_get(ns::ARCHIVE, "query", Scope::OwnAccount, pages.clone());
     hooks.iq_set(ns::ARCHIVE, "query", Scope::OwnAccount, pages);
-    hooks.iq_get(ns::ARCHIVE, "metadata", Scope::OwnAccount, Arc::new(Ends));
+    hooks.iq_get(ns::ARCHIVE, "metadata", Scope::OwnAccount, Arc::new(MetadataHandler));
 }
 
 #[async_trait]
-impl IqHandler for Pages {
+impl IqHandler for QueryHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if !request.is_set() {
             let mut query = Query::form();
@@ -69,11 +69,11 @@ impl IqHandler for Pages {
             payload.child(ns::DATA_FORMS, "x").filter(|_| self.is_searchable).and_then(|it| Form::parse(it).ok());
         let text = form.as_ref().and_then(|form| form.value(FULL_TEXT_FIELD));
         query.unknown_fields.retain(|name| text.is_none() || name != FULL_TEXT_FIELD);
-        let (results, end) = self.search(context, &query, text, Some).await?;
+        let (results, fin) = self.search(context, &query, text, Some).await?;
         // A session that is available for messages has already received the offline messages.
         if !session.accepts_messages()
             && text.is_none()
-            && let Some(newest) = newest_read(context, session, &query, &end).await?
+            && let Some(newest) = newest_read_id(context, session, &query, &fin).await?
             && session.reads_archive < Some(newest)
         {
             context.record_archive_read(session.key, newest).await?;
@@ -81,11 +81,11 @@ impl IqHandler for Pages {
         for result in results {
             context.deliver(session.key, result);
         }
-        Ok(Some(end.to_element()))
+        Ok(Some(fin.to_element()))
     }
 }
 
-impl Pages {
+impl QueryHandler {
     /// Takes the page limits from `config`.
     pub(crate) fn new(config: &Config) -> Self {
         let page_max = config.page_max.clamp(1, PAGE_MAX);
@@ -97,13 +97,13 @@ impl Pages {
     ///
     /// # Errors
     /// The errors of XEP-0313 §4, and store errors.
-    pub(crate) async fn ask(
+    pub(crate) async fn run_query(
         &self,
         context: &Context<'_>,
         query: &Query,
-        shown: impl Fn(Envelope) -> Option<Envelope>,
+        redact: impl Fn(Envelope) -> Option<Envelope>,
     ) -> Result<(Vec<Envelope>, Fin), StanzaError> {
-        self.search(context, query, None, shown).await
+        self.search(context, query, None, redact).await
     }
 
     /// Like [`QueryHandler::run_query`], but with `text`, returns only the messages that contain all its words.
@@ -112,7 +112,7 @@ impl Pages {
         context: &Context<'_>,
         query: &Query,
         text: Option<&str>,
-        shown: impl Fn(Envelope) -> Option<Envelope>,
+        redact: impl Fn(Envelope) -> Option<Envelope>,
     ) -> Result<(Vec<Envelope>, Fin), StanzaError> {
         if !query.unknown_fields.is_empty() {
             let text = format!("unknown fields: {}", query.unknown_fields.join(", "));
@@ -121,26 +121,26 @@ impl Pages {
         if query.node.is_some() {
             return Err(Condition::ItemNotFound.into());
         }
-        let asked = query.page.clone().unwrap_or_default();
+        let paging = query.page.clone().unwrap_or_default();
         let (owner, ids) = (&context.account.jid, context.load_archive_ids().await?);
-        let mut question = self.question(context, ids, query, &asked).await?;
+        let mut store_query = self.build_store_query(context, ids, query, &paging).await?;
         if let Some(text) = text {
-            let is_one_page = asked.max != Some(0) && question.ids.is_none();
+            let is_one_page = paging.max != Some(0) && store_query.ids.is_none();
             let wider =
-                StoredQuery { limit: if is_one_page { question.limit + 1 } else { IDS_MAX as u32 }, ..question.clone() };
+                StoredQuery { limit: if is_one_page { store_query.limit + 1 } else { IDS_MAX as u32 }, ..store_query.clone() };
             let mut found =
                 context.store().log_search(owner, text, &wider).await?.ok_or(Condition::FeatureNotImplemented)?;
-            found.retain(|id| question.ids.as_ref().is_none_or(|named| named.contains(id)));
-            question.ids = Some(found);
+            found.retain(|id| store_query.ids.as_ref().is_none_or(|named| named.contains(id)));
+            store_query.ids = Some(found);
         }
-        if asked.max == Some(0) {
-            return Ok((Vec::new(), count(context, &question).await?));
+        if paging.max == Some(0) {
+            return Ok((Vec::new(), count(context, &store_query).await?));
         }
-        let (messages, complete) = page(context, question).await?;
-        let end = |message: Option<&StoredMessage>| message.map(|message| ids.format(owner, message.id));
-        let page = rsm::Page { first: end(messages.first()), last: end(messages.last()), ..rsm::Page::default() };
-        let shown = |message| Some(result(message, query, owner, ids, shown(read(context, message, ids)?)?));
-        let mut results: Vec<_> = messages.iter().filter_map(shown).collect();
+        let (messages, complete) = read_page(context, store_query).await?;
+        let archive_id = |message: Option<&StoredMessage>| message.map(|message| ids.format(owner, message.id));
+        let page = rsm::Page { first: archive_id(messages.first()), last: archive_id(messages.last()), ..rsm::Page::default() };
+        let redact = |message| Some(result_message(message, query, owner, ids, redact(parse_stored(context, message, ids)?)?));
+        let mut results: Vec<_> = messages.iter().filter_map(redact).collect();
         if query.flip_page {
             results.reverse();
         }
@@ -148,39 +148,39 @@ impl Pages {
     }
 
     /// Translates `query` into a store query whose limit is the page size.
-    async fn question(
+    async fn build_store_query(
         &self,
         context: &Context<'_>,
         ids: ArchiveIds,
         query: &Query,
-        asked: &rsm::Request,
+        paging: &rsm::Request,
     ) -> Result<StoredQuery, StanzaError> {
         let (mut after, mut before) = (None, None);
-        match &asked.position {
+        match &paging.position {
             Position::First | Position::Last => {}
             Position::After(id) => after = Some(id),
             Position::Before(id) => before = Some(id),
             // XEP-0059 §2.4: paging by index is not supported.
             Position::Index(_) => return Err(Condition::FeatureNotImplemented.into()),
         }
-        let behind = [query.after_id.as_ref(), after];
-        let ahead = [query.before_id.as_ref(), before];
-        let named: Vec<_> = [&behind[..], &ahead, &query.ids.iter().map(Some).collect::<Vec<_>>()].concat();
+        let after_ids = [query.after_id.as_ref(), after];
+        let before_ids = [query.before_id.as_ref(), before];
+        let named: Vec<_> = [&after_ids[..], &before_ids, &query.ids.iter().map(Some).collect::<Vec<_>>()].concat();
         let id = |id: Option<&String>| ids.parse(&context.account.jid, id?);
-        self.check_presence(context, named.into_iter().filter(Option::is_some).map(id)).await?;
+        self.check_ids_exist(context, named.into_iter().filter(Option::is_some).map(id)).await?;
         Ok(StoredQuery {
             view: View::Archived,
             peer: query.with.clone(),
-            after: behind.into_iter().filter_map(id).chain(query.start.and_then(last_before)).max(),
-            before: ahead.into_iter().filter_map(id).chain(query.end.and_then(first_behind)).min(),
+            after: after_ids.into_iter().filter_map(id).chain(query.start.and_then(last_id_before)).max(),
+            before: before_ids.into_iter().filter_map(id).chain(query.end.and_then(first_id_after)).min(),
             ids: (!query.ids.is_empty()).then(|| query.ids.iter().map(Some).filter_map(id).collect()),
-            limit: asked.max.unwrap_or(self.page_default).min(self.page_max),
-            backwards: matches!(asked.position, Position::Last | Position::Before(_)),
+            limit: paging.max.unwrap_or(self.page_default).min(self.page_max),
+            backwards: matches!(paging.position, Position::Last | Position::Before(_)),
         })
     }
 
     /// §4.1.3, §4.3.2: fails with `item-not-found` if a named id is not in the archive.
-    async fn check_presence(
+    async fn check_ids_exist(
         &self,
         context: &Context<'_>,
         named: impl Iterator<Item = Option<StoredId>>,
@@ -195,7 +195,7 @@ impl Pages {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         let wanted = ids.len() as u64;
-        let query = StoredQuery { ids: Some(ids.into_iter().collect()), limit: IDS_MAX as u32, ..everything() };
+        let query = StoredQuery { ids: Some(ids.into_iter().collect()), limit: IDS_MAX as u32, ..unfiltered_query() };
         match context.store().log_count(&context.account.jid, &query).await? {
             found if found == wanted => Ok(()),
             _ => Err(Condition::ItemNotFound.into()),
@@ -205,20 +205,20 @@ impl Pages {
 
 /// The id up to which offline messages need not be flushed after this page, because the client has read them in the archive or had them
 /// already. `None` if the query skips messages, or if nothing depends on the id yet.
-async fn newest_read(
+async fn newest_read_id(
     context: &mut Context<'_>,
     session: &Session,
     query: &Query,
-    end: &Fin,
+    fin: &Fin,
 ) -> Result<Option<StoredId>, StoreError> {
     let page = query.page.as_ref();
     let is_forwards = page.is_none_or(|page| matches!(page.position, Position::First | Position::After(_)));
-    let is_narrowed = query.with.is_some() || !query.ids.is_empty() || query.end.is_some() || query.before_id.is_some();
-    let is_counted = page.is_some_and(|page| page.max == Some(0));
-    if is_narrowed || is_counted || !(end.complete || is_forwards) {
+    let is_filtered = query.with.is_some() || !query.ids.is_empty() || query.end.is_some() || query.before_id.is_some();
+    let is_count_only = page.is_some_and(|page| page.max == Some(0));
+    if is_filtered || is_count_only || !(fin.complete || is_forwards) {
         return Ok(None);
     }
-    let start = query.start.and_then(last_before);
+    let start = query.start.and_then(last_id_before);
     // A client's clock may be ahead.
     if start.is_some_and(|before| before >= StoredId::first_of(context.now())) {
         return Ok(None);
@@ -228,40 +228,40 @@ async fn newest_read(
         Some(Position::Before(_)) => return Ok(None),
         _ => None,
     };
-    let waiting = context.offline_messages().await?;
-    if waiting == 0 && !end.complete {
+    let offline_count = context.offline_messages().await?;
+    if offline_count == 0 && !fin.complete {
         return Ok(None);
     }
     let (owner, ids) = (&context.account.jid, context.load_archive_ids().await?);
     let named = [query.after_id.as_ref(), after].into_iter().flatten().filter_map(|id| ids.parse(owner, id));
-    let asked_from = named.chain(start).max();
+    let query_start = named.chain(start).max();
     // There may be offline messages that the client has seen neither on this page nor on earlier ones.
-    if let Some(from) = asked_from.filter(|from| waiting > 0 && session.reads_archive < Some(*from)) {
+    if let Some(from) = query_start.filter(|from| offline_count > 0 && session.reads_archive < Some(*from)) {
         let (after, before) = (session.reads_archive, Some(StoredId(from.0 + 1)));
-        let between = StoredQuery { view: View::Waiting, after, before, limit: 1, ..everything() };
+        let between = StoredQuery { view: View::Waiting, after, before, limit: 1, ..unfiltered_query() };
         if !context.store().log_page(&context.account.jid, &between).await?.is_empty() {
             return Ok(None);
         }
     }
-    let last = end.page.last.as_deref().and_then(|id| ids.parse(owner, id));
-    Ok(last.max(asked_from))
+    let last = fin.page.last.as_deref().and_then(|id| ids.parse(owner, id));
+    Ok(last.max(query_start))
 }
 
 #[async_trait]
-impl IqHandler for Ends {
+impl IqHandler for MetadataHandler {
     async fn answer(&self, context: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
-        Ok(Some(ends(context).await?))
+        Ok(Some(metadata(context).await?))
     }
 }
 
 /// Builds `<metadata/>`: the first and last message in the archive of the context's account.
-pub(crate) async fn ends(context: &Context<'_>) -> Result<Element, StanzaError> {
-    Ok(Metadata { start: end(context, false).await?, end: end(context, true).await? }.to_element())
+pub(crate) async fn metadata(context: &Context<'_>) -> Result<Element, StanzaError> {
+    Ok(Metadata { start: archive_bound(context, false).await?, end: archive_bound(context, true).await? }.to_element())
 }
 
 /// The oldest or the newest message.
-async fn end(context: &Context<'_>, newest: bool) -> Result<Option<Bound>, StanzaError> {
-    let query = StoredQuery { limit: 1, backwards: newest, ..everything() };
+async fn archive_bound(context: &Context<'_>, newest: bool) -> Result<Option<Bound>, StanzaError> {
+    let query = StoredQuery { limit: 1, backwards: newest, ..unfiltered_query() };
     let found = context.store().log_page(&context.account.jid, &query).await?;
     let ids = context.load_archive_ids().await?;
     Ok(found
@@ -270,17 +270,17 @@ async fn end(context: &Context<'_>, newest: bool) -> Result<Option<Bound>, Stanz
 }
 
 /// XEP-0059 §2.6: returns only the number of matching messages.
-async fn count(context: &Context<'_>, question: &StoredQuery) -> Result<Fin, StanzaError> {
-    let count = context.store().log_count(&context.account.jid, question).await?;
+async fn count(context: &Context<'_>, store_query: &StoredQuery) -> Result<Fin, StanzaError> {
+    let count = context.store().log_count(&context.account.jid, store_query).await?;
     let page = rsm::Page { count: Some(count.try_into().unwrap_or(u32::MAX)), ..rsm::Page::default() };
     Ok(Fin { complete: count == 0, unstable: false, page })
 }
 
 /// The messages of a page in chronological order, and whether it is the last page.
-async fn page(context: &Context<'_>, question: StoredQuery) -> Result<(Vec<StoredMessage>, bool), StanzaError> {
-    let (limit, backwards) = (question.limit as usize, question.backwards);
-    let question = StoredQuery { limit: question.limit + 1, ..question };
-    let mut messages = context.store().log_page(&context.account.jid, &question).await?;
+async fn read_page(context: &Context<'_>, store_query: StoredQuery) -> Result<(Vec<StoredMessage>, bool), StanzaError> {
+    let (limit, backwards) = (store_query.limit as usize, store_query.backwards);
+    let store_query = StoredQuery { limit: store_query.limit + 1, ..store_query };
+    let mut messages = context.store().log_page(&context.account.jid, &store_query).await?;
     if backwards {
         messages.reverse();
     }
@@ -300,7 +300,7 @@ async fn page(context: &Context<'_>, question: StoredQuery) -> Result<(Vec<Store
     Ok((messages, complete))
 }
 
-fn read(context: &Context<'_>, message: &StoredMessage, ids: ArchiveIds) -> Option<Envelope> {
+fn parse_stored(context: &Context<'_>, message: &StoredMessage, ids: ArchiveIds) -> Option<Envelope> {
     let owner = &context.account.jid;
     let stanza = message.read_size_limited(owner, ids, context.limits());
     if stanza.is_none() {
@@ -310,7 +310,7 @@ fn read(context: &Context<'_>, message: &StoredMessage, ids: ArchiveIds) -> Opti
 }
 
 /// Wraps an archived message in a result message for the client.
-fn result(message: &StoredMessage, query: &Query, owner: &BareJid, ids: ArchiveIds, stanza: Envelope) -> Envelope {
+fn result_message(message: &StoredMessage, query: &Query, owner: &BareJid, ids: ArchiveIds, stanza: Envelope) -> Envelope {
     let delay = Some(Delay { from: None, stamp: stamp(message), reason: None });
     let forwarded = Forwarded { delay, stanza };
     let mut content = Vec::with_capacity(message.stanza.len() + 512);
@@ -327,18 +327,18 @@ fn stamp(message: &StoredMessage) -> DateTime {
     DateTime::from_unix_ms(message.id.arrival_time().0)
 }
 
-fn everything() -> StoredQuery {
+fn unfiltered_query() -> StoredQuery {
     StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 0, backwards: false }
 }
 
 /// The greatest id whose time is before `instant`, or `None` if there can be no such id.
-fn last_before(instant: DateTime) -> Option<StoredId> {
+fn last_id_before(instant: DateTime) -> Option<StoredId> {
     let first = StoredId::first_of(timestamp(instant)?);
     first.0.checked_sub(1).map(StoredId)
 }
 
 /// The least id whose time is after `instant`. No id is older than 1970.
-fn first_behind(instant: DateTime) -> Option<StoredId> {
+fn first_id_after(instant: DateTime) -> Option<StoredId> {
     Some(timestamp(DateTime(instant.0.saturating_add(1))).map_or(StoredId(0), StoredId::first_of))
 }
 

@@ -21,25 +21,25 @@ pub(crate) const KEY: &str = "archive";
 
 /// The account's cached preferences, or `None` if it has set none.
 #[derive(Debug)]
-struct Cached(Option<Preferences>);
+struct CachedPreferences(Option<Preferences>);
 
 /// Answers `<prefs/>`.
-struct Answer {
+struct PreferencesHandler {
     default: Policy,
     addresses_max: usize,
 }
 
 pub(super) fn register(default: Policy, addresses_max: usize, hooks: &mut Hooks) {
-    let answer = Arc::new(Answer { default, addresses_max });
-    hooks.iq_get(ns::ARCHIVE, "prefs", Scope::OwnAccount, answer.clone());
-    hooks.iq_set(ns::ARCHIVE, "prefs", Scope::OwnAccount, answer);
+    let handler = Arc::new(PreferencesHandler { default, addresses_max });
+    hooks.iq_get(ns::ARCHIVE, "prefs", Scope::OwnAccount, handler.clone());
+    hooks.iq_set(ns::ARCHIVE, "prefs", Scope::OwnAccount, handler);
 }
 
 /// Whether the account's preferences allow archiving messages to and from `peer`.
 ///
 /// # Errors
 /// A store error, if the required data is not cached yet.
-pub(super) async fn want(context: &mut Context<'_>, default: Policy, peer: &Jid) -> Result<bool, StoreError> {
+pub(super) async fn allow_archiving(context: &mut Context<'_>, default: Policy, peer: &Jid) -> Result<bool, StoreError> {
     load(context).await?;
     let preferences = cached(context);
     let is_in = |list: &[Jid]| list.iter().any(|jid| covers(jid, peer));
@@ -63,12 +63,12 @@ pub(super) async fn want(context: &mut Context<'_>, default: Policy, peer: &Jid)
 }
 
 /// Erases an account's JID from other accounts' archiving preferences.
-pub(crate) struct InPreferences;
+pub(crate) struct PreferenceEntries;
 
 #[async_trait::async_trait]
-impl PersonalData for InPreferences {
+impl PersonalData for PreferenceEntries {
     async fn erase(&self, call: &Call, erasure: &mut Erasure) -> vesta_management::Result<()> {
-        crate::erasure::ask_holders(call, erasure, DomainKind::Host, KEY, erase_request).await
+        crate::erasure::erase_from_values(call, erasure, DomainKind::Host, KEY, erase_request).await
     }
 }
 
@@ -90,7 +90,7 @@ fn covers(listed: &Jid, peer: &Jid) -> bool {
 
 /// Makes sure that the preferences are cached.
 async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
-    if context.account.cached::<Cached>().is_some() {
+    if context.account.cached::<CachedPreferences>().is_some() {
         return Ok(());
     }
     let stored = context.store().data(&context.account.jid, KEY).await?;
@@ -104,28 +104,28 @@ async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
         }
         found => found.flatten(),
     };
-    context.account.cache(Cached(preferences));
+    context.account.cache(CachedPreferences(preferences));
     Ok(())
 }
 
 fn cached<'a>(context: &'a Context<'_>) -> Option<&'a Preferences> {
-    context.account.cached::<Cached>().and_then(|cached| cached.0.as_ref())
+    context.account.cached::<CachedPreferences>().and_then(|cached| cached.0.as_ref())
 }
 
 #[async_trait]
-impl IqHandler for Answer {
+impl IqHandler for PreferencesHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
         if request.is_set() {
             self.set(context, Preferences::parse(&payload)?).await?;
         }
         load(context).await?;
-        let unsaid = Preferences { default: self.default, always: Vec::new(), never: Vec::new() };
-        Ok(Some(cached(context).unwrap_or(&unsaid).to_element()))
+        let defaults = Preferences { default: self.default, always: Vec::new(), never: Vec::new() };
+        Ok(Some(cached(context).unwrap_or(&defaults).to_element()))
     }
 }
 
-impl Answer {
+impl PreferencesHandler {
     async fn set(&self, context: &mut Context<'_>, preferences: Preferences) -> Result<(), StanzaError> {
         if preferences.always.len() + preferences.never.len() > self.addresses_max {
             let text = format!("more than {} addresses", self.addresses_max);
@@ -133,9 +133,9 @@ impl Answer {
         }
         let value = preferences.to_element().to_bytes("");
         // The stored value is uncertain until the write succeeds, so drop the cached one first.
-        context.account.forget_cached::<Cached>();
+        context.account.forget_cached::<CachedPreferences>();
         context.write(vec![Change::DataPut { key: KEY.into(), value }]).await?;
-        context.account.cache(Cached(Some(preferences)));
+        context.account.cache(CachedPreferences(Some(preferences)));
         Ok(())
     }
 }

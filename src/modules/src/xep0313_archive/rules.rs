@@ -23,7 +23,7 @@ const RULES: &[Rule] = &[
 ];
 
 /// Whether a message may be archived, judging by its type and the flags that the scanner has set.
-pub(super) fn is_kept(stanza: &Envelope) -> bool {
+pub(super) fn is_archivable(stanza: &Envelope) -> bool {
     matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal))
         && RULES.iter().find(|(flags, ..)| stanza.flags.has(*flags)).is_some_and(|(_, kept, _)| *kept)
 }
@@ -62,7 +62,7 @@ mod tests {
         for (kind, content, kept) in CASES {
             let xml = format!("<message xmlns='jabber:client' type='{kind}'>{content}</message>");
             let stanza = Envelope::read_standalone(xml.as_bytes()).expect("the test's XML");
-            assert_eq!(is_kept(&stanza), *kept, "{xml}");
+            assert_eq!(is_archivable(&stanza), *kept, "{xml}");
         }
     }
 }

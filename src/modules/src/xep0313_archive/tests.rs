@@ -18,11 +18,11 @@ fn world(config: Config) -> World {
 }
 
 /// The id of the first entry in the given millisecond.
-fn id(milliseconds: u64) -> String {
+fn archive_id_at(milliseconds: u64) -> String {
     format!("{:x}", milliseconds << 20)
 }
 
-fn says(actor: &Actor<'_>, to: &str, body: &str) {
+fn send_chat(actor: &Actor<'_>, to: &str, body: &str) {
     actor.sends(&format!("<message type='chat' to='{to}'><body>{body}</body></message>"));
 }
 
@@ -35,7 +35,7 @@ fn five_messages(world: &World) -> (Actor<'_>, Actor<'_>) {
     let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
     for number in 1..=5 {
         world.advance(1_000);
-        says(&romeo, "juliet@example.com", &number.to_string());
+        send_chat(&romeo, "juliet@example.com", &number.to_string());
     }
     world.forget_received();
     (romeo, juliet)
@@ -45,7 +45,7 @@ fn query(content: &str) -> String {
     format!("<query xmlns='urn:xmpp:mam:2' queryid='f27'>{content}</query>")
 }
 
-fn set(content: &str) -> String {
+fn rsm_set(content: &str) -> String {
     format!("<set xmlns='http://jabber.org/protocol/rsm'>{content}</set>")
 }
 
@@ -61,13 +61,13 @@ fn form(fields: &[(&str, &str)]) -> String {
     )
 }
 
-fn asks(actor: &Actor<'_>, content: &str) {
+fn send_query(actor: &Actor<'_>, content: &str) {
     actor.sends(&format!("<iq type='set' id='q'>{}</iq>", query(content)));
 }
 
 /// Expects the message that Romeo sent at this second as a query result.
-fn result(actor: &Actor<'_>, second: u64) {
-    let id = id(second * 1_000);
+fn expect_result(actor: &Actor<'_>, second: u64) {
+    let id = archive_id_at(second * 1_000);
     actor.receives(&format!(
         "<message from='juliet@example.com' to='{JULIET}'><result xmlns='urn:xmpp:mam:2' queryid='f27' id='{id}'>\
          <forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' stamp='1970-01-01T00:00:0{second}Z'/>\
@@ -78,27 +78,27 @@ fn result(actor: &Actor<'_>, second: u64) {
 }
 
 /// Expects the `<fin/>` response that follows the results.
-fn fin(actor: &Actor<'_>, complete: bool, page: &[u64]) {
+fn expect_fin(actor: &Actor<'_>, complete: bool, page: &[u64]) {
     let complete = if complete { " complete='true'" } else { "" };
     let ends = match (page.first(), page.last()) {
         (Some(first), Some(last)) => {
-            format!("<first>{}</first><last>{}</last>", id(first * 1_000), id(last * 1_000))
+            format!("<first>{}</first><last>{}</last>", archive_id_at(first * 1_000), archive_id_at(last * 1_000))
         }
         _ => String::new(),
     };
     actor
-        .receives(&format!("<iq type='result' id='q'><fin xmlns='urn:xmpp:mam:2'{complete}>{}</fin></iq>", set(&ends)));
+        .receives(&format!("<iq type='result' id='q'><fin xmlns='urn:xmpp:mam:2'{complete}>{}</fin></iq>", rsm_set(&ends)));
 }
 
-fn page(actor: &Actor<'_>, content: &str, complete: bool, seconds: &[u64]) {
-    asks(actor, content);
-    seconds.iter().for_each(|second| result(actor, *second));
-    fin(actor, complete, seconds);
+fn expect_page(actor: &Actor<'_>, content: &str, complete: bool, seconds: &[u64]) {
+    send_query(actor, content);
+    seconds.iter().for_each(|second| expect_result(actor, *second));
+    expect_fin(actor, complete, seconds);
     actor.receives_nothing();
 }
 
-fn is_refused(actor: &Actor<'_>, content: &str, kind: &str, condition: &str) {
-    asks(actor, content);
+fn expect_query_error(actor: &Actor<'_>, content: &str, kind: &str, condition: &str) {
+    send_query(actor, content);
     actor.receives(&iq_error("id='q'", &query(content), kind, condition));
 }
 
@@ -113,7 +113,7 @@ fn delivered_message_carries_the_recipients_archive_id() {
     );
     juliet.receives(&format!(
         "<message type='chat' from='{ROMEO}'><body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/>{}</message>",
-        stanza_id("juliet@example.com", &id(1_000))
+        stanza_id("juliet@example.com", &archive_id_at(1_000))
     ));
     romeo.sends("<message type='chat' to='juliet@example.com'><active xmlns='http://jabber.org/protocol/chatstates'/></message>");
     juliet.receives(&format!(
@@ -128,7 +128,7 @@ fn message_between_online_users_costs_only_two_store_writes() {
     let world = world(Config::default());
     let (romeo, _juliet) = five_messages(&world);
     world.store().take_calls();
-    says(&romeo, "juliet@example.com", "Hi");
+    send_chat(&romeo, "juliet@example.com", "Hi");
     assert_eq!(world.store().take_calls(), ["submit", "submit"]);
 }
 
@@ -137,15 +137,15 @@ fn message_between_online_users_costs_only_two_store_writes() {
 fn an_archive_is_read_page_by_page_in_both_directions() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
-    page(&juliet, "", true, &[1, 2, 3, 4, 5]);
-    page(&juliet, &set("<max>2</max>"), false, &[1, 2]);
-    page(&juliet, &set(&format!("<max>2</max><after>{}</after>", id(2_000))), false, &[3, 4]);
-    page(&juliet, &set(&format!("<max>2</max><after>{}</after>", id(4_000))), true, &[5]);
-    page(&juliet, &set(&format!("<max>2</max><after>{}</after>", id(5_000))), true, &[]);
-    page(&juliet, &set("<max>2</max><before/>"), false, &[4, 5]);
-    page(&juliet, &set(&format!("<max>2</max><before>{}</before>", id(4_000))), false, &[2, 3]);
-    page(&juliet, &set(&format!("<max>2</max><before>{}</before>", id(2_000))), true, &[1]);
-    page(&juliet, &set("<max>5</max><before/>"), true, &[1, 2, 3, 4, 5]);
+    expect_page(&juliet, "", true, &[1, 2, 3, 4, 5]);
+    expect_page(&juliet, &rsm_set("<max>2</max>"), false, &[1, 2]);
+    expect_page(&juliet, &rsm_set(&format!("<max>2</max><after>{}</after>", archive_id_at(2_000))), false, &[3, 4]);
+    expect_page(&juliet, &rsm_set(&format!("<max>2</max><after>{}</after>", archive_id_at(4_000))), true, &[5]);
+    expect_page(&juliet, &rsm_set(&format!("<max>2</max><after>{}</after>", archive_id_at(5_000))), true, &[]);
+    expect_page(&juliet, &rsm_set("<max>2</max><before/>"), false, &[4, 5]);
+    expect_page(&juliet, &rsm_set(&format!("<max>2</max><before>{}</before>", archive_id_at(4_000))), false, &[2, 3]);
+    expect_page(&juliet, &rsm_set(&format!("<max>2</max><before>{}</before>", archive_id_at(2_000))), true, &[1]);
+    expect_page(&juliet, &rsm_set("<max>5</max><before/>"), true, &[1, 2, 3, 4, 5]);
 }
 
 /// §4.1: a query filters by time, ids and correspondent, and a result must match all filters.
@@ -154,17 +154,17 @@ fn query_filters_by_time_id_and_correspondent() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
     let second = |second: u64| format!("1970-01-01T00:00:0{second}Z");
-    page(&juliet, &form(&[("start", &second(2)), ("end", &second(4))]), true, &[2, 3, 4]);
-    page(&juliet, &form(&[("start", "1969-12-31T23:59:59Z"), ("end", &second(1))]), true, &[1]);
-    page(&juliet, &form(&[("start", "9999-12-31T23:59:59Z")]), true, &[]);
-    page(&juliet, &form(&[("end", "1969-12-31T23:59:59Z")]), true, &[]);
-    page(&juliet, &form(&[("after-id", &id(2_000)), ("before-id", &id(5_000))]), true, &[3, 4]);
-    page(&juliet, &form(&[("ids", &format!("{} {}", id(4_000), id(1_000)))]), true, &[1, 4]);
-    page(&juliet, &form(&[("with", "romeo@example.net")]), true, &[1, 2, 3, 4, 5]);
-    page(&juliet, &form(&[("with", "romeo@example.net/field")]), true, &[]);
-    page(&juliet, &form(&[("with", "juliet@example.com")]), true, &[]);
-    let both = form(&[("with", ROMEO), ("after-id", &id(1_000))]) + &set("<max>1</max><before/>");
-    page(&juliet, &both, false, &[5]);
+    expect_page(&juliet, &form(&[("start", &second(2)), ("end", &second(4))]), true, &[2, 3, 4]);
+    expect_page(&juliet, &form(&[("start", "1969-12-31T23:59:59Z"), ("end", &second(1))]), true, &[1]);
+    expect_page(&juliet, &form(&[("start", "9999-12-31T23:59:59Z")]), true, &[]);
+    expect_page(&juliet, &form(&[("end", "1969-12-31T23:59:59Z")]), true, &[]);
+    expect_page(&juliet, &form(&[("after-id", &archive_id_at(2_000)), ("before-id", &archive_id_at(5_000))]), true, &[3, 4]);
+    expect_page(&juliet, &form(&[("ids", &format!("{} {}", archive_id_at(4_000), archive_id_at(1_000)))]), true, &[1, 4]);
+    expect_page(&juliet, &form(&[("with", "romeo@example.net")]), true, &[1, 2, 3, 4, 5]);
+    expect_page(&juliet, &form(&[("with", "romeo@example.net/field")]), true, &[]);
+    expect_page(&juliet, &form(&[("with", "juliet@example.com")]), true, &[]);
+    let both = form(&[("with", ROMEO), ("after-id", &archive_id_at(1_000))]) + &rsm_set("<max>1</max><before/>");
+    expect_page(&juliet, &both, false, &[5]);
 }
 
 /// §4.3.4: a flipped page has the same results, newest first. Its `first` and `last` are unchanged.
@@ -172,9 +172,9 @@ fn query_filters_by_time_id_and_correspondent() {
 fn a_flipped_page_comes_newest_first() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
-    asks(&juliet, &format!("{}<flip-page/>", set("<max>3</max><before/>")));
-    [5, 4, 3].into_iter().for_each(|second| result(&juliet, second));
-    fin(&juliet, false, &[3, 4, 5]);
+    send_query(&juliet, &format!("{}<flip-page/>", rsm_set("<max>3</max><before/>")));
+    [5, 4, 3].into_iter().for_each(|second| expect_result(&juliet, second));
+    expect_fin(&juliet, false, &[3, 4, 5]);
 }
 
 /// XEP-0059 §2.6: a query with a `max` of 0 returns only the count.
@@ -182,10 +182,10 @@ fn a_flipped_page_comes_newest_first() {
 fn query_with_max_zero_returns_only_the_count() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
-    asks(&juliet, &format!("{}{}", form(&[("after-id", &id(2_000))]), set("<max>0</max>")));
+    send_query(&juliet, &format!("{}{}", form(&[("after-id", &archive_id_at(2_000))]), rsm_set("<max>0</max>")));
     juliet.receives(&format!(
         "<iq type='result' id='q'><fin xmlns='urn:xmpp:mam:2'>{}</fin></iq>",
-        set("<count>3</count>")
+        rsm_set("<count>3</count>")
     ));
 }
 
@@ -194,17 +194,17 @@ fn query_with_max_zero_returns_only_the_count() {
 fn a_page_is_no_larger_than_the_server_allows() {
     let world = world(Config { page_default: 2, page_max: 3, ..Config::default() });
     let (romeo, juliet) = five_messages(&world);
-    page(&juliet, "", false, &[1, 2]);
-    page(&juliet, &set("<max>4294967295</max>"), false, &[1, 2, 3]);
+    expect_page(&juliet, "", false, &[1, 2]);
+    expect_page(&juliet, &rsm_set("<max>4294967295</max>"), false, &[1, 2, 3]);
     world.advance(1_000);
     for _ in 0..3 {
-        says(&romeo, "juliet@example.com", &"x".repeat(300 * 1024));
+        send_chat(&romeo, "juliet@example.com", &"x".repeat(300 * 1024));
     }
     world.forget_received();
-    asks(&juliet, &set(&format!("<after>{}</after>", id(5_000))));
+    send_query(&juliet, &rsm_set(&format!("<after>{}</after>", archive_id_at(5_000))));
     let large = juliet.takes().map(|result| result.content.len());
     assert!(large.is_some_and(|bytes| bytes > 300 * 1024), "one message is a page, however large");
-    fin(&juliet, false, &[6]);
+    expect_fin(&juliet, false, &[6]);
 }
 
 /// §4.1.3, §4.3.2, XEP-0059 §2.4 and §3, RFC 6120 §8.3.3.1.
@@ -212,44 +212,44 @@ fn a_page_is_no_larger_than_the_server_allows() {
 fn invalid_queries_are_rejected_with_specific_errors() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
-    let unknown = ["nonsense", "0", "+1", "fffffffffffffffff", &id(1_500), &id(1_000).to_uppercase()];
-    for id in unknown.into_iter().filter(|id| *id != self::id(1_000)) {
-        is_refused(&juliet, &set(&format!("<after>{id}</after>")), "cancel", "item-not-found");
-        is_refused(&juliet, &set(&format!("<before>{id}</before>")), "cancel", "item-not-found");
+    let unknown = ["nonsense", "0", "+1", "fffffffffffffffff", &archive_id_at(1_500), &archive_id_at(1_000).to_uppercase()];
+    for id in unknown.into_iter().filter(|id| *id != self::archive_id_at(1_000)) {
+        expect_query_error(&juliet, &rsm_set(&format!("<after>{id}</after>")), "cancel", "item-not-found");
+        expect_query_error(&juliet, &rsm_set(&format!("<before>{id}</before>")), "cancel", "item-not-found");
         for field in ["after-id", "before-id", "ids"] {
-            is_refused(&juliet, &form(&[(field, id)]), "cancel", "item-not-found");
+            expect_query_error(&juliet, &form(&[(field, id)]), "cancel", "item-not-found");
         }
     }
-    is_refused(&juliet, &form(&[("ids", &format!("{} {}", id(1_000), id(9_000)))]), "cancel", "item-not-found");
+    expect_query_error(&juliet, &form(&[("ids", &format!("{} {}", archive_id_at(1_000), archive_id_at(9_000)))]), "cancel", "item-not-found");
     for max in ["-1", "ten", "", "4294967296", "1.5"] {
-        is_refused(&juliet, &set(&format!("<max>{max}</max>")), "modify", "bad-request");
+        expect_query_error(&juliet, &rsm_set(&format!("<max>{max}</max>")), "modify", "bad-request");
     }
-    let both = set(&format!("<after>{0}</after><before>{0}</before>", id(1_000)));
-    is_refused(&juliet, &both, "modify", "bad-request");
-    is_refused(&juliet, &form(&[("start", "yesterday")]), "modify", "bad-request");
-    is_refused(&juliet, &form(&[("with", "@")]), "modify", "jid-malformed");
-    is_refused(&juliet, "<x xmlns='jabber:x:data'/>", "modify", "bad-request");
-    is_refused(&juliet, &set("<index>3</index>"), "cancel", "feature-not-implemented");
-    is_refused(&juliet, &form(&[("include-groupchat", "true")]), "cancel", "feature-not-implemented");
+    let both = rsm_set(&format!("<after>{0}</after><before>{0}</before>", archive_id_at(1_000)));
+    expect_query_error(&juliet, &both, "modify", "bad-request");
+    expect_query_error(&juliet, &form(&[("start", "yesterday")]), "modify", "bad-request");
+    expect_query_error(&juliet, &form(&[("with", "@")]), "modify", "jid-malformed");
+    expect_query_error(&juliet, "<x xmlns='jabber:x:data'/>", "modify", "bad-request");
+    expect_query_error(&juliet, &rsm_set("<index>3</index>"), "cancel", "feature-not-implemented");
+    expect_query_error(&juliet, &form(&[("include-groupchat", "true")]), "cancel", "feature-not-implemented");
     let ids = (0..=500).map(|number| format!("{number:x}")).collect::<Vec<_>>().join(" ");
-    asks(&juliet, &form(&[("ids", &ids)]));
+    send_query(&juliet, &form(&[("ids", &ids)]));
     juliet.receives(&iq_error("id='q'", "", "modify", "policy-violation"));
     juliet.receives_nothing();
 }
 
 /// T14: another user's archive is inaccessible, and the errors reveal nothing.
 #[test]
-fn nobody_reads_somebody_elses_archive() {
+fn other_users_archive_is_inaccessible() {
     let world = world(Config::default());
     let (romeo, _) = five_messages(&world);
-    let questions = [
+    let requests = [
         ("set", query("")),
         ("get", "<query xmlns='urn:xmpp:mam:2'/>".to_owned()),
         ("get", "<metadata xmlns='urn:xmpp:mam:2'/>".to_owned()),
         ("get", "<prefs xmlns='urn:xmpp:mam:2'/>".to_owned()),
         ("set", "<prefs xmlns='urn:xmpp:mam:2' default='never'><always/><never/></prefs>".to_owned()),
     ];
-    for (kind, payload) in questions {
+    for (kind, payload) in requests {
         for to in ["juliet@example.com", "nobody@example.com"] {
             romeo.sends(&format!("<iq type='{kind}' id='q' to='{to}'>{payload}</iq>"));
             romeo.receives(&iq_error(&format!("id='q' from='{to}'"), &payload, "cancel", "service-unavailable"));
@@ -276,7 +276,7 @@ fn query_form_lists_the_supported_fields() {
 
 /// §5: the metadata query.
 #[test]
-fn the_metadata_tell_where_an_archive_begins_and_ends() {
+fn metadata_has_first_and_last_message() {
     let world = world(Config::default());
     let metadata = |actor: &Actor<'_>, ends: &str| {
         actor.sends("<iq type='get' id='m'><metadata xmlns='urn:xmpp:mam:2'/></iq>");
@@ -288,8 +288,8 @@ fn the_metadata_tell_where_an_archive_begins_and_ends() {
         &juliet,
         &format!(
             "<start id='{}' timestamp='1970-01-01T00:00:01Z'/><end id='{}' timestamp='1970-01-01T00:00:05Z'/>",
-            id(1_000),
-            id(5_000)
+            archive_id_at(1_000),
+            archive_id_at(5_000)
         ),
     );
 }
@@ -301,8 +301,8 @@ fn message_is_archived_once_per_account() {
     let (romeo, _) = (world.online(ROMEO), world.online("romeo@example.net/field"));
     world.online(JULIET);
     world.online("juliet@example.com/chamber");
-    says(&romeo, "juliet@example.com", "Hi");
-    says(&romeo, "romeo@example.net", "Do not forget the ladder");
+    send_chat(&romeo, "juliet@example.com", "Hi");
+    send_chat(&romeo, "romeo@example.net", "Do not forget the ladder");
     world.forget_received();
     let count = |account: &str| world.store().stored_messages(&BareJid::parse(account).expect("a JID")).len();
     assert_eq!((count("romeo@example.net"), count("juliet@example.com")), (2, 1));
@@ -315,17 +315,17 @@ fn sent_message_is_stored_in_the_senders_archive() {
     world.remote_domain("montague.example");
     let romeo = world.online(ROMEO);
     world.advance(1_000);
-    says(&romeo, "tybalt@montague.example", "Hold thy tongue");
-    asks(&romeo, "");
+    send_chat(&romeo, "tybalt@montague.example", "Hold thy tongue");
+    send_query(&romeo, "");
     romeo.receives(&format!(
         "<message from='romeo@example.net'><result xmlns='urn:xmpp:mam:2' queryid='f27' id='{0}'>\
          <forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' stamp='1970-01-01T00:00:01Z'/>\
          <message xmlns='jabber:client' type='chat' from='{ROMEO}' to='tybalt@montague.example'>\
          <body>Hold thy tongue</body>{1}</message></forwarded></result></message>",
-        id(1_000),
-        stanza_id("romeo@example.net", &id(1_000))
+        archive_id_at(1_000),
+        stanza_id("romeo@example.net", &archive_id_at(1_000))
     ));
-    fin(&romeo, true, &[1]);
+    expect_fin(&romeo, true, &[1]);
     world.remote_receives(&format!(
         "<message type='chat' from='{ROMEO}' to='tybalt@montague.example'><body>Hold thy tongue</body></message>"
     ));
@@ -352,7 +352,7 @@ fn archiving_preferences_are_stored_and_size_limited() {
     let archived = |from: &Actor<'_>| {
         let account = BareJid::parse("juliet@example.com").expect("a JID");
         let before = world.store().stored_messages(&account).len();
-        says(from, "juliet@example.com", "Hi");
+        send_chat(from, "juliet@example.com", "Hi");
         juliet.takes().expect("it is delivered in any case");
         world.store().stored_messages(&account).len() - before == 1
     };
@@ -390,7 +390,7 @@ fn store_outage_bounces_archivable_messages_but_not_other_stanzas() {
     let world = world(Config::default());
     let (romeo, juliet) = five_messages(&world);
     world.store().set_unavailable(true);
-    says(&romeo, "juliet@example.com", "Hi");
+    send_chat(&romeo, "juliet@example.com", "Hi");
     let error = |from: &str| {
         format!(
             "<message type='error' from='{from}'><body>Hi</body><error type='wait'>\
@@ -414,7 +414,7 @@ fn offline_messages_are_archived_once_and_flushed_only_to_non_mam_clients() {
     let romeo = world.online(ROMEO);
     let account = world.account("juliet@example.com");
     world.advance(1_000);
-    says(&romeo, "juliet@example.com", "1");
+    send_chat(&romeo, "juliet@example.com", "1");
     romeo.sends(
         "<message type='chat' to='juliet@example.com'><body>not archived</body>\
          <no-permanent-store xmlns='urn:xmpp:hints'/></message>",
@@ -425,14 +425,14 @@ fn offline_messages_are_archived_once_and_flushed_only_to_non_mam_clients() {
     // A query for another correspondent does not count as reading the archive.
     let narrow = "<x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field>\
                   <field var='with'><value>nurse@example.com</value></field></x>";
-    asks(&reader, narrow);
+    send_query(&reader, narrow);
     reader.takes().expect("an empty result");
-    let is_spared = || reader.session().is_some_and(|session| session.reads_archive.is_some());
-    assert!(!is_spared());
-    asks(&reader, "");
+    let has_read_archive = || reader.session().is_some_and(|session| session.reads_archive.is_some());
+    assert!(!has_read_archive());
+    send_query(&reader, "");
     reader.takes().expect("the archived message");
-    fin(&reader, true, &[1]);
-    assert!(is_spared());
+    expect_fin(&reader, true, &[1]);
+    assert!(has_read_archive());
     reader.sends("<presence/>");
     reader.receives("<presence from='juliet@example.com/reader'/>");
     let stamp = "<delay xmlns='urn:xmpp:delay' from='example.com' stamp='1970-01-01T00:00:01Z'>Offline Storage</delay>";
@@ -446,17 +446,17 @@ fn offline_messages_are_archived_once_and_flushed_only_to_non_mam_clients() {
     world.forget_received();
 
     world.advance(1_000);
-    says(&romeo, "juliet@example.com", "2");
+    send_chat(&romeo, "juliet@example.com", "2");
     let juliet = world.connect(JULIET);
     juliet.sends("<presence/>");
     juliet.receives(&format!("<presence from='{JULIET}'/>"));
     juliet.receives(&format!(
         "<message type='chat' from='{ROMEO}'><body>2</body>{}{}</message>",
-        stanza_id("juliet@example.com", &id(2_000)),
+        stanza_id("juliet@example.com", &archive_id_at(2_000)),
         stamp.replace("01Z", "02Z")
     ));
     juliet.receives_nothing();
-    page(&juliet, "", true, &[1, 2]);
+    expect_page(&juliet, "", true, &[1, 2]);
 }
 
 /// P1: an unacked message becomes an offline message again, under the same entry.
@@ -466,7 +466,7 @@ fn unacked_archived_message_returns_to_offline_queue_as_the_same_entry() {
     let romeo = world.online(ROMEO);
     let juliet = world.online(JULIET);
     world.advance(1_000);
-    says(&romeo, "juliet@example.com", "1");
+    send_chat(&romeo, "juliet@example.com", "1");
     juliet.loses_connection();
     world.forget_received();
     let juliet = world.connect(JULIET);
@@ -475,10 +475,10 @@ fn unacked_archived_message_returns_to_offline_queue_as_the_same_entry() {
     juliet.receives(&format!(
         "<message type='chat' from='{ROMEO}'><body>1</body>{}\
          <delay xmlns='urn:xmpp:delay' from='example.com' stamp='1970-01-01T00:00:01Z'>Offline Storage</delay></message>",
-        stanza_id("juliet@example.com", &id(1_000))
+        stanza_id("juliet@example.com", &archive_id_at(1_000))
     ));
     juliet.receives_nothing();
-    page(&juliet, "", true, &[1]);
+    expect_page(&juliet, "", true, &[1]);
 }
 
 /// The next session starts before the store has marked the message as offline again. It gets the message once.
@@ -487,21 +487,21 @@ fn unacked_message_reaches_a_session_started_before_it_was_requeued() {
     let world = world(Config::default());
     let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
     world.advance(1_000);
-    says(&romeo, "juliet@example.com", "1");
+    send_chat(&romeo, "juliet@example.com", "1");
     juliet.sends("<presence type='unavailable'/>");
     world.advance(1_000);
-    says(&romeo, "juliet@example.com", "2");
+    send_chat(&romeo, "juliet@example.com", "2");
     juliet.receives(&format!(
         "<message type='chat' from='{ROMEO}'><body>1</body>{}</message>",
-        stanza_id("juliet@example.com", &id(1_000))
+        stanza_id("juliet@example.com", &archive_id_at(1_000))
     ));
     let account = world.account("juliet@example.com");
-    let waiting = || world.store().stored_messages(&account).iter().map(|entry| entry.waiting).collect::<Vec<_>>();
-    assert_eq!(waiting(), [false, true]);
+    let offline_flags = || world.store().stored_messages(&account).iter().map(|entry| entry.waiting).collect::<Vec<_>>();
+    assert_eq!(offline_flags(), [false, true]);
 
     // The second message is offline, and the first is about to become so.
     let lost = world.online("juliet@example.com/chamber");
-    says(&romeo, "juliet@example.com/chamber", "3");
+    send_chat(&romeo, "juliet@example.com/chamber", "3");
     world.hold_store();
     lost.loses_connection();
     let next = world.connect("juliet@example.com/attic");
@@ -511,7 +511,7 @@ fn unacked_message_reaches_a_session_started_before_it_was_requeued() {
     assert!(late.content.starts_with(b"<body>3"));
     world.release_store();
     next.receives_nothing();
-    assert_eq!(waiting(), [false, false, false]);
+    assert_eq!(offline_flags(), [false, false, false]);
     next.disconnects();
     world.online(JULIET).receives_nothing();
 }
@@ -522,10 +522,10 @@ fn unacked_message_is_not_redelivered_to_a_session_that_read_the_archive() {
     let world = world(Config::default());
     let (romeo, phone) = (world.online(ROMEO), world.online("juliet@example.com/phone"));
     world.advance(1_000);
-    says(&romeo, "juliet@example.com/phone", "1");
+    send_chat(&romeo, "juliet@example.com/phone", "1");
     world.advance(1_000);
     let laptop = world.connect(JULIET);
-    asks(&laptop, "");
+    send_query(&laptop, "");
     laptop.sends("<presence/>");
     while laptop.takes().is_some() {}
     phone.loses_connection();
@@ -539,10 +539,10 @@ fn unacked_message_is_flushed_before_newer_offline_messages() {
     let world = world(Config::default());
     let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
     world.advance(1_000);
-    says(&romeo, "juliet@example.com", "1");
+    send_chat(&romeo, "juliet@example.com", "1");
     juliet.sends("<presence type='unavailable'/>");
     world.advance(1_000);
-    says(&romeo, "juliet@example.com", "2");
+    send_chat(&romeo, "juliet@example.com", "2");
     world.hold_store();
     juliet.loses_connection();
     let next = world.connect("juliet@example.com/attic");
@@ -582,19 +582,19 @@ fn plain_and_opaque_ids_page_through_one_archive() {
     let (romeo, juliet) = five_messages(&world);
     world.use_opaque_ids();
     let opaque = ["6", "7"].map(|body| {
-        says(&romeo, JULIET, body);
+        send_chat(&romeo, JULIET, body);
         let message = juliet.takes().expect("the message").to_element().expect("XML");
         vesta_xmpp::payload::stanza_id::StanzaId::of(&message, "juliet@example.com").expect("an id").id
     });
     assert!(opaque.iter().all(|id| id.len() == 32) && opaque[0][..8] != opaque[1][..8], "{opaque:?}");
     world.forget_caches();
     let page = |position: &str, id: &str| {
-        asks(&juliet, &set(&format!("<max>2</max><{position}>{id}</{position}>")));
+        send_query(&juliet, &rsm_set(&format!("<max>2</max><{position}>{id}</{position}>")));
         let results = std::iter::from_fn(|| juliet.takes()).filter_map(|it| it.payload_element().ok().flatten());
         results.filter_map(|result| result.attribute("id").map(str::to_owned)).collect::<Vec<_>>()
     };
-    assert_eq!(page("after", &id(4_000)), [id(5_000), opaque[0].clone()]);
-    assert_eq!(page("before", &opaque[1]), [id(5_000), opaque[0].clone()]);
+    assert_eq!(page("after", &archive_id_at(4_000)), [archive_id_at(5_000), opaque[0].clone()]);
+    assert_eq!(page("before", &opaque[1]), [archive_id_at(5_000), opaque[0].clone()]);
     assert_eq!(page("after", &opaque[0]), [opaque[1].clone()]);
 }
 
@@ -603,8 +603,8 @@ fn plain_and_opaque_ids_page_through_one_archive() {
 fn an_empty_filter_field_filters_nothing() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
-    asks(&juliet, &form(&[("with", ""), ("start", ""), ("ids", "")]));
-    (1..=5).for_each(|second| result(&juliet, second));
+    send_query(&juliet, &form(&[("with", ""), ("start", ""), ("ids", "")]));
+    (1..=5).for_each(|second| expect_result(&juliet, second));
 }
 
 /// Undelivered query results are not stored, because the client repeats the query.
@@ -612,10 +612,10 @@ fn an_empty_filter_field_filters_nothing() {
 fn undelivered_query_results_are_not_stored() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
-    asks(&juliet, "");
+    send_query(&juliet, "");
     juliet.loses_connection();
     let juliet = world.online(JULIET);
-    page(&juliet, "", true, &[1, 2, 3, 4, 5]);
+    expect_page(&juliet, "", true, &[1, 2, 3, 4, 5]);
 }
 
 /// Undelivered query results are not rerouted to another device.
@@ -624,7 +624,7 @@ fn undelivered_query_results_are_not_rerouted() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
     let laptop = world.online("juliet@example.com/laptop");
-    asks(&juliet, "");
+    send_query(&juliet, "");
     juliet.loses_connection();
     laptop.receives(&format!("<presence type='unavailable' from='{JULIET}'/>"));
     laptop.receives_nothing();
@@ -632,7 +632,7 @@ fn undelivered_query_results_are_not_rerouted() {
 
 /// P2: a retransmission is deduplicated for each owner, also by a shard's new leader.
 #[test]
-fn a_message_that_is_sent_again_is_stored_and_delivered_once() {
+fn retransmitted_message_is_stored_and_delivered_once() {
     let world = world(Config::default());
     let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
     let message = "<message type='chat' to='juliet@example.com'><body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>";
@@ -650,7 +650,7 @@ fn a_message_that_is_sent_again_is_stored_and_delivered_once() {
     assert_eq!(counts(), [1, 1]);
     world.nobody_receives_anything();
 
-    says(&romeo, "juliet@example.com", "without an id");
+    send_chat(&romeo, "juliet@example.com", "without an id");
     juliet.takes().expect("the message");
     romeo.sends_again("<message type='chat' to='juliet@example.com'><body>without an id</body></message>");
     world.forget_caches();
@@ -673,8 +673,8 @@ fn messages_past_the_retention_period_are_pruned() {
     world.advance(DAY_MS - 2_000);
     assert_eq!(world.prune("example.com", 1), 1);
     assert_eq!(world.prune("example.com", 100), 1);
-    page(&juliet, "", true, &[3, 4, 5]);
-    is_refused(&juliet, &set(&format!("<after>{}</after>", id(1_000))), "cancel", "item-not-found");
+    expect_page(&juliet, "", true, &[3, 4, 5]);
+    expect_query_error(&juliet, &rsm_set(&format!("<after>{}</after>", archive_id_at(1_000))), "cancel", "item-not-found");
 }
 
 /// A new account does not inherit the archive of a removed account with the same name.
@@ -684,7 +684,7 @@ fn a_removed_account_leaves_no_archive() {
     five_messages(&world);
     assert_eq!(world.administer("juliet@example.com", AdminCommand::Remove), Ok(()));
     let juliet = world.online(JULIET);
-    page(&juliet, "", true, &[]);
+    expect_page(&juliet, "", true, &[]);
 }
 
 /// T25: the connection manager strips stanza ids that are forged in the server's name. This tests the function that it calls.

@@ -5,23 +5,23 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
-use vesta_management::personal_data::{Erasure, Export, Part, PersonalData};
+use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
 use vesta_management::types::{Account, Time};
 use vesta_management::{Call, Database, Declarations, Result, Role};
 use vesta_xmpp::BareJid;
 
 use super::SUBDOMAIN;
 use super::records::{PREFIX, Record};
-use crate::entity::{address, hashed};
+use crate::entity::{address, hash_name};
 
-pub(crate) fn declare(it: &mut Declarations) {
-    it.command("user.files", "GET /users/{account}/files", Role::Administrator, "Uploaded files", list).effect =
+pub(crate) fn declare(declarations: &mut Declarations) {
+    declarations.command("user.files", "GET /users/{account}/files", Role::Administrator, "Uploaded files", list).effect =
         Effect::AuditedRead;
-    it.personal_data.push(Box::new(Files));
+    declarations.personal_data.push(Box::new(UploadedFiles));
 }
 
 async fn stored_files(database: &dyn Database, account: &BareJid) -> Result<Vec<Record>> {
-    let Some(entity) = address(Some(&hashed(account.as_str())), SUBDOMAIN, account.domain()) else {
+    let Some(entity) = address(Some(&hash_name(account.as_str())), SUBDOMAIN, account.domain()) else {
         return Ok(Vec::new());
     };
     let mut files = Vec::new();
@@ -33,7 +33,7 @@ async fn stored_files(database: &dyn Database, account: &BareJid) -> Result<Vec<
 
 /// The path segments of the account's folder in the file storage.
 fn folder(account: &BareJid) -> Vec<String> {
-    vec![account.domain().into(), hashed(account.as_str())]
+    vec![account.domain().into(), hash_name(account.as_str())]
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -57,19 +57,19 @@ struct File {
 async fn list(call: Call, List { account, listing }: List) -> Result<Page<File>> {
     call.check_account(&account).await?;
     let file =
-        |Record { id, name, size, until, .. }| File { name, size, expires: until.checked_mul(1_000).map(Time), id };
+        |Record { id, name, size, expires_at, .. }| File { name, size, expires: expires_at.checked_mul(1_000).map(Time), id };
     let files =
-        stored_files(call.database(), &account).await?.into_iter().map(file).filter(|it| listing.finds(&it.name));
-    listing.arrange(files, |it| format!("{} {}", it.name, it.id))
+        stored_files(call.database(), &account).await?.into_iter().map(file).filter(|it| listing.matches_search(&it.name));
+    listing.sort_and_page(files, |it| format!("{} {}", it.name, it.id))
 }
 
-struct Files;
+struct UploadedFiles;
 
 #[async_trait]
-impl PersonalData for Files {
+impl PersonalData for UploadedFiles {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         for Record { id, name, .. } in stored_files(database, account).await? {
-            export.add(Part::File { object: [folder(account), vec![id]].concat(), name }).await?;
+            export.add(ExportPart::File { object: [folder(account), vec![id]].concat(), name }).await?;
         }
         Ok(())
     }

@@ -40,7 +40,7 @@ pub const SPEC: Spec = Spec {
 
 pub(crate) const SUBDOMAIN: &str = "upload";
 /// The namespace of stored records and of the connection managers' requests.
-const INTERNAL: &str = "urn:vesta:upload";
+const INTERNAL_NAMESPACE: &str = "urn:vesta:upload";
 
 /// Key `upload`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -105,7 +105,7 @@ impl Module for Upload {
         hooks.server.item(DiscoItem { jid: service.clone().into(), node: None, name: Some("File upload".into()) });
         if let Some(plain_url) = self.config.plain_url.clone() {
             let (service, url) = (service.clone(), self.config.url.clone());
-            hooks.interceptors.push(Arc::new(plain::PlainSlots { service, url, plain_url }));
+            hooks.interceptors.push(Arc::new(plain::PlainHttpSlots { service, url, plain_url }));
         }
         hooks.service(service.domain().to_owned(), self);
     }

@@ -5,14 +5,14 @@ use vesta_engine::hooks::{Context, Interceptor};
 use vesta_engine::login::SessionLogin;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, StanzaType, ns};
 
-pub(super) struct PlainSlots {
+pub(super) struct PlainHttpSlots {
     pub(super) service: BareJid,
     pub(super) url: String,
     pub(super) plain_url: String,
 }
 
 #[async_trait]
-impl Interceptor for PlainSlots {
+impl Interceptor for PlainHttpSlots {
     fn applies(&self, _: &Context<'_>, stanza: &Envelope) -> bool {
         stanza.kind == StanzaType::Iq(IqType::Result)
             && stanza.from.as_ref().is_some_and(|from| from.bare_str() == self.service.as_str())

@@ -6,8 +6,8 @@ use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError};
 
-use super::{Config, INTERNAL};
-use crate::entity::stored;
+use super::{Config, INTERNAL_NAMESPACE};
+use crate::entity::parse_stored_xml;
 
 pub(crate) const PREFIX: &str = "file:";
 /// The time limit for an upload once it has started.
@@ -20,21 +20,21 @@ pub(crate) struct Record {
     pub(crate) size: u64,
     pub(super) media_type: Option<String>,
     /// When the unused slot expires.
-    pub(super) slot_until: u64,
+    pub(super) slot_expires_at: u64,
     /// When the record expires in its current state.
-    pub(super) until: u64,
+    pub(super) expires_at: u64,
     /// The id of the upload attempt that has claimed the slot.
     pub(super) attempt: Option<String>,
     pub(crate) is_stored: bool,
 }
 
-pub(super) fn now(context: &Context<'_>) -> u64 {
+pub(super) fn now_seconds(context: &Context<'_>) -> u64 {
     context.now().0 / 1000
 }
 
 impl Record {
     pub(crate) fn parse(value: &[u8]) -> Result<Self, StoreError> {
-        let element = stored(value)?;
+        let element = parse_stored_xml(value)?;
         let text = |name| element.attribute(name).map(str::to_owned);
         let number = |name| element.attribute(name)?.parse().ok();
         let record = || {
@@ -43,8 +43,8 @@ impl Record {
                 name: text("name")?,
                 size: number("size")?,
                 media_type: text("type"),
-                slot_until: number("slot-until")?,
-                until: number("until")?,
+                slot_expires_at: number("slot-until")?,
+                expires_at: number("until")?,
                 attempt: text("attempt"),
                 is_stored: element.attribute("stored").is_some(),
             })
@@ -53,13 +53,13 @@ impl Record {
     }
 
     fn to_element(&self) -> Element {
-        Element::new(INTERNAL, "file")
+        Element::new(INTERNAL_NAMESPACE, "file")
             .with("id", &self.id)
             .with("name", &self.name)
             .with("size", self.size.to_string())
             .with_optional("type", self.media_type.as_ref())
-            .with("slot-until", self.slot_until.to_string())
-            .with("until", self.until.to_string())
+            .with("slot-until", self.slot_expires_at.to_string())
+            .with("until", self.expires_at.to_string())
             .with_optional("attempt", self.attempt.as_ref())
             .with_optional("stored", self.is_stored.then_some("true"))
     }
@@ -89,12 +89,12 @@ impl Record {
 }
 
 /// Returns the entity's unexpired records, and deletes the expired ones.
-pub(super) async fn live(context: &Context<'_>) -> Result<Vec<Record>, StoreError> {
+pub(super) async fn load_unexpired(context: &Context<'_>) -> Result<Vec<Record>, StoreError> {
     context.wait_for_fence().await?;
     let (mut live, mut expired) = (Vec::new(), Vec::new());
     for (key, value) in context.store().data_with_prefix(&context.account.jid, PREFIX).await? {
         match Record::parse(&value)? {
-            record if record.until > now(context) => live.push(record),
+            record if record.expires_at > now_seconds(context) => live.push(record),
             _ => expired.push(Change::DataRemove { key }),
         }
     }
@@ -105,12 +105,12 @@ pub(super) async fn live(context: &Context<'_>) -> Result<Vec<Record>, StoreErro
 }
 
 /// Answers a connection manager's request about one file.
-pub(super) async fn answer(context: &Context<'_>, config: &Config, request: &Element) -> IqAnswer {
+pub(super) async fn handle_file_request(context: &Context<'_>, config: &Config, request: &Element) -> IqAnswer {
     context.wait_for_fence().await?;
     let key = format!("{PREFIX}{}", request.attribute("id").ok_or(Condition::BadRequest)?);
     let record = context.store().data(&context.account.jid, &key).await?.map(|it| Record::parse(&it)).transpose()?;
-    let now = now(context);
-    let mut record = record.filter(|record| record.until > now).ok_or(Condition::ItemNotFound)?;
+    let now = now_seconds(context);
+    let mut record = record.filter(|record| record.expires_at > now).ok_or(Condition::ItemNotFound)?;
     let attempt = request.attribute("attempt");
     let is_claimant = attempt.is_some() && attempt == record.attempt.as_deref();
     match request.name() {
@@ -121,15 +121,15 @@ pub(super) async fn answer(context: &Context<'_>, config: &Config, request: &Ele
         "claim" if record.attempt.is_none() => {
             record.check_upload(request)?;
             record.attempt = Some(attempt.ok_or(Condition::BadRequest)?.to_owned());
-            record.until = now + TRANSFER_SECONDS;
+            record.expires_at = now + TRANSFER_SECONDS;
         }
         // A retransmitted request has already taken effect.
         "claim" | "stored" if is_claimant && (record.is_stored || request.name() == "claim") => return Ok(None),
         "stored" if is_claimant => {
             record.is_stored = true;
-            record.until = if config.keep_seconds == 0 { u64::MAX } else { now.saturating_add(config.keep_seconds) };
+            record.expires_at = if config.keep_seconds == 0 { u64::MAX } else { now.saturating_add(config.keep_seconds) };
         }
-        "release" if is_claimant && !record.is_stored => (record.attempt, record.until) = (None, record.slot_until),
+        "release" if is_claimant && !record.is_stored => (record.attempt, record.expires_at) = (None, record.slot_expires_at),
         _ => return Err(StanzaError::new(Condition::Conflict).with_text("The slot has been used.")),
     }
     record.save(context).await?;

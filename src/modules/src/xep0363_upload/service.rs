@@ -15,8 +15,8 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::records::{self, Record};
 use super::token::{self, FileId, Signer};
-use super::{INTERNAL, SUBDOMAIN, Upload};
-use crate::entity::{address, hashed};
+use super::{INTERNAL_NAMESPACE, SUBDOMAIN, Upload};
+use crate::entity::{address, hash_name};
 use crate::refusal::{Refusal, respond};
 
 /// Maximum number of files and unused slots per account.
@@ -34,7 +34,7 @@ fn counted_bytes(record: &Record) -> u64 {
 impl Service for Upload {
     fn locate(&self, stanza: &Envelope) -> Option<String> {
         let is_request = stanza.payload.as_ref()?.is(ns::HTTP_UPLOAD, "request");
-        Some(hashed(stanza.from.as_ref().filter(|_| is_request)?.bare_str()))
+        Some(hash_name(stanza.from.as_ref().filter(|_| is_request)?.bare_str()))
     }
 
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
@@ -55,7 +55,7 @@ impl Service for Upload {
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        if !request.payload_element().ok().flatten().is_some_and(|payload| payload.is(INTERNAL, "purge")) {
+        if !request.payload_element().ok().flatten().is_some_and(|payload| payload.is(INTERNAL_NAMESPACE, "purge")) {
             return Err(Condition::BadRequest.into());
         }
         context.remove_entity().await?;
@@ -63,7 +63,7 @@ impl Service for Upload {
     }
 
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
-        let file = |id: &str| Element::new(INTERNAL, "file").with("id", id);
+        let file = |id: &str| Element::new(INTERNAL_NAMESPACE, "file").with("id", id);
         if is_service_itself(&context.account.jid) {
             let token = request.attribute("token").ok_or(Condition::BadRequest)?;
             let verified = self.signer(context).await?.verify(token, request.attribute("signature"));
@@ -71,21 +71,21 @@ impl Service for Upload {
             return Ok(Some(file(&token::format(id)).with("owner", token::format(owner))));
         }
         if request.name() != "list" {
-            return records::answer(context, &self.config, request).await;
+            return records::handle_file_request(context, &self.config, request).await;
         }
-        let live = records::live(context).await?;
+        let live = records::load_unexpired(context).await?;
         if live.is_empty() {
             context.remove_entity().await?;
         }
-        Ok(Some(Element::new(INTERNAL, "list").with_children(live.iter().map(|record| file(&record.id)))))
+        Ok(Some(Element::new(INTERNAL_NAMESPACE, "list").with_children(live.iter().map(|record| file(&record.id)))))
     }
 
     /// Deletes the account's file records. The files can then no longer be downloaded, and the next sweep deletes their content.
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
         let account = &context.account.jid;
-        let entity = address(Some(&hashed(account.as_str())), SUBDOMAIN, account.domain());
+        let entity = address(Some(&hash_name(account.as_str())), SUBDOMAIN, account.domain());
         if let Some(entity) = entity.filter(|entity| entity.domain() == domain) {
-            context.administer(&entity, Element::new(INTERNAL, "purge")).await?;
+            context.administer(&entity, Element::new(INTERNAL_NAMESPACE, "purge")).await?;
         }
         Ok(())
     }
@@ -117,9 +117,9 @@ impl Upload {
                 .with_text("Only this domain's users may upload.")
                 .into());
         }
-        let id = hashed(&context.random_id());
-        let record = self.read_request(request, id, records::now(context))?;
-        self.check_quota(&records::live(context).await?, counted_bytes(&record))?;
+        let id = hash_name(&context.random_id());
+        let record = self.read_request(request, id, records::now_seconds(context))?;
+        self.check_quota(&records::load_unexpired(context).await?, counted_bytes(&record))?;
         let numbers = context.account.jid.local().and_then(token::parse).zip(token::parse(&record.id));
         let file = numbers.map(|(owner, id)| FileId { owner, id }).ok_or(Condition::InternalServerError)?;
         let signer = self.signer(context).await?;
@@ -157,8 +157,8 @@ impl Upload {
             return Err(bad_request("The content type is not a media type.").into());
         }
         let (name, media_type) = (name.to_owned(), media_type.map(str::to_owned));
-        let until = now.saturating_add(self.config.slot_seconds);
-        Ok(Record { id, name, size, media_type, slot_until: until, until, attempt: None, is_stored: false })
+        let expires_at = now.saturating_add(self.config.slot_seconds);
+        Ok(Record { id, name, size, media_type, slot_expires_at: expires_at, expires_at, attempt: None, is_stored: false })
     }
 
     fn check_quota(&self, records: &[Record], size: u64) -> Result<(), Refusal> {
@@ -169,7 +169,7 @@ impl Upload {
         }
         let text = format!("Your quota of {quota} bytes or {FILES_MAX} files is used up.");
         let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
-        let mut by_expiry: Vec<_> = records.iter().map(|record| (record.until, counted_bytes(record))).collect();
+        let mut by_expiry: Vec<_> = records.iter().map(|record| (record.expires_at, counted_bytes(record))).collect();
         by_expiry.sort_unstable();
         let fits_at = by_expiry.into_iter().find_map(|(until, size)| {
             total -= size;

@@ -3,17 +3,17 @@
 use vesta_engine::engine::AdminCommand;
 use vesta_engine::testing::{Actor, World};
 
-use crate::transcript::{asks, between, call, users, world};
+use crate::transcript::{assert_iq_response, between, call_service, online_users, world};
 
 const SERVICE: &str = "upload.example.com";
 
-fn with_uploads(more: &str) -> World {
-    world(&format!("[upload]\nurl = 'https://files.example.com/'\n{more}"))
+fn world_with_uploads(extra_config: &str) -> World {
+    world(&format!("[upload]\nurl = 'https://files.example.com/'\n{extra_config}"))
 }
 
 #[track_caller]
 fn request(user: &Actor<'_>, attributes: &str, pattern: &str) -> String {
-    asks(user, "get", SERVICE, &format!("<request xmlns='urn:xmpp:http:upload:0' {attributes}/>"), pattern)
+    assert_iq_response(user, "get", SERVICE, &format!("<request xmlns='urn:xmpp:http:upload:0' {attributes}/>"), pattern)
 }
 
 /// A slot for `a b.png` of 100 bytes, as a connection manager sees it.
@@ -38,7 +38,7 @@ impl<'w> Slot<'w> {
 
     fn call(&self, verb: &str, attributes: &str) -> String {
         let request = format!("<{verb} xmlns='urn:vesta:upload' id='{}' {attributes}/>", self.id);
-        let response = call(self.world, &format!("{}@{SERVICE}", self.owner), &request);
+        let response = call_service(self.world, &format!("{}@{SERVICE}", self.owner), &request);
         match response.split_once("<error") {
             Some((_, error)) => between(error, "><", ' ').to_owned(),
             None => "ok".into(),
@@ -59,23 +59,23 @@ impl<'w> Slot<'w> {
 }
 
 fn resolve(world: &World, token: &str, signature: &str) -> String {
-    call(world, SERVICE, &format!("<resolve xmlns='urn:vesta:upload' token='{token}' signature='{signature}'/>"))
+    call_service(world, SERVICE, &format!("<resolve xmlns='urn:vesta:upload' token='{token}' signature='{signature}'/>"))
 }
 
 #[test]
 fn service_announces_its_size_limit() {
-    let world = with_uploads("");
-    let [romeo] = users(&world, ["romeo"]);
+    let world = world_with_uploads("");
+    let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
-    asks(&romeo, "get", "example.com", "<query xmlns='http://jabber.org/protocol/disco#items'/>", SERVICE);
+    assert_iq_response(&romeo, "get", "example.com", "<query xmlns='http://jabber.org/protocol/disco#items'/>", SERVICE);
     let info = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
-    asks(&romeo, "get", SERVICE, info, "category='store' max-file-size 104857600");
+    assert_iq_response(&romeo, "get", SERVICE, info, "category='store' max-file-size 104857600");
 }
 
 #[test]
-fn slot_is_good_for_one_upload() {
-    let world = with_uploads("");
-    let [romeo] = users(&world, ["romeo"]);
+fn slot_allows_only_one_upload() {
+    let world = world_with_uploads("");
+    let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
     let slot = Slot::new(&world, &romeo);
     assert_eq!(slot.call("claim", "attempt='1' name='a b.png' size='101'"), "not-acceptable");
@@ -89,8 +89,8 @@ fn slot_is_good_for_one_upload() {
 
 #[test]
 fn token_hides_the_owner_and_cannot_be_altered() {
-    let world = with_uploads("");
-    let [romeo] = users(&world, ["romeo"]);
+    let world = world_with_uploads("");
+    let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
     let Slot { token, signature, owner, .. } = Slot::new(&world, &romeo);
     assert!(!token.contains(&owner));
@@ -106,8 +106,8 @@ fn token_hides_the_owner_and_cannot_be_altered() {
 
 #[test]
 fn invalid_requests_are_refused() {
-    let world = with_uploads("file_bytes_max = 1000");
-    let [romeo] = users(&world, ["romeo"]);
+    let world = world_with_uploads("file_bytes_max = 1000");
+    let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
     request(&romeo, "filename='a' size='1001'", "not-acceptable file-too-large >1000<");
     for attributes in ["filename='..' size='1'", "filename='../a' size='1'", "size='1'", "filename='a' size='-1'"] {
@@ -118,8 +118,8 @@ fn invalid_requests_are_refused() {
 
 #[test]
 fn slots_and_files_expire_and_free_the_quota() {
-    let world = with_uploads("account_bytes_max = 250\nkeep_seconds = 1000");
-    let [romeo] = users(&world, ["romeo"]);
+    let world = world_with_uploads("account_bytes_max = 250\nkeep_seconds = 1000");
+    let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
     let (file, unused) = (Slot::new(&world, &romeo), Slot::new(&world, &romeo));
     file.upload();
@@ -132,13 +132,13 @@ fn slots_and_files_expire_and_free_the_quota() {
 }
 
 #[test]
-fn files_go_with_their_account() {
-    let world = with_uploads("");
-    let [romeo] = users(&world, ["romeo"]);
+fn files_are_removed_with_their_account() {
+    let world = world_with_uploads("");
+    let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
     let slot = Slot::new(&world, &romeo);
     slot.upload();
-    let list = || call(&world, &format!("{}@{SERVICE}", slot.owner), "<list xmlns='urn:vesta:upload'/>");
+    let list = || call_service(&world, &format!("{}@{SERVICE}", slot.owner), "<list xmlns='urn:vesta:upload'/>");
     assert!(list().contains(&slot.id));
     world.administer("romeo@example.com", AdminCommand::Remove).unwrap();
     assert_eq!(slot.get(), "item-not-found");

@@ -11,26 +11,26 @@ use vesta_management::{Call, Declarations, Result, Role};
 use vesta_xmpp::{BareJid, Element};
 
 use super::{ADMINISTRATION, KEY};
-use crate::entity::attribute;
-use crate::erasure::{ask_holders, names};
+use crate::entity::attribute_or_empty;
+use crate::erasure::{erase_from_values, refers_to};
 
-pub(crate) fn declare(it: &mut Declarations) {
-    it.command("report.list", "GET /domains/{domain}/reports", Role::UserManager, "Reports of abuse", reports);
-    it.personal_data.push(Box::new(InReports));
+pub(crate) fn declare(declarations: &mut Declarations) {
+    declarations.command("report.list", "GET /domains/{domain}/reports", Role::UserManager, "Reports of abuse", reports);
+    declarations.personal_data.push(Box::new(ReportsAboutAccount));
 }
 
-struct InReports;
+struct ReportsAboutAccount;
 
 #[async_trait]
-impl PersonalData for InReports {
+impl PersonalData for ReportsAboutAccount {
     async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
-        ask_holders(call, erasure, DomainKind::Host, KEY, erase_request).await
+        erase_from_values(call, erasure, DomainKind::Host, KEY, erase_request).await
     }
 }
 
 /// Builds the request that erases the reports about `account` from one reporter's stored `reports`. `None` if there are none.
 fn erase_request(reports: &Element, account: &BareJid) -> Option<Element> {
-    let is_reported = reports.children().any(|report| names(report, "jid", account));
+    let is_reported = reports.children().any(|report| refers_to(report, "jid", account));
     is_reported.then(|| Element::new(ADMINISTRATION, "erase").with("jid", account.as_str()))
 }
 
@@ -58,10 +58,10 @@ struct Report {
 
 async fn reports(call: Call, Reports { domain, cursor }: Reports) -> Result<Page<Report>> {
     call.check_host(domain.as_str())?;
-    let page = call.ask(&domain, false, Element::new(ADMINISTRATION, "list").with_optional("after", cursor)).await?;
+    let page = call.send_iq(&domain, false, Element::new(ADMINISTRATION, "list").with_optional("after", cursor)).await?;
     let report = |it: &Element| {
         let [time, reported, reason, by, messages] =
-            ["at", "jid", "reason", "by", "messages"].map(|name| attribute(it, name));
+            ["at", "jid", "reason", "by", "messages"].map(|name| attribute_or_empty(it, name));
         Report { time, reported, reason, by, text: it.text(), messages }
     };
     Ok(Page {

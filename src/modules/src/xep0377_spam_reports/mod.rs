@@ -18,8 +18,8 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
 use crate::Account;
-use crate::entity::{jid_of, stored};
-use crate::erasure::names;
+use crate::entity::{jid_attribute, parse_stored_xml};
+use crate::erasure::refers_to;
 
 /// The specification.
 pub const SPEC: Spec =
@@ -34,7 +34,7 @@ const KEY: &str = "reports";
 const REPORTS_MAX: usize = 50;
 const TEXT_CHARS_MAX: usize = 500;
 /// Accounts per page of the list.
-const PAGE: u32 = 20;
+const PAGE_SIZE: u32 = 20;
 
 /// Key `spam_reports`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -72,7 +72,7 @@ impl Module for SpamReports {
 }
 
 /// Converts the report in an item of a block request to its stored form.
-fn report(context: &Context<'_>, item: &Element) -> Option<Element> {
+fn parse_report(context: &Context<'_>, item: &Element) -> Option<Element> {
     let report = item.child(NAMESPACE, "report").or_else(|| item.child(OLD_NAMESPACE, "report"))?;
     let is_abuse = report.attribute("reason") == Some("urn:xmpp:reporting:abuse")
         || report.child(OLD_NAMESPACE, "abuse").is_some();
@@ -83,7 +83,7 @@ fn report(context: &Context<'_>, item: &Element) -> Option<Element> {
         .filter_map(|it| it.attribute("id"))
         .collect();
     let stored = Element::new(ADMINISTRATION, "report")
-        .with("jid", jid_of(item, "jid").ok()?.as_str())
+        .with("jid", jid_attribute(item, "jid").ok()?.as_str())
         .with("by", context.account.jid.as_str());
     let stored = stored
         .with("at", DateTime::from_unix_ms(context.now().0).to_string())
@@ -97,12 +97,12 @@ fn report(context: &Context<'_>, item: &Element) -> Option<Element> {
 
 impl SpamReports {
     /// Stores the reports in a block request. A JID that the account has reported before is not reported again.
-    pub(crate) async fn file(&self, context: &mut Context<'_>, block: &Element) -> Result<(), StoreError> {
-        let mut new: Vec<_> = block.children().filter_map(|item| report(context, item)).take(REPORTS_MAX).collect();
+    pub(crate) async fn store_reports(&self, context: &mut Context<'_>, block: &Element) -> Result<(), StoreError> {
+        let mut new: Vec<_> = block.children().filter_map(|item| parse_report(context, item)).take(REPORTS_MAX).collect();
         if new.is_empty() {
             return Ok(());
         }
-        let old = context.data(KEY).await?.map(|value| stored(&value)).transpose()?;
+        let old = context.data(KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
         let old: Vec<_> = old.iter().flat_map(Element::children).cloned().collect();
         new.retain(|report| !old.iter().any(|other| other.attribute("jid") == report.attribute("jid")));
         let kept = old.iter().chain(&new).skip((old.len() + new.len()).saturating_sub(REPORTS_MAX)).cloned();
@@ -153,8 +153,8 @@ impl SpamReports {
 /// Deletes the reports about an account.
 async fn erase(context: &mut Context<'_>, account: &BareJid) -> IqAnswer {
     let Some(value) = context.data(KEY).await? else { return Ok(None) };
-    let old = stored(&value)?;
-    let kept = old.children().filter(|report| !names(report, "jid", account)).cloned();
+    let old = parse_stored_xml(&value)?;
+    let kept = old.children().filter(|report| !refers_to(report, "jid", account)).cloned();
     let (key, kept) = (KEY.into(), Element::new(ADMINISTRATION, "list").with_children(kept));
     let change = match kept.nodes().is_empty() {
         true => Change::DataRemove { key },
@@ -169,14 +169,14 @@ impl IqHandler for SpamReports {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
         if payload.name() == "erase" {
-            return erase(context, &jid_of(&payload, "jid")?.to_bare()).await;
+            return erase(context, &jid_attribute(&payload, "jid")?.to_bare()).await;
         }
         let after = payload.attribute("after").and_then(|after| BareJid::parse(after).ok());
-        let page = context.store().data_by_account(&context.host.domain, KEY, after.as_ref(), PAGE).await?;
+        let page = context.store().data_by_account(&context.host.domain, KEY, after.as_ref(), PAGE_SIZE).await?;
         let mut list =
             Element::new(ADMINISTRATION, "list").with_optional("last", page.last().map(|(last, _)| last.as_str()));
         for (_, value) in page {
-            list = list.with_children(stored(&value)?.children().cloned());
+            list = list.with_children(parse_stored_xml(&value)?.children().cloned());
         }
         Ok(Some(list))
     }
@@ -185,16 +185,16 @@ impl IqHandler for SpamReports {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transcript::{asks, gets, users, world};
+    use crate::transcript::{assert_iq_response, assert_receives, online_users, world};
 
     #[test]
     fn report_is_stored_and_announced_once() {
         let world = world("spam_reports.notify = ['admin@example.com']");
-        let [juliet, admin] = users(&world, ["juliet", "admin"]);
+        let [juliet, admin] = online_users(&world, ["juliet", "admin"]);
         let report =
             format!("<report xmlns='{NAMESPACE}' reason='urn:xmpp:reporting:abuse'><text>Threats</text></report>");
         for _ in 0..2 {
-            asks(
+            assert_iq_response(
                 &juliet,
                 "set",
                 "",
@@ -202,7 +202,7 @@ mod tests {
                 "result",
             );
         }
-        gets(&admin, &["juliet@example.com tybalt@example.net abuse Threats"]);
+        assert_receives(&admin, &["juliet@example.com tybalt@example.net abuse Threats"]);
         let list = world.ask("example.com", false, &format!("<list xmlns='{ADMINISTRATION}'/>")).unwrap().unwrap();
         assert_eq!(Vec::from_iter(list.children().map(Element::text)), ["Threats"]);
     }

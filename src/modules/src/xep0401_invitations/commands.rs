@@ -14,36 +14,36 @@ use vesta_management::{Call, Declarations};
 use vesta_xmpp::{BareJid, Element};
 
 use super::tokens::{DeleteEnded, NAMESPACE, PREFIX, service_address};
-use crate::entity::{attribute, stored};
-use crate::erasure::names;
+use crate::entity::{attribute_or_empty, parse_stored_xml};
+use crate::erasure::refers_to;
 
-pub(crate) fn declare(it: &mut Declarations) {
-    it.command("invite.list", "GET /domains/{domain}/invitations", UserManager, "Invitations", invitations);
+pub(crate) fn declare(declarations: &mut Declarations) {
+    declarations.command("invite.list", "GET /domains/{domain}/invitations", UserManager, "Invitations", invitations);
     let text = "Create invitation. It needs modules.invitations.accounts.";
-    it.command("invite.create", "POST /invitations", UserManager, text, invite);
-    it.command("invite.revoke", "DELETE /domains/{domain}/invitations/{id}", UserManager, "Revoke", revoke);
-    it.job("invitations", Duration::from_secs(6 * 3600), delete_ended);
-    it.personal_data.push(Box::new(InInvitations));
+    declarations.command("invite.create", "POST /invitations", UserManager, text, invite);
+    declarations.command("invite.revoke", "DELETE /domains/{domain}/invitations/{id}", UserManager, "Revoke", revoke);
+    declarations.job("invitations", Duration::from_secs(6 * 3600), delete_ended);
+    declarations.personal_data.push(Box::new(AccountInvitations));
 }
 
 async fn delete_ended(call: Call, host: BareJid) -> Result<()> {
     call.send(&call.service("invitations", host.as_str())?, DeleteEnded).await
 }
 
-struct InInvitations;
+struct AccountInvitations;
 
 #[async_trait]
-impl PersonalData for InInvitations {
+impl PersonalData for AccountInvitations {
     /// Deletes the invitations that the account has created, and those issued or claimed for its user name. The service caches none.
     async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
         let account = &erasure.account;
         let Some(service) = service_address(account.domain()) else { return Ok(()) };
         for (key, value) in call.database().data_with_prefix(&service, PREFIX).await? {
-            let invitation = stored(&value)?;
+            let invitation = parse_stored_xml(&value)?;
             let is_for_name = |name| invitation.attribute(name).is_some_and(|it| Some(it) == account.local());
             if is_for_name("username")
                 || is_for_name("claimed")
-                || ["creator", "issuer"].into_iter().any(|role| names(&invitation, role, account))
+                || ["creator", "issuer"].into_iter().any(|role| refers_to(&invitation, role, account))
             {
                 call.database().delete_uncached_value(&service, &key).await?;
             }
@@ -52,9 +52,9 @@ impl PersonalData for InInvitations {
     }
 }
 
-async fn ask(call: &Call, host: &str, request: Element) -> Result<Element> {
+async fn call_service(call: &Call, host: &str, request: Element) -> Result<Element> {
     call.check_host(host)?;
-    call.ask(
+    call.send_iq(
         &service_address(host).ok_or_else(|| invalid("the domain is too long to have invitations"))?,
         true,
         request,
@@ -74,10 +74,10 @@ struct Invitation {
 async fn invitations(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<Invitation>> {
     let invitation = |it: &Element| {
         let [id, user_name, creator, expires] =
-            ["id", "username", "creator", "expires"].map(|name| attribute(it, name));
+            ["id", "username", "creator", "expires"].map(|name| attribute_or_empty(it, name));
         Invitation { id, user_name, creator, expires }
     };
-    Ok(ask(&call, domain.as_str(), Element::new(NAMESPACE, "list")).await?.children().map(invitation).collect())
+    Ok(call_service(&call, domain.as_str(), Element::new(NAMESPACE, "list")).await?.children().map(invitation).collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -95,7 +95,7 @@ struct Link {
 
 async fn invite(call: Call, Invited { invited }: Invited) -> Result<Link> {
     // An invitation must not create an account that the configuration names as an administrator.
-    call.check_outranks(&invited.to_bare()).await?;
+    call.check_may_manage(&invited.to_bare()).await?;
     let request = Element::new(NAMESPACE, "create").with("account", "true").with_optional("username", invited.local());
     let request = match call.issuer() {
         Some((issuer, generation)) => {
@@ -103,7 +103,7 @@ async fn invite(call: Call, Invited { invited }: Invited) -> Result<Link> {
         }
         None => request,
     };
-    let answer = ask(&call, invited.domain(), request).await?;
+    let answer = call_service(&call, invited.domain(), request).await?;
     Ok(Link { link: answer.attribute("uri").ok_or_else(|| invalid(answer.text()))?.into() })
 }
 
@@ -117,7 +117,7 @@ struct OneInvitation {
 
 async fn revoke(call: Call, OneInvitation { domain, id }: OneInvitation) -> Result<Done> {
     call.check_host(domain.as_str())?;
-    let revoked = optional(ask(&call, domain.as_str(), Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
+    let revoked = optional(call_service(&call, domain.as_str(), Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
     revoked.ok_or_else(|| missing(format!("open invitation {id:?}")))?;
     done("Revoked the invitation.")
 }

@@ -24,7 +24,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, PresenceType, StanzaError, StanzaType, jid, ns};
 
 use crate::Account;
-use crate::entity::{boolean, hashed};
+use crate::entity::{parse_boolean, hash_name};
 use crate::xep0077_registration::{self, NewAccount};
 
 pub use tokens::{NAMESPACE, service_address};
@@ -139,18 +139,18 @@ impl Hook<AccessEnded> for Invitations {
 }
 
 /// Sends a request to the host's invitation service. Returns `None` if no invitation allows the request.
-async fn ask(context: &Context<'_>, request: Element) -> IqAnswer {
+async fn call_service(context: &Context<'_>, request: Element) -> IqAnswer {
     let service = service_address(&context.host.domain).ok_or(Condition::InternalServerError)?;
     Ok(context.administer(&service, request).await?)
 }
 
 /// Builds a service request for the invitation whose token is in `preauth`.
-fn about(verb: &str, preauth: &Element) -> Element {
-    Element::new(NAMESPACE, verb).with("id", hashed(preauth.attribute("token").unwrap_or_default()))
+fn token_request(verb: &str, preauth: &Element) -> Element {
+    Element::new(NAMESPACE, verb).with("id", hash_name(preauth.attribute("token").unwrap_or_default()))
 }
 
 /// Pre-approves a contact's subscription, and requests a subscription to the contact.
-async fn befriend(context: &mut Context<'_>, contact: &Jid, preauth: Option<&Element>) -> Result<(), StanzaError> {
+async fn subscribe_mutually(context: &mut Context<'_>, contact: &Jid, preauth: Option<&Element>) -> Result<(), StanzaError> {
     context.send_subscription(PresenceType::Subscribed, contact, None).await?;
     context.send_subscription(PresenceType::Subscribe, contact, preauth).await
 }
@@ -223,7 +223,7 @@ impl IqHandler for Invitations {
                     form.value("username").filter(|name| !name.is_empty()).map(jid::prepare_local).transpose();
                 let username =
                     username.map_err(|error| StanzaError::new(Condition::JidMalformed).with_text(error.to_string()))?;
-                let subscribes = form.value("roster-subscription").and_then(boolean) == Some(true);
+                let subscribes = form.value("roster-subscription").and_then(parse_boolean) == Some(true);
                 create
                     .with("account", "true")
                     .with("register", "true")
@@ -231,7 +231,7 @@ impl IqHandler for Invitations {
                     .with_optional("contact", flag(subscribes))
             }
         };
-        let invitation = ask(context, create).await?.ok_or(Condition::InternalServerError)?;
+        let invitation = call_service(context, create).await?.ok_or(Condition::InternalServerError)?;
         let (Some(uri), Some(expires)) = (invitation.attribute("uri"), invitation.attribute("expires")) else {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(invitation.text()));
         };
@@ -262,7 +262,7 @@ impl DiscoNodes for Invitations {
                 Items { node: Some(ns::COMMANDS.into()), items: commands.into_iter().map(item).collect() }.to_element(),
             ));
         }
-        let command = commands.into_iter().find(|(its, _)| Some(*its) == node && query.namespace() == ns::DISCO_INFO);
+        let command = commands.into_iter().find(|(command_node, _)| Some(*command_node) == node && query.namespace() == ns::DISCO_INFO);
         Ok(command.map(|(node, name)| {
             let (identities, features) = (
                 vec![Identity::new("automation", "command-node").with_name(name)],
@@ -283,13 +283,13 @@ impl Hook<InboundSubscription> for Invitations {
     async fn on(&self, context: &mut Context<'_>, InboundSubscription { stanza }: &mut InboundSubscription) -> Flow {
         let preauth = stanza.to_element().ok().and_then(|mut presence| presence.take_child(ns::PREAUTH, "preauth"));
         let (Some(preauth), Some(contact)) = (preauth, stanza.from_bare()) else { return Flow::Continue };
-        let outcome = match ask(
+        let outcome = match call_service(
             context,
-            about("accept", &preauth).with("creator", context.account.jid.as_str()).with("by", contact.as_str()),
+            token_request("accept", &preauth).with("creator", context.account.jid.as_str()).with("by", contact.as_str()),
         )
         .await
         {
-            Ok(Some(_)) => befriend(context, &contact, None).await,
+            Ok(Some(_)) => subscribe_mutually(context, &contact, None).await,
             other => other.map(drop),
         };
         outcome.map_or_else(Flow::Reject, |()| Flow::Continue)
@@ -306,7 +306,7 @@ impl RegistrationHandler for Invitations {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
         if payload.is(ns::PREAUTH, "preauth") {
-            return ask(context, about("check", &payload)).await?.map(|_| None).ok_or_else(invalid_token);
+            return call_service(context, token_request("check", &payload)).await?.map(|_| None).ok_or_else(invalid_token);
         }
         let (Some(preauth), Some(username)) =
             (payload.child(ns::PREAUTH, "preauth"), context.account.jid.local().map(str::to_owned))
@@ -317,9 +317,9 @@ impl RegistrationHandler for Invitations {
             return self.registration.answer(context, request).await;
         };
         let invitation =
-            ask(context, about("claim", preauth).with("username", &username)).await?.ok_or_else(invalid_token)?;
+            call_service(context, token_request("claim", preauth).with("username", &username)).await?.ok_or_else(invalid_token)?;
         if let Err(error) = self.registration.answer(context, request).await {
-            ask(context, about("release", preauth).with("username", &username)).await?;
+            call_service(context, token_request("release", preauth).with("username", &username)).await?;
             return Err(error);
         }
         context.count("invitations", "registered", 1);
@@ -329,8 +329,8 @@ impl RegistrationHandler for Invitations {
             .and(invitation.attribute("creator"))
             .and_then(|creator| Jid::parse(creator).ok())
         {
-            Some(creator) => befriend(context, &creator, Some(preauth)).await.map(|()| None),
-            None => ask(context, about("revoke", preauth)).await.map(|_| None),
+            Some(creator) => subscribe_mutually(context, &creator, Some(preauth)).await.map(|()| None),
+            None => call_service(context, token_request("revoke", preauth)).await.map(|_| None),
         }
     }
 
@@ -345,10 +345,10 @@ mod tests {
     use vesta_engine::testing::{Actor, World};
 
     use super::*;
-    use crate::transcript::{asks, between, users, world, xml};
+    use crate::transcript::{assert_iq_response, between, online_users, world, xml};
 
     fn invite(actor: &Actor<'_>, pattern: &str) -> String {
-        asks(
+        assert_iq_response(
             actor,
             "set",
             "example.com",
@@ -361,7 +361,7 @@ mod tests {
         format!("<preauth xmlns='{}' token='{}'/>", ns::PREAUTH, &between(answer, "preauth=", '<')[..32])
     }
 
-    fn sees(world: &World, account: &str, contact: &str) -> bool {
+    fn is_subscribed(world: &World, account: &str, contact: &str) -> bool {
         world.store().roster_items(&world.account(account)).iter().any(|item| {
             item.contact.as_str() == contact && matches!(item.subscription, Subscription::To | Subscription::Both)
         })
@@ -370,7 +370,7 @@ mod tests {
     #[test]
     fn token_approves_one_subscription_before_it_expires() {
         let world = world("invitations.open_max = 2");
-        let [juliet, romeo, paris] = users(&world, ["juliet", "romeo", "paris"]);
+        let [juliet, romeo, paris] = online_users(&world, ["juliet", "romeo", "paris"]);
         let [first, second] =
             [(); 2].map(|()| preauth(&invite(&juliet, "xmpp:juliet@example.com?roster;preauth= !ibr")));
         invite(&juliet, "policy-violation");
@@ -382,15 +382,15 @@ mod tests {
         world.advance(8 * 86_400_000);
         subscribe(&paris, &second);
         assert!(
-            sees(&world, "romeo@example.com", "juliet@example.com")
-                && !sees(&world, "paris@example.com", "juliet@example.com")
+            is_subscribed(&world, "romeo@example.com", "juliet@example.com")
+                && !is_subscribed(&world, "paris@example.com", "juliet@example.com")
         );
     }
 
     #[test]
     fn token_registers_one_account_as_a_contact() {
         let world = world("invitations.accounts = 'users'");
-        let [juliet] = users(&world, ["juliet"]);
+        let [juliet] = online_users(&world, ["juliet"]);
         let preauth = preauth(&invite(&juliet, ";ibr=y"));
         let register = |name: &str, preauth: &str| {
             let query = format!(
@@ -413,8 +413,8 @@ mod tests {
         }
         let _romeo = world.online("romeo@example.com/pc");
         assert!(
-            sees(&world, "romeo@example.com", "juliet@example.com")
-                && sees(&world, "juliet@example.com", "romeo@example.com")
+            is_subscribed(&world, "romeo@example.com", "juliet@example.com")
+                && is_subscribed(&world, "juliet@example.com", "romeo@example.com")
         );
     }
 }

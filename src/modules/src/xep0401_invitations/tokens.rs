@@ -17,7 +17,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope};
 
 use super::{Accounts, Invitations};
-use crate::entity::{address, hashed, stored};
+use crate::entity::{address, hash_name, parse_stored_xml};
 use crate::refusal::respond;
 
 /// The namespace of requests to the service.
@@ -42,7 +42,7 @@ pub fn service_address(host: &str) -> Option<BareJid> {
     address(None, "invitations", host)
 }
 
-fn is_open(context: &Context<'_>, invitation: &Element) -> bool {
+fn is_unexpired(context: &Context<'_>, invitation: &Element) -> bool {
     invitation
         .attribute("expires")
         .and_then(DateTime::parse)
@@ -57,15 +57,15 @@ async fn has_valid_issuer(context: &Context<'_>, invitation: &Element) -> Result
 }
 
 /// Splits the stored invitations into usable ones and those that have expired or whose issuer is no longer valid.
-async fn partition(context: &Context<'_>) -> Result<(Vec<Element>, Vec<Element>), StoreError> {
+async fn partition_usable(context: &Context<'_>) -> Result<(Vec<Element>, Vec<Element>), StoreError> {
     let (mut usable, mut ended, mut issuers) = (Vec::new(), Vec::new(), BTreeMap::new());
-    for invitation in all(context).await? {
+    for invitation in load_all(context).await? {
         let is_valid =
             match issuers.entry(["issuer", "generation"].map(|it| invitation.attribute(it).map(str::to_owned))) {
                 Entry::Occupied(known) => *known.get(),
                 Entry::Vacant(new) => *new.insert(has_valid_issuer(context, &invitation).await?),
             };
-        if is_valid && is_open(context, &invitation) { &mut usable } else { &mut ended }.push(invitation);
+        if is_valid && is_unexpired(context, &invitation) { &mut usable } else { &mut ended }.push(invitation);
     }
     Ok((usable, ended))
 }
@@ -82,13 +82,13 @@ fn remove(invitation: &Element) -> Change {
     Change::DataRemove { key: key(invitation) }
 }
 
-async fn all(context: &Context<'_>) -> Result<Vec<Element>, StoreError> {
+async fn load_all(context: &Context<'_>) -> Result<Vec<Element>, StoreError> {
     context
         .store()
         .data_with_prefix(&context.account.jid, PREFIX)
         .await?
         .iter()
-        .map(|(_, value)| stored(value))
+        .map(|(_, value)| parse_stored_xml(value))
         .collect()
 }
 
@@ -96,7 +96,7 @@ impl Invitations {
     async fn create(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
         let [creator, contact, account, username] =
             ["creator", "contact", "account", "username"].map(|name| request.attribute(name));
-        let (open, expired) = partition(context).await?;
+        let (open, expired) = partition_usable(context).await?;
         let is_limited = creator.is_some_and(|creator| !self.is_administrator(creator));
         let refusal = if account.is_some() && self.config.accounts == Accounts::Nobody {
             Some("Invitations to register are disabled (modules.invitations.accounts).".to_owned())
@@ -114,7 +114,7 @@ impl Invitations {
         if let Some(text) = refusal {
             return Ok(Some(Element::new(NAMESPACE, "refused").with_text(text)));
         }
-        let (token, host) = (hashed(&context.random_id()), &context.host.domain);
+        let (token, host) = (hash_name(&context.random_id()), &context.host.domain);
         let expires =
             DateTime::from_unix_ms(context.now().0 + u64::from(self.config.valid_days) * 86_400_000).to_string();
         let uri = match (creator.filter(|_| request.attribute("register").is_none()), username) {
@@ -129,7 +129,7 @@ impl Invitations {
             (None, None) => format!("xmpp:{}?register;preauth={token}", utf8_percent_encode(host, ESCAPED)),
         };
         let invitation = Element::new(NAMESPACE, "invitation")
-            .with("id", hashed(&token))
+            .with("id", hash_name(&token))
             .with("expires", expires)
             .with_optional("creator", creator)
             .with_optional("issuer", request.attribute("issuer"))
@@ -151,16 +151,16 @@ impl Invitations {
 async fn use_invitation(context: &Context<'_>, request: &Element) -> IqAnswer {
     let value = context.store().data(&context.account.jid, &key(request)).await?;
     let mut invitation = value
-        .map(|value| stored(&value))
+        .map(|value| parse_stored_xml(&value))
         .transpose()?
-        .filter(|it| is_open(context, it))
+        .filter(|it| is_unexpired(context, it))
         .ok_or(Condition::ItemNotFound)?;
     if !has_valid_issuer(context, &invitation).await? {
         return Err(Condition::ItemNotFound.into());
     }
     let (username, claimed) =
         (request.attribute("username"), invitation.attribute("claimed").filter(|name| !name.is_empty()));
-    let allows = |what| invitation.attribute(what).is_some();
+    let allows = |permission| invitation.attribute(permission).is_some();
     let is_for_name =
         [claimed, invitation.attribute("username")].into_iter().flatten().all(|name| Some(name) == username);
     let is_claimant =
@@ -196,7 +196,7 @@ impl Request for DeleteEnded {
 impl Respond<DeleteEnded> for Invitations {
     async fn respond(&self, context: &mut Context<'_>, _: DeleteEnded) -> vesta_management::Result<()> {
         context.wait_for_fence().await?;
-        let (_, ended) = partition(context).await?;
+        let (_, ended) = partition_usable(context).await?;
         if !ended.is_empty() {
             context.write(ended.iter().map(remove).collect()).await?;
         }
@@ -226,12 +226,12 @@ impl Service for Invitations {
                     let issuer = it.attribute("issuer").map(str::to_owned);
                     it.with_optional("creator", issuer)
                 };
-                Ok(Some(request.with_children(partition(context).await?.0.into_iter().map(listed))))
+                Ok(Some(request.with_children(partition_usable(context).await?.0.into_iter().map(listed))))
             }
             "forget" => {
                 let is_own =
                     |it: &Element| it.attribute("creator").or(it.attribute("issuer")) == request.attribute("creator");
-                let own = all(context).await?.into_iter().filter(is_own);
+                let own = load_all(context).await?.into_iter().filter(is_own);
                 Ok(context.write(own.map(|it| remove(&it)).collect()).await.map(|()| None)?)
             }
             _ => use_invitation(context, &request).await,

@@ -7,7 +7,7 @@ use vesta_connection_manager::Rate;
 use vesta_connection_manager::peers::{DomainPolicy, ListenerKind, PeersConfig, TrustStore};
 use vesta_engine::engine::PeerSettings;
 use vesta_engine::{DomainFilter, DomainKind, Engine, RouteTable, is_within};
-use vesta_modules::xep0114_components::{Component, greeting};
+use vesta_modules::xep0114_components::{Component, grant_messages};
 use vesta_xmpp::{Envelope, Jid};
 
 use super::Roles;
@@ -73,7 +73,7 @@ pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<Pee
         modules.components.external = components_of(settings, &host.domain);
         let domains = modules.components.external.iter().map(|it| it.address.to_string());
         greetings
-            .extend(domains.filter_map(|domain| Some((domain.clone(), greeting(&modules, &host.domain, &domain)?))));
+            .extend(domains.filter_map(|domain| Some((domain.clone(), grant_messages(&modules, &host.domain, &domain)?))));
     }
     let twice = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
     Ok(Some(PeersConfig {

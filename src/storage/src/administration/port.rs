@@ -12,7 +12,7 @@ use crate::SqlStore;
 
 #[async_trait]
 impl Database for SqlStore {
-    async fn values_at(
+    async fn values_in_domain(
         &self,
         domain: &str,
         key: &str,
@@ -26,11 +26,11 @@ impl Database for SqlStore {
         SqlStore::next_value(self, key, after).await
     }
 
-    async fn holders_of(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
+    async fn owners_with_value(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
         SqlStore::holders_of(self, key, preferred).await
     }
 
-    async fn older_accounts_with(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError> {
+    async fn accounts_created_before(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError> {
         SqlStore::older_accounts_with(self, domain, key, before).await
     }
 

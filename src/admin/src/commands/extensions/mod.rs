@@ -50,10 +50,10 @@ async fn stored<L: List>(call: &Call, name: &str) -> Result<Option<Input>> {
     let scope = scope::<L>(name);
     match call.entries().await?.iter().find(|it| it.scope == scope) {
         Some(entry) => {
-            serde_json::from_str(&entry.value).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
+            serde_json::from_str(&entry.value).map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
         }
         None if L::has(&call.configuration.plugins(), name) => Err(ErrorKind::Conflict
-            .because(format!("the configuration file defines the {} {name}, so change it there", L::NOUN))),
+            .with_detail(format!("the configuration file defines the {} {name}, so change it there", L::NOUN))),
         None => Ok(None),
     }
 }
@@ -78,7 +78,7 @@ fn entry_of(form: &impl Serialize) -> Result<(String, Input)> {
 async fn add<L: List>(call: &Call, form: impl Serialize) -> Result<String> {
     let (name, entry) = entry_of(&form)?;
     if stored::<L>(call, &name).await?.is_some() {
-        return Err(ErrorKind::Conflict.because(format!("the {} {name} exists already", L::NOUN)));
+        return Err(ErrorKind::Conflict.with_detail(format!("the {} {name} exists already", L::NOUN)));
     }
     save::<L>(call, &name, entry).await?;
     Ok(format!("Added the {} {name}.", L::NOUN))

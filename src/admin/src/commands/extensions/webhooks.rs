@@ -193,7 +193,7 @@ struct Delivery {
 
 async fn deliveries(call: Call, History { name, paging }: History) -> Result<Page<Delivery>> {
     find(&call, &name)?;
-    let rows = call.store.deliveries(&name, paging.cursor.as_deref().unwrap_or("~"), paging.fetch()).await?;
+    let rows = call.store.deliveries(&name, paging.cursor.as_deref().unwrap_or("~"), paging.fetch_limit()).await?;
     let delivery = |StoredDelivery { id, event, status, attempts, created_at, due_at, response }| {
         let next_attempt = (status == "pending").then_some(Time(due_at));
         Delivery { created: Time(created_at), event, status, attempts, response, next_attempt, id }

@@ -61,6 +61,6 @@ mod tests {
         let fields = Configuration::read(&form).fields();
         assert_eq!(fields.len() + ["FORM_TYPE", "roomsecret"].len(), form.fields.len());
         let submitted = fields.into_iter().fold(Form::new(FormKind::Submit), Form::with);
-        assert_eq!(RoomConfig::default().changed_by(&submitted), Ok(config));
+        assert_eq!(RoomConfig::default().with_form(&submitted), Ok(config));
     }
 }

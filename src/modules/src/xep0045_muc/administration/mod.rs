@@ -25,7 +25,7 @@ const MODULE: &str = "muc";
 pub(crate) fn declare(declarations: &mut Declarations) {
     rooms::declare(declarations);
     people::declare(declarations);
-    declarations.personal_data.push(Box::new(personal_data::InRooms));
+    declarations.personal_data.push(Box::new(personal_data::RoomPersonalData));
 }
 
 /// The main room service of a virtual host.
@@ -50,9 +50,9 @@ pub fn check_room(call: &Call, room: &BareJid) -> Result<()> {
     is_served.then_some(()).ok_or_else(|| missing(format!("room {room}")))
 }
 
-async fn ask(call: &Call, room: &BareJid, is_set: bool, request: Element) -> Result<Element> {
+async fn send_to_room(call: &Call, room: &BareJid, is_set: bool, request: Element) -> Result<Element> {
     check_room(call, room)?;
-    optional(call.ask(room, is_set, request).await)?.ok_or_else(|| missing(format!("room {room}")))
+    optional(call.send_iq(room, is_set, request).await)?.ok_or_else(|| missing(format!("room {room}")))
 }
 
 /// Resolves a room's occupant JIDs to real JIDs, and leaves other addresses unchanged. Empty if the room does not exist.
@@ -61,6 +61,6 @@ pub async fn real_addresses(call: &Call, room: &BareJid, targets: &[Jid]) -> Res
         return Ok(Vec::new());
     }
     let items = Vec::from_iter(targets.iter().map(|jid| Element::new(NAMESPACE, "item").with("jid", jid.as_str())));
-    let answer = optional(call.ask(room, false, Element::new(NAMESPACE, "real-addresses").with_children(items)).await)?;
+    let answer = optional(call.send_iq(room, false, Element::new(NAMESPACE, "real-addresses").with_children(items)).await)?;
     Ok(answer.iter().flat_map(Element::children).filter_map(|it| Jid::parse(it.attribute("jid")?).ok()).collect())
 }

@@ -12,7 +12,7 @@ use vesta_management::{Call, Declarations};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role, admin};
 
-use super::ask;
+use super::send_to_room;
 use super::rooms::configuration;
 
 pub(super) fn declare(it: &mut Declarations) {
@@ -25,7 +25,7 @@ pub(super) fn declare(it: &mut Declarations) {
         kick,
     );
     it.command("room.affiliations", "GET /rooms/{room}/affiliations", Viewer, "Affiliations", affiliations);
-    it.command("room.affiliation", "PUT /rooms/{room}/affiliations/{member}", Operator, "Set affiliation", affiliate);
+    it.command("room.affiliation", "PUT /rooms/{room}/affiliations/{member}", Operator, "Set affiliation", set_affiliation);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -36,10 +36,10 @@ struct People {
     listing: Listing,
 }
 
-async fn people(call: &Call, room: &BareJid, lists: impl IntoIterator<Item = Item>) -> Result<Vec<Item>> {
+async fn query_items(call: &Call, room: &BareJid, filters: impl IntoIterator<Item = Item>) -> Result<Vec<Item>> {
     let mut items = Vec::new();
-    for wanted in lists {
-        let answer = ask(call, room, false, admin::Query { items: vec![wanted] }.to_element()).await?;
+    for wanted in filters {
+        let answer = send_to_room(call, room, false, admin::Query { items: vec![wanted] }.to_element()).await?;
         items.extend(admin::Query::parse(&answer)?.items);
     }
     Ok(items)
@@ -56,7 +56,7 @@ struct Occupant {
 async fn occupants(call: Call, People { room, listing }: People) -> Result<Page<Occupant>> {
     let lists =
         [Role::Moderator, Role::Participant, Role::Visitor].map(|role| Item { role: Some(role), ..Item::default() });
-    let occupants = people(&call, &room, lists).await?.into_iter().map(|item| Occupant {
+    let occupants = query_items(&call, &room, lists).await?.into_iter().map(|item| Occupant {
         nick: item.nick.unwrap_or_default(),
         address: item.jid.map(Address),
         role: item.role.map_or("none", Role::name),
@@ -72,14 +72,14 @@ struct Affiliate {
     nick: Option<String>,
 }
 
-async fn affiliated(call: &Call, room: &BareJid) -> Result<Vec<Item>> {
+async fn affiliation_items(call: &Call, room: &BareJid) -> Result<Vec<Item>> {
     let lists = [Affiliation::Owner, Affiliation::Admin, Affiliation::Member, Affiliation::Outcast];
-    people(call, room, lists.map(|affiliation| Item { affiliation: Some(affiliation), ..Item::default() })).await
+    query_items(call, room, lists.map(|affiliation| Item { affiliation: Some(affiliation), ..Item::default() })).await
 }
 
 /// All affiliations with a room.
 pub async fn affiliations_of(call: &Call, room: &BareJid) -> Result<BTreeMap<BareJid, Affiliation>> {
-    Ok(affiliated(call, room).await?.into_iter().filter_map(|it| Some((it.jid?.to_bare(), it.affiliation?))).collect())
+    Ok(affiliation_items(call, room).await?.into_iter().filter_map(|it| Some((it.jid?.to_bare(), it.affiliation?))).collect())
 }
 
 /// Changes several affiliations atomically.
@@ -89,11 +89,11 @@ pub async fn set_affiliations(call: &Call, room: &BareJid, changes: &[(&BareJid,
         jid: Some((*account).clone().into()),
         ..Item::default()
     };
-    ask(call, room, true, admin::Query { items: changes.iter().map(item).collect() }.to_element()).await.map(drop)
+    send_to_room(call, room, true, admin::Query { items: changes.iter().map(item).collect() }.to_element()).await.map(drop)
 }
 
 async fn affiliations(call: Call, People { room, listing }: People) -> Result<Page<Affiliate>> {
-    let affiliates = affiliated(&call, &room).await?.into_iter().map(|item| Affiliate {
+    let affiliates = affiliation_items(&call, &room).await?.into_iter().map(|item| Affiliate {
         member: item.jid.map(|jid| jid.to_string()).unwrap_or_default(),
         affiliation: item.affiliation.map_or("none", Affiliation::name),
         nick: item.nick,
@@ -114,11 +114,11 @@ struct NewAffiliation {
     reason: Option<String>,
 }
 
-async fn affiliate(call: Call, NewAffiliation { room, member, affiliation, reason }: NewAffiliation) -> Result<Done> {
+async fn set_affiliation(call: Call, NewAffiliation { room, member, affiliation, reason }: NewAffiliation) -> Result<Done> {
     let to = Affiliation::from_name(&affiliation)
         .ok_or_else(|| invalid(format!("{affiliation:?} is not an affiliation")))?;
     let item = Item { affiliation: Some(to), jid: Some(member.to_bare().into()), reason, ..Item::default() };
-    ask(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await?;
+    send_to_room(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await?;
     done(format!("The affiliation of {member} is now {affiliation}."))
 }
 
@@ -135,7 +135,7 @@ struct Kick {
 async fn kick(call: Call, Kick { room, nick, reason }: Kick) -> Result<Done> {
     configuration(&call, &room).await?;
     let item = Item { role: Some(Role::None), nick: Some(nick.clone()), reason, ..Item::default() };
-    let kicked = optional(ask(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await)?;
+    let kicked = optional(send_to_room(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await)?;
     kicked.ok_or_else(|| missing(format!("occupant {nick:?}")))?;
     done(format!("Kicked {nick:?}."))
 }

@@ -4,26 +4,26 @@ use async_trait::async_trait;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::{DomainKind, StoreError};
 use vesta_management::error::{Result, optional};
-use vesta_management::personal_data::{Erasure, Export, Part, PersonalData};
+use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
 use vesta_management::{Call, Database};
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
 use super::super::removal::erase_request;
 use super::super::room::stored::{is_from_occupant, occupant_id_in};
-use super::super::room::{ROOM, person_key};
-use crate::erasure::names;
+use super::super::room::{ROOM_KEY, affiliation_key};
+use crate::erasure::refers_to;
 
-pub(super) struct InRooms;
+pub(super) struct RoomPersonalData;
 
 #[async_trait]
-impl PersonalData for InRooms {
+impl PersonalData for RoomPersonalData {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
-        let key = person_key(account);
+        let key = affiliation_key(account);
         export.add_memberships(database, "room", &key, &key).await?;
         let mut messages = RoomMessages::new(database, account);
-        while let Some((room, part)) = messages.next().await? {
-            for message in part {
-                export.add(Part::Message { archive: room.clone(), message }).await?;
+        while let Some((room, page)) = messages.next().await? {
+            for message in page {
+                export.add(ExportPart::Message { archive: room.clone(), message }).await?;
             }
         }
         Ok(())
@@ -40,10 +40,10 @@ impl PersonalData for InRooms {
             if let Some(room) = previous.take_if(|room| next.as_ref().is_none_or(|(other, _)| other != room))
                 && call.engine().host_of(room.domain()).is_some()
             {
-                optional(call.ask(&room, true, erase_request(&erasure.account)).await)?;
+                optional(call.send_iq(&room, true, erase_request(&erasure.account)).await)?;
             }
-            let Some((room, part)) = next else { return Ok(()) };
-            let ids = Vec::from_iter(part.iter().map(|message| message.id));
+            let Some((room, page)) = next else { return Ok(()) };
+            let ids = Vec::from_iter(page.iter().map(|message| message.id));
             erasure.messages += call.database().delete_messages(&room, &ids).await?;
             previous = Some(room);
         }
@@ -51,7 +51,7 @@ impl PersonalData for InRooms {
 
     /// Whether a room relayed the message for `account`: an invitation, a decline (XEP-0045 §7.8.2) or a private message.
     async fn has_relayed(&self, call: &Call, message: &Element, account: &BareJid) -> Result<bool> {
-        if message.child(ns::MUC_USER, "x").into_iter().flat_map(Element::children).any(|it| names(it, "from", account))
+        if message.child(ns::MUC_USER, "x").into_iter().flat_map(Element::children).any(|it| refers_to(it, "from", account))
         {
             return Ok(true);
         }
@@ -59,7 +59,7 @@ impl PersonalData for InRooms {
             |from: &Jid| call.engine().routes().domains(DomainKind::Service).any(|it| it == from.domain());
         let from = message.attribute("from").and_then(|from| Jid::parse(from).ok()).filter(is_at_service);
         let Some(from) = from else { return Ok(false) };
-        let room = call.database().data(&from.to_bare(), ROOM).await?;
+        let room = call.database().data(&from.to_bare(), ROOM_KEY).await?;
         Ok(room.and_then(|room| occupant_id_in(&room, account)).is_some_and(|id| is_from_occupant(message, &id)))
     }
 }
@@ -84,7 +84,7 @@ impl<'a> RoomMessages<'a> {
     async fn next(&mut self) -> std::result::Result<Option<(BareJid, Vec<StoredMessage>)>, StoreError> {
         if self.after.is_none() {
             let last = self.room.as_ref().map_or("", |(room, _)| room.as_str());
-            let Some((name, value)) = self.store.next_value(ROOM, last).await? else { return Ok(None) };
+            let Some((name, value)) = self.store.next_value(ROOM_KEY, last).await? else { return Ok(None) };
             let room = BareJid::from_prepared(&name).ok().zip(occupant_id_in(&value, self.account));
             self.room = Some(room.ok_or_else(|| StoreError::Broken(format!("the room {name} is corrupt")))?);
         }

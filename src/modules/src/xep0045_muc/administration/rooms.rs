@@ -15,14 +15,14 @@ use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::payload::muc::owner::{Destroy, Query};
 use vesta_xmpp::{Element, Jid, ns};
 
-use super::super::room::{OWNERS, ROOM, RoomConfig};
+use super::super::room::{OWNERS_FIELD, ROOM_KEY, RoomConfig};
 use super::configuration::Configuration;
-use super::{ask, main_service, services};
+use super::{send_to_room, main_service, services};
 use crate::forms::{self, Setting};
 
-const PREFIX: &str = "muc#roomconfig_";
+const FIELD_PREFIX: &str = "muc#roomconfig_";
 /// The number of rooms per database query when scanning all rooms.
-const SCAN_PAGE: u64 = 1_000;
+const SCAN_PAGE_SIZE: u64 = 1_000;
 
 pub(super) fn declare(it: &mut Declarations) {
     it.command("room.list", "GET /rooms", Viewer, "Rooms", list);
@@ -34,7 +34,7 @@ pub(super) fn declare(it: &mut Declarations) {
     it.command("room.set", "PUT /rooms/{room}/settings/{name}", Operator, "Change", set);
     it.command("room.subject", "GET /rooms/{room}/subject", Viewer, "Subject", subject);
     it.command("room.set-subject", "PUT /rooms/{room}/subject", Operator, "Set subject", set_subject);
-    it.command("room.close", "DELETE /rooms/{room}", Operator, "Destroy room. Its archive is deleted too.", close);
+    it.command("room.close", "DELETE /rooms/{room}", Operator, "Destroy room. Its archive is deleted too.", destroy_room);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -66,7 +66,7 @@ fn row(stored: AccountValue) -> Row {
 
 async fn rows_from(call: &Call, service: &str, start: &str, limit: u64) -> Result<Vec<Row>> {
     let end = char::MAX.to_string();
-    Ok(call.database().values_at(service, ROOM, start..&end, limit).await?.into_iter().map(row).collect())
+    Ok(call.database().values_in_domain(service, ROOM_KEY, start..&end, limit).await?.into_iter().map(row).collect())
 }
 
 /// Lists rooms. A search or a non-default sort order has to scan all rooms.
@@ -75,34 +75,34 @@ async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Row>> {
     let (services, mut rows, mut total) = (services(&call, domain.as_str())?, Vec::new(), 0);
     if listing.search.is_none() && listing.has_default_order() {
         for service in &services {
-            rows.extend(rows_from(&call, service.as_str(), listing.paging.start(), listing.paging.fetch()).await?);
-            total += call.database().data_count(service.as_str(), ROOM).await?;
+            rows.extend(rows_from(&call, service.as_str(), listing.paging.start_key(), listing.paging.fetch_limit()).await?);
+            total += call.database().data_count(service.as_str(), ROOM_KEY).await?;
         }
         return Ok(Page { total: Some(total), ..listing.paging.select(rows, |row| row.room.clone()) });
     }
     for service in &services {
         let mut start = Some(String::new());
         while let Some(from) = start {
-            let mut page = rows_from(&call, service.as_str(), &from, SCAN_PAGE + 1).await?;
-            start = page.split_off(page.len().min(SCAN_PAGE as usize)).pop().map(|next| next.room);
-            rows.extend(page.into_iter().filter(|row| listing.finds_address(&row.room) || listing.finds(&row.title)));
+            let mut page = rows_from(&call, service.as_str(), &from, SCAN_PAGE_SIZE + 1).await?;
+            start = page.split_off(page.len().min(SCAN_PAGE_SIZE as usize)).pop().map(|next| next.room);
+            rows.extend(page.into_iter().filter(|row| listing.matches_address(&row.room) || listing.matches_search(&row.title)));
         }
     }
-    listing.arrange(rows, |row| row.room.clone())
+    listing.sort_and_page(rows, |row| row.room.clone())
 }
 
 pub(super) async fn configuration(call: &Call, room: &Room) -> Result<Form> {
-    match Query::parse(&ask(call, room, false, Query::Configure(None).to_element()).await?)? {
+    match Query::parse(&send_to_room(call, room, false, Query::Configure(None).to_element()).await?)? {
         Query::Configure(Some(form)) => Ok(form),
         _ => Err(missing(format!("configuration of {room}"))),
     }
 }
 
-async fn submit(call: &Call, room: &Room, form: Form) -> Result<()> {
-    let people = ["muc#roomconfig_roomadmins", OWNERS].map(|name| Field::new(name, [""; 0]));
-    let offered = people.into_iter().fold(RoomConfig::default().to_form(FormKind::Form), Form::with);
-    forms::check_names(&form, &offered, PREFIX)?;
-    ask(call, room, true, Query::Configure(Some(form)).to_element()).await.map(drop)
+async fn submit_configuration(call: &Call, room: &Room, form: Form) -> Result<()> {
+    let affiliation_fields = ["muc#roomconfig_roomadmins", OWNERS_FIELD].map(|name| Field::new(name, [""; 0]));
+    let offered = affiliation_fields.into_iter().fold(RoomConfig::default().to_form(FormKind::Form), Form::with);
+    forms::check_names(&form, &offered, FIELD_PREFIX)?;
+    send_to_room(call, room, true, Query::Configure(Some(form)).to_element()).await.map(drop)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -122,7 +122,7 @@ struct Details {
 
 async fn get(call: Call, OneRoom { room }: OneRoom) -> Result<Details> {
     let (form, subject) = (configuration(&call, &room).await?, read_subject(&call, &room).await?);
-    let owners = form.field(OWNERS).into_iter().flat_map(|field| &field.values);
+    let owners = form.field(OWNERS_FIELD).into_iter().flat_map(|field| &field.values);
     let owner = owners.filter_map(|owner| Jid::parse(owner).ok().map(Address)).collect();
     Ok(Details { room, owner, subject, configuration: Configuration::read(&form) })
 }
@@ -140,8 +140,8 @@ struct Fields {
 }
 
 /// Builds the configuration form from the typed fields, the owners and the `NAME=VALUE` lines in `settings`.
-fn form_of(fields: &Fields, owners: Option<&[Address]>, settings: &[String]) -> Result<Form> {
-    let mut form = forms::submit(ns::MUC_CONFIGURATION_FORM, PREFIX, settings)?;
+fn build_form(fields: &Fields, owners: Option<&[Address]>, settings: &[String]) -> Result<Form> {
+    let mut form = forms::parse_setting_lines(ns::MUC_CONFIGURATION_FORM, FIELD_PREFIX, settings)?;
     let mut typed = fields.configuration.fields();
     typed.extend(
         fields
@@ -154,9 +154,9 @@ fn form_of(fields: &Fields, owners: Option<&[Address]>, settings: &[String]) -> 
             return Err(invalid("a room needs an owner"));
         }
         let in_settings =
-            form.fields.extract_if(.., |field| field.name.as_deref() == Some(OWNERS)).flat_map(|it| it.values);
+            form.fields.extract_if(.., |field| field.name.as_deref() == Some(OWNERS_FIELD)).flat_map(|it| it.values);
         typed.push(Field::new(
-            OWNERS,
+            OWNERS_FIELD,
             Vec::from_iter(in_settings.chain(owners.iter().map(|it| it.bare_str().to_owned()))),
         ));
     }
@@ -178,20 +178,20 @@ struct NewRoom {
 
 async fn create(call: Call, NewRoom { room, owner, mut fields, mut settings }: NewRoom) -> Result<Saved<Details>> {
     if optional(configuration(&call, &room).await)?.is_some() {
-        return Err(ErrorKind::Conflict.because(format!("{room} exists already")));
+        return Err(ErrorKind::Conflict.with_detail(format!("{room} exists already")));
     }
     if fields.configuration.persistent.replace(true) == Some(false) {
         return Err(invalid("a new room is empty, so it must be persistent"));
     }
-    let sets = |setting: &String, name| setting.trim_start_matches(PREFIX).starts_with(name);
+    let sets = |setting: &String, name| setting.trim_start_matches(FIELD_PREFIX).starts_with(name);
     settings.retain(|setting| !sets(setting, "persistentroom="));
     // A `roomname` setting overrides the `title` field, for compatibility with release 0.1.1.
     fields.configuration.title.take_if(|_| settings.iter().any(|setting| sets(setting, "roomname=")));
-    submit(&call, &room, form_of(&fields, Some(&owner), &settings)?).await?;
+    submit_configuration(&call, &room, build_form(&fields, Some(&owner), &settings)?).await?;
     if let Some(subject) = fields.subject.filter(|subject| !subject.is_empty())
         && let Err(error) = write_subject(&call, &room, subject).await
     {
-        close(call, Close { room, reason: None, alternate: None }).await?;
+        destroy_room(call, Close { room, reason: None, alternate: None }).await?;
         return Err(error);
     }
     saved(format!("Created {room}."), get(call, OneRoom { room }).await?)
@@ -216,14 +216,14 @@ async fn update(call: Call, Update { room, owner, mut fields }: Update) -> Resul
     it.archived = it.archived.or(it.logging_notice.and(old.configuration.archived));
     // Ignore an empty owner list if the room already has no owner, as after its last owner's account was removed.
     let owner = owner.filter(|owner| !owner.is_empty() || !old.owner.is_empty());
-    let form = form_of(&fields, owner.as_deref(), &[])?;
+    let form = build_form(&fields, owner.as_deref(), &[])?;
     // Validate the form before writing the subject, so that a refused request changes nothing.
-    let checked = RoomConfig::default().changed_by(&old_form).and_then(|config| config.changed_by(&form));
+    let checked = RoomConfig::default().with_form(&old_form).and_then(|config| config.with_form(&form));
     checked.map_err(|error| invalid(error.to_string()))?;
     if let Some(subject) = fields.subject.filter(|subject| *subject != old.subject) {
         write_subject(&call, &room, subject).await?;
     }
-    submit(&call, &room, form).await?;
+    submit_configuration(&call, &room, form).await?;
     // Making an empty room non-persistent destroys it, so there may be no details to return.
     saved(format!("Saved {room}."), optional(get(call, OneRoom { room }).await)?)
 }
@@ -239,9 +239,9 @@ struct Show {
 
 async fn show(call: Call, Show { room, with_password }: Show) -> Result<Page<Setting>> {
     if with_password && !call.is_ctl() {
-        return Err(ErrorKind::Forbidden.because("only vesta ctl can read a room's password"));
+        return Err(ErrorKind::Forbidden.with_detail("only vesta ctl can read a room's password"));
     }
-    Ok(forms::settings(&configuration(&call, &room).await?, PREFIX, with_password))
+    Ok(forms::settings(&configuration(&call, &room).await?, FIELD_PREFIX, with_password))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -253,9 +253,9 @@ struct Settings {
 }
 
 async fn configure(call: Call, Settings { room, settings }: Settings) -> Result<Done> {
-    let form = forms::submit(ns::MUC_CONFIGURATION_FORM, PREFIX, &settings)?;
+    let form = forms::parse_setting_lines(ns::MUC_CONFIGURATION_FORM, FIELD_PREFIX, &settings)?;
     configuration(&call, &room).await?;
-    submit(&call, &room, form).await?;
+    submit_configuration(&call, &room, form).await?;
     done(format!("Configured {room}."))
 }
 
@@ -270,7 +270,7 @@ struct OneSetting {
 }
 
 async fn set(call: Call, OneSetting { room, name, value }: OneSetting) -> Result<Done> {
-    configure(call, Settings { room, settings: forms::lines(&name, value.as_ref().map(|it| it.as_str())) }).await
+    configure(call, Settings { room, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) }).await
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -280,11 +280,11 @@ struct Subject {
 }
 
 async fn read_subject(call: &Call, room: &Room) -> Result<String> {
-    Ok(ask(call, room, false, Element::new(admin_requests::NAMESPACE, "subject")).await?.text())
+    Ok(send_to_room(call, room, false, Element::new(admin_requests::NAMESPACE, "subject")).await?.text())
 }
 
 async fn write_subject(call: &Call, room: &Room, subject: String) -> Result<()> {
-    ask(call, room, true, Element::new(admin_requests::NAMESPACE, "subject").with_text(subject)).await.map(drop)
+    send_to_room(call, room, true, Element::new(admin_requests::NAMESPACE, "subject").with_text(subject)).await.map(drop)
 }
 
 async fn subject(call: Call, OneRoom { room }: OneRoom) -> Result<Subject> {
@@ -315,8 +315,8 @@ struct Close {
     alternate: Option<Room>,
 }
 
-async fn close(call: Call, Close { room, reason, alternate }: Close) -> Result<Done> {
+async fn destroy_room(call: Call, Close { room, reason, alternate }: Close) -> Result<Done> {
     let destroy = Destroy { alternate: alternate.map(|room| room.0.into()), reason, password: None };
-    ask(&call, &room, true, Query::Destroy(destroy).to_element()).await?;
+    send_to_room(&call, &room, true, Query::Destroy(destroy).to_element()).await?;
     done(format!("Destroyed {room}."))
 }

@@ -55,7 +55,7 @@ pub(crate) struct RoomConfig {
     /// The maximum number of occupants. 0 means the service's limit.
     pub(crate) occupants_max: u32,
     /// The roles whose presence is broadcast.
-    pub(crate) told_roles: Vec<Role>,
+    pub(crate) broadcast_roles: Vec<Role>,
     /// The roles that may read the member list.
     pub(crate) member_list_for: Vec<Role>,
 }
@@ -82,7 +82,7 @@ impl Default for RoomConfig {
             private_messages_from: Role::Visitor,
             slow_mode_s: 0,
             occupants_max: 0,
-            told_roles: ROLES.to_vec(),
+            broadcast_roles: ROLES.to_vec(),
             member_list_for: vec![Role::Moderator],
         }
     }
@@ -91,7 +91,7 @@ impl Default for RoomConfig {
 const ROLES: [Role; 3] = [Role::Moderator, Role::Participant, Role::Visitor];
 
 /// The type of a form field, and an accessor for its setting.
-enum Place {
+enum Accessor {
     Text(fn(&mut RoomConfig) -> &mut String),
     Private(fn(&mut RoomConfig) -> &mut String),
     Flag(fn(&mut RoomConfig) -> &mut bool),
@@ -99,20 +99,20 @@ enum Place {
     /// A choice between `anyone` and `moderators`.
     AnyoneOrModerators(fn(&mut RoomConfig) -> &mut bool),
     /// A minimum role. [`Role::None`] means nobody.
-    LeastRole(fn(&mut RoomConfig) -> &mut Role),
+    MinimumRole(fn(&mut RoomConfig) -> &mut Role),
     /// A limit, where 0 means unlimited.
     Limit(fn(&mut RoomConfig) -> &mut u32),
     Count(fn(&mut RoomConfig) -> &mut u32),
 }
-use Place::{AnyoneOrModerators, Count, Flag, LeastRole, Limit, Private, Roles, Text};
+use Accessor::{AnyoneOrModerators, Count, Flag, MinimumRole, Limit, Private, Roles, Text};
 
-const PROTECTED: &str = "muc#roomconfig_passwordprotectedroom";
+const PASSWORD_PROTECTED: &str = "muc#roomconfig_passwordprotectedroom";
 const SECRET: &str = "muc#roomconfig_roomsecret";
 const LOGGING: &str = "muc#roomconfig_enablelogging";
 const ARCHIVING: &str = "muc#roomconfig_enablearchiving";
 
 #[rustfmt::skip]
-const FIELDS: &[(&str, &str, Place)] = &[
+const FIELDS: &[(&str, &str, Accessor)] = &[
     ("muc#roomconfig_roomname",              "Room name",                              Text(|it| &mut it.name)),
     ("muc#roomconfig_roomdesc",              "Description",                              Text(|it| &mut it.description)),
     ("muc#roomconfig_lang",                  "Language",                       Text(|it| &mut it.language)),
@@ -122,17 +122,17 @@ const FIELDS: &[(&str, &str, Place)] = &[
     ("muc#roomconfig_membersonly",           "Only members can join",                        Flag(|it| &mut it.is_members_only)),
     ("muc#roomconfig_moderatedroom",         "Only occupants with voice can speak (moderated)",     Flag(|it| &mut it.is_moderated)),
     ("muc#roomconfig_whois",                 "Who can see real addresses",                       AnyoneOrModerators(|it| &mut it.is_non_anonymous)),
-    (PROTECTED,                              "Require a password",                 Flag(|it| &mut it.has_password)),
+    (PASSWORD_PROTECTED,                              "Require a password",                 Flag(|it| &mut it.has_password)),
     (SECRET,                                 "The password",                                  Private(|it| &mut it.secret)),
     (LOGGING,                                "Tell occupants that the room is logged",      Flag(|it| &mut it.is_logged)),
     (ARCHIVING,                              "Archive messages",                             Flag(|it| &mut it.is_archived)),
     ("muc#maxhistoryfetch",                  "Maximum number of history messages for joining users", Count(|it| &mut it.history_max)),
     ("muc#roomconfig_changesubject",         "Participants may change the subject",           Flag(|it| &mut it.participants_change_subject)),
     ("muc#roomconfig_allowinvites",          "Members can invite others to a members-only room", Flag(|it| &mut it.members_invite)),
-    ("muc#roomconfig_allowpm",               "Who may send private messages",                 LeastRole(|it| &mut it.private_messages_from)),
+    ("muc#roomconfig_allowpm",               "Who may send private messages",                 MinimumRole(|it| &mut it.private_messages_from)),
     ("muc#roomconfig_slow_mode_duration",    "Seconds between two messages of one user (slow mode)",     Count(|it| &mut it.slow_mode_s)),
     ("muc#roomconfig_maxusers",              "Maximum number of occupants",               Limit(|it| &mut it.occupants_max)),
-    ("muc#roomconfig_presencebroadcast",     "Roles whose presence is broadcast",                Roles(|it| &mut it.told_roles)),
+    ("muc#roomconfig_presencebroadcast",     "Roles whose presence is broadcast",                Roles(|it| &mut it.broadcast_roles)),
     ("muc#roomconfig_getmemberlist",         "Roles that can read the member list",              Roles(|it| &mut it.member_list_for)),
 ];
 
@@ -144,11 +144,11 @@ impl RoomConfig {
         if kind == FormKind::Form {
             form.title = Some("Room configuration".into());
         }
-        form.fields.extend(FIELDS.iter().map(|(name, label, place)| {
-            let values = place.read(&mut config);
-            let options = place.options(&values);
+        form.fields.extend(FIELDS.iter().map(|(name, label, accessor)| {
+            let values = accessor.read(&mut config);
+            let options = accessor.options(&values);
             let field = Field { label: Some((*label).into()), ..Field::new(name, values) };
-            Field { kind: Some(place.kind()), options, is_count: matches!(place, Count(_)), ..field }
+            Field { kind: Some(accessor.kind()), options, is_count: matches!(accessor, Count(_)), ..field }
         }));
         form
     }
@@ -157,27 +157,27 @@ impl RoomConfig {
     ///
     /// # Errors
     /// `not-acceptable` (§10.2) for an invalid value, or for a password-protected room with an empty password.
-    pub(crate) fn changed_by(&self, form: &Form) -> Result<Self, StanzaError> {
+    pub(crate) fn with_form(&self, form: &Form) -> Result<Self, StanzaError> {
         let refused = |text: String| StanzaError::new(Condition::NotAcceptable).with_text(text);
         let mut config = self.clone();
         let mut submitted = Vec::new();
-        for (name, _, place) in FIELDS {
+        for (name, _, accessor) in FIELDS {
             let Some(field) = form.field(name) else { continue };
             // XEP-0004 §3.2: a field may have no value, or an empty one.
             let values: Vec<_> = field.values.iter().filter(|value| !value.is_empty()).cloned().collect();
-            if !values.is_empty() || place.may_be_empty() {
-                place.write(&mut config, &values).ok_or_else(|| refused(format!("invalid value for {name}")))?;
+            if !values.is_empty() || accessor.may_be_empty() {
+                accessor.write(&mut config, &values).ok_or_else(|| refused(format!("invalid value for {name}")))?;
                 submitted.push(*name);
             }
         }
-        let only = |present, absent| submitted.contains(&present) && !submitted.contains(&absent);
+        let submitted_without = |present, absent| submitted.contains(&present) && !submitted.contains(&absent);
         // A client that submits only the logging field means archiving too, so that no messages are stored without the occupants'
         // knowledge.
-        if only(LOGGING, ARCHIVING) {
+        if submitted_without(LOGGING, ARCHIVING) {
             config.is_archived = config.is_logged;
         }
         // Some clients submit only the password, and mean it to apply.
-        if only(SECRET, PROTECTED) {
+        if submitted_without(SECRET, PASSWORD_PROTECTED) {
             config.has_password = !config.secret.is_empty();
         }
         if config.has_password && config.secret.is_empty() {
@@ -192,7 +192,7 @@ impl RoomConfig {
     }
 }
 
-impl Place {
+impl Accessor {
     /// Whether an empty value clears this field. For other field types, an empty value leaves the setting unchanged.
     fn may_be_empty(&self) -> bool {
         matches!(self, Text(_) | Private(_) | Roles(_) | Limit(_))
@@ -204,7 +204,7 @@ impl Place {
             Private(_) => FieldKind::TextPrivate,
             Flag(_) => FieldKind::Boolean,
             Roles(_) => FieldKind::ListMulti,
-            AnyoneOrModerators(_) | LeastRole(_) | Limit(_) => FieldKind::ListSingle,
+            AnyoneOrModerators(_) | MinimumRole(_) | Limit(_) => FieldKind::ListSingle,
         }
     }
 
@@ -219,7 +219,7 @@ impl Place {
             Text(_) | Private(_) | Flag(_) | Count(_) => Vec::new(),
             Roles(_) => options(&ROLES.map(Role::name)),
             AnyoneOrModerators(_) => options(&["moderators", "anyone"]),
-            LeastRole(_) => options(&LEAST_ROLES.map(|(name, _)| name)),
+            MinimumRole(_) => options(&MINIMUM_ROLES.map(|(name, _)| name)),
             Limit(_) => options(&["10", "20", "50", "100", "500", "1000", "none"]),
         }
     }
@@ -230,9 +230,9 @@ impl Place {
             Flag(flag) => vec![if *flag(config) { "1" } else { "0" }.into()],
             Roles(roles) => roles(config).iter().map(|role| role.name().to_owned()).collect(),
             AnyoneOrModerators(anyone) => vec![if *anyone(config) { "anyone" } else { "moderators" }.into()],
-            LeastRole(role) => {
+            MinimumRole(role) => {
                 let role = *role(config);
-                LEAST_ROLES.iter().filter(|(_, it)| *it == role).map(|(name, _)| (*name).to_owned()).collect()
+                MINIMUM_ROLES.iter().filter(|(_, it)| *it == role).map(|(name, _)| (*name).to_owned()).collect()
             }
             Count(count) => vec![count(config).to_string()],
             Limit(limit) => match *limit(config) {
@@ -266,7 +266,7 @@ impl Place {
                     _ => return None,
                 }
             }
-            LeastRole(role) => *role(config) = LEAST_ROLES.iter().find(|(name, _)| *name == value)?.1,
+            MinimumRole(role) => *role(config) = MINIMUM_ROLES.iter().find(|(name, _)| *name == value)?.1,
             Count(count) => *count(config) = value.parse().ok()?,
             Limit(limit) => *limit(config) = if matches!(value, "none" | "") { 0 } else { value.parse().ok()? },
         }
@@ -276,7 +276,7 @@ impl Place {
 
 /// The values of `allowpm`, each with the lowest role that may send private messages. No role is above moderator, so "none" needs a
 /// special value.
-const LEAST_ROLES: [(&str, Role); 4] = [
+const MINIMUM_ROLES: [(&str, Role); 4] = [
     ("anyone", Role::Visitor),
     ("participants", Role::Participant),
     ("moderators", Role::Moderator),
@@ -306,26 +306,26 @@ mod tests {
             private_messages_from: Role::None,
             slow_mode_s: 20,
             occupants_max: 7,
-            told_roles: vec![Role::Moderator],
+            broadcast_roles: vec![Role::Moderator],
             ..RoomConfig::default()
         };
         for kind in [FormKind::Form, FormKind::Submit] {
             let form = Form::parse(&config.to_form(kind).to_element()).expect("a form");
-            assert_eq!(RoomConfig::default().changed_by(&form), Ok(config.clone()));
+            assert_eq!(RoomConfig::default().with_form(&form), Ok(config.clone()));
         }
     }
 
     #[test]
     fn omitted_form_fields_keep_their_values() {
         let config = RoomConfig { is_moderated: true, ..RoomConfig::default() };
-        let changed = config.changed_by(&submit(&[("persistentroom", "true"), ("unheard_of", "1")]));
+        let changed = config.with_form(&submit(&[("persistentroom", "true"), ("unheard_of", "1")]));
         assert_eq!(changed, Ok(RoomConfig { is_persistent: true, ..config }));
     }
 
     /// An owner who disables logging and omits the archiving field wants no messages stored.
     #[test]
     fn archiving_follows_logging_when_its_field_is_omitted() {
-        let is_archived = |fields: &[_]| RoomConfig::default().changed_by(&submit(fields)).map(|it| it.is_archived);
+        let is_archived = |fields: &[_]| RoomConfig::default().with_form(&submit(fields)).map(|it| it.is_archived);
         assert_eq!(is_archived(&[("enablelogging", "0")]), Ok(false));
         assert_eq!(is_archived(&[("enablelogging", "0"), ("enablearchiving", "1")]), Ok(true));
         assert_eq!(is_archived(&[("roomname", "A Dark Cave")]), Ok(true));
@@ -334,7 +334,7 @@ mod tests {
     #[test]
     fn a_password_protects_the_room_unless_the_same_form_switches_protection_off() {
         let password = |before: &RoomConfig, fields: &[_]| {
-            before.changed_by(&submit(fields)).expect("accepted").password().map(str::to_owned)
+            before.with_form(&submit(fields)).expect("accepted").password().map(str::to_owned)
         };
         let open = RoomConfig::default();
         let protected = RoomConfig { has_password: true, secret: "old".into(), ..RoomConfig::default() };
@@ -352,7 +352,7 @@ mod tests {
         let config = RoomConfig { name: "A Dark Cave".into(), is_moderated: true, ..RoomConfig::default() };
         let empty = ["roomname", "getmemberlist", "moderatedroom", "whois", "allowpm"].map(|name| (name, ""));
         let expected = RoomConfig { name: String::new(), member_list_for: Vec::new(), ..config.clone() };
-        assert_eq!(config.changed_by(&submit(&empty)), Ok(expected));
+        assert_eq!(config.with_form(&submit(&empty)), Ok(expected));
     }
 
     #[test]
@@ -369,7 +369,7 @@ mod tests {
             ("passwordprotectedroom", "1"),
         ];
         for (name, value) in cases {
-            let error = RoomConfig::default().changed_by(&submit(&[(name, value)])).err();
+            let error = RoomConfig::default().with_form(&submit(&[(name, value)])).err();
             assert_eq!(error.map(|error| error.condition), Some(Condition::NotAcceptable), "{name}");
         }
     }

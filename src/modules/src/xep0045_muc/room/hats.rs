@@ -14,7 +14,7 @@ use vesta_xmpp::payload::disco::Item;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Jid, StanzaError, ns};
 
-use super::telling::Telling;
+use super::broadcast::PresenceUpdate;
 use super::{Affiliate, Effects, Room};
 
 /// The maximum number of hats per room and per account.
@@ -25,7 +25,7 @@ const TEXT_BYTES_MAX: usize = 256;
 const URI: &str = "hats#uri";
 const TITLE: &str = "hats#title";
 const HUE: &str = "hats#hue";
-const WHO: &str = "hats#jid";
+const JID_FIELD: &str = "hats#jid";
 /// Accepted in place of [`URI`], because some of the XEP's examples use this field name.
 const URI_ALIAS: &str = "hat";
 
@@ -49,13 +49,13 @@ const COMMANDS: [(&str, &str); 6] = [
 
 impl Room {
     /// The commands as disco items (XEP-0050 §3.1). Empty unless `requester` is an owner.
-    pub(in super::super) fn commands(&self, asker: &Jid) -> Vec<Item> {
+    pub(in super::super) fn commands(&self, requester: &Jid) -> Vec<Item> {
         let item = |(node, name): &(&str, &str)| Item {
             jid: self.jid.clone().into(),
             node: Some([ns::HATS_COMMANDS, ":", node].concat()),
             name: Some((*name).to_owned()),
         };
-        let is_owner = self.check_owner(asker).is_ok();
+        let is_owner = self.check_owner(requester).is_ok();
         COMMANDS.iter().filter(|_| is_owner).map(item).collect()
     }
 
@@ -63,12 +63,12 @@ impl Room {
     ///
     /// # Errors
     /// `forbidden` if `requester` is not an owner, `item-not-found` for an unknown command or hat, `bad-request` for an incomplete form.
-    pub(in super::super) fn command(
+    pub(in super::super) fn execute_command(
         &mut self,
-        asker: &Jid,
+        requester: &Jid,
         command: &Command,
     ) -> Result<(Command, Effects), StanzaError> {
-        self.check_owner(asker)?;
+        self.check_owner(requester)?;
         let name = command.node.strip_prefix(ns::HATS_COMMANDS).and_then(|name| name.strip_prefix(':'));
         let name = name.filter(|name| COMMANDS.iter().any(|(known, _)| known == name));
         let name = name.ok_or(Condition::ItemNotFound)?;
@@ -76,21 +76,21 @@ impl Room {
         if command.action == Some(Action::Cancel) {
             return Ok((command.answer(Status::Canceled, None), effects));
         }
-        if let Some(table) = self.table(name) {
+        if let Some(table) = self.list_form(name) {
             return Ok((command.answer(Status::Completed, Some(table)), effects));
         }
         let Some(form) = command.form.as_ref().filter(|form| form.kind == FormKind::Submit) else {
-            return Ok((command.answer(Status::Executing, Some(self.question(name))), effects));
+            return Ok((command.answer(Status::Executing, Some(self.input_form(name))), effects));
         };
         match name {
-            "create" => self.make_hat(form, &mut effects)?,
-            _ => self.hand_out(name, form, &mut effects)?,
+            "create" => self.create_hat(form, &mut effects)?,
+            _ => self.change_assignment(name, form, &mut effects)?,
         }
         Ok((command.answer(Status::Completed, None), effects))
     }
 
     /// The result form of the commands that take no input.
-    fn table(&self, name: &str) -> Option<Form> {
+    fn list_form(&self, name: &str) -> Option<Form> {
         let hat = |uri: &str| {
             let Hat { title, hue } = self.hats.get(uri).cloned().unwrap_or_default();
             let hue = hue.map(|hue| Field::new(HUE, [hue]));
@@ -100,17 +100,17 @@ impl Room {
             "list" => self.hats.keys().map(|uri| hat(uri)).collect(),
             "list-assigned" => {
                 let worn = |(jid, it): (&BareJid, &Affiliate)| {
-                    let row = |uri: &String| [vec![Field::new(WHO, [jid.as_str()])], hat(uri)].concat();
+                    let row = |uri: &String| [vec![Field::new(JID_FIELD, [jid.as_str()])], hat(uri)].concat();
                     it.hats.iter().map(row).collect::<Vec<_>>()
                 };
-                self.people.iter().flat_map(worn).collect()
+                self.affiliates.iter().flat_map(worn).collect()
             }
             _ => return None,
         };
         Some(Form { items, ..Form::of_type(FormKind::Result, ns::HATS_COMMANDS) })
     }
 
-    fn question(&self, name: &str) -> Form {
+    fn input_form(&self, name: &str) -> Form {
         let field = |name: &str, kind, label: &str, required| Field {
             kind: Some(kind),
             label: Some(label.into()),
@@ -118,7 +118,7 @@ impl Room {
             ..Field::new(name, [""; 0])
         };
         let option = |(uri, hat): (&String, &Hat)| FieldOption { label: Some(hat.title.clone()), value: uri.clone() };
-        let which = || Field {
+        let hat_field = || Field {
             options: self.hats.iter().map(option).collect(),
             ..field(URI, FieldKind::ListSingle, "The hat", true)
         };
@@ -128,12 +128,12 @@ impl Room {
                 .with(field(TITLE, FieldKind::TextSingle, "Its name", true))
                 .with(field(URI, FieldKind::TextSingle, "Unique URI of the hat", true))
                 .with(field(HUE, FieldKind::TextSingle, "Hue, from 0 to 360", false)),
-            "destroy" => form.with(which()),
-            _ => form.with(field(WHO, FieldKind::JidSingle, "The account", true)).with(which()),
+            "destroy" => form.with(hat_field()),
+            _ => form.with(field(JID_FIELD, FieldKind::JidSingle, "The account", true)).with(hat_field()),
         }
     }
 
-    fn make_hat(&mut self, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
+    fn create_hat(&mut self, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
         let text = |name| form.value(name).filter(|text| !text.is_empty() && text.len() <= TEXT_BYTES_MAX);
         let (uri, title) = (text(URI).ok_or(Condition::BadRequest)?, text(TITLE).ok_or(Condition::BadRequest)?);
         let is_hue = |hue: &&str| hue.parse::<f64>().is_ok_and(|hue| (0.0..=360.0).contains(&hue));
@@ -142,13 +142,13 @@ impl Room {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("The room has too many hats."));
         }
         self.hats.insert(uri.to_owned(), hat);
-        self.keep_config(effects);
-        self.show_again(&self.wearers(uri), effects);
+        self.store_config(effects);
+        self.rebroadcast_presence(&self.wearers(uri), effects);
         Ok(())
     }
 
     /// Executes `assign`, `unassign` or `destroy`.
-    fn hand_out(&mut self, name: &str, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
+    fn change_assignment(&mut self, name: &str, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
         let uri = form
             .value(URI)
             .or(form.value(URI_ALIAS))
@@ -157,43 +157,43 @@ impl Room {
         let people = match name {
             "destroy" => self.wearers(uri),
             _ => vec![
-                BareJid::parse(form.value(WHO).ok_or(Condition::BadRequest)?).map_err(|_| Condition::JidMalformed)?,
+                BareJid::parse(form.value(JID_FIELD).ok_or(Condition::BadRequest)?).map_err(|_| Condition::JidMalformed)?,
             ],
         };
         for person in &people {
-            let affiliate = self.people.entry(person.clone()).or_default();
+            let affiliate = self.affiliates.entry(person.clone()).or_default();
             affiliate.hats.retain(|it| it != uri);
             if name == "assign" && affiliate.hats.len() < HATS_MAX {
                 affiliate.hats.push(uri.to_owned());
             }
             if *affiliate == Affiliate::default() {
-                self.people.remove(person);
+                self.affiliates.remove(person);
             }
-            self.keep_person(person, effects);
+            self.store_affiliate(person, effects);
         }
         if name == "destroy" {
             self.hats.remove(uri);
-            self.keep_config(effects);
+            self.store_config(effects);
         }
-        self.show_again(&people, effects);
+        self.rebroadcast_presence(&people, effects);
         Ok(())
     }
 
     fn wearers(&self, uri: &str) -> Vec<BareJid> {
-        let wearers = self.people.iter().filter(|(_, it)| it.hats.iter().any(|worn| worn == uri));
+        let wearers = self.affiliates.iter().filter(|(_, it)| it.hats.iter().any(|worn| worn == uri));
         wearers.map(|(person, _)| person.clone()).collect()
     }
 
     /// Rebroadcasts the presence of those of `people` who are in the room, with their updated hats.
-    fn show_again(&self, people: &[BareJid], effects: &mut Effects) {
+    fn rebroadcast_presence(&self, people: &[BareJid], effects: &mut Effects) {
         for occupant in self.occupants().filter(|occupant| people.contains(&occupant.jid)) {
-            self.tell(occupant, &Telling::present(occupant), effects);
+            self.broadcast_presence(occupant, &PresenceUpdate::available(occupant), effects);
         }
     }
 
     /// The `<hats/>` element for a user's presence (XEP-0317 §3.1), or `None` if the user has no hats.
     pub(super) fn hats_of(&self, person: &BareJid) -> Option<Element> {
-        let worn = self.people.get(person)?.hats.iter().filter_map(|uri| Some((uri, self.hats.get(uri)?)));
+        let worn = self.affiliates.get(person)?.hats.iter().filter_map(|uri| Some((uri, self.hats.get(uri)?)));
         let hat = |(uri, Hat { title, hue }): (&String, &Hat)| {
             Element::new(ns::HATS, "hat").with("uri", uri).with("title", title).with_optional("hue", hue.as_deref())
         };

@@ -10,17 +10,17 @@ use vesta_xmpp::payload::delay::Delay;
 use vesta_xmpp::payload::muc::join::HistoryRequest;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, ns};
 
-use super::talk::sets_subject;
+use super::messages::sets_subject;
 
 /// The maximum number of messages that a room keeps in memory (P7). Older messages are available from the archive.
 pub(in super::super) const HISTORY_MAX: usize = 100;
 /// How long a message may be in flight to the occupants, in milliseconds. It is much longer than the sender waits for delivery.
-const UNDER_WAY_MS: u64 = 30_000;
+const IN_FLIGHT_MS: u64 = 30_000;
 /// The cap on a gap between two messages when computing their age, in milliseconds. Without it, a clock jump would make recent messages
 /// look old.
-const SILENCE_MS: u64 = 5_000;
+const GAP_MS_MAX: u64 = 5_000;
 /// The number of messages for a user who sends no history request.
-const UNASKED_MAX: usize = 20;
+const DEFAULT_COUNT: usize = 20;
 
 /// The maximum total size in bytes of the messages in memory. They must fit into a joining user's outbox.
 const BYTES_MAX: usize = 1 << 20;
@@ -47,8 +47,8 @@ impl History {
 
     /// Replaces the message that has the same archive id as `message`.
     pub(super) fn replace(&mut self, message: Envelope) {
-        if let Some((_, said)) = self.0.iter_mut().find(|(_, said)| said.logged == message.logged) {
-            *said = Arc::new(message);
+        if let Some((_, stored)) = self.0.iter_mut().find(|(_, stored)| stored.logged == message.logged) {
+            *stored = Arc::new(message);
         }
     }
 
@@ -58,32 +58,32 @@ impl History {
     }
 
     /// The archived messages that may not have reached every occupant yet, oldest first.
-    pub(super) fn under_way(&self) -> impl Iterator<Item = &Envelope> {
+    pub(super) fn in_flight(&self) -> impl Iterator<Item = &Envelope> {
         let times = || self.0.iter().rev().map(|(at, _)| at.0);
-        let gaps = times().zip(times().skip(1)).map(|(later, at)| later.saturating_sub(at).min(SILENCE_MS));
+        let gaps = times().zip(times().skip(1)).map(|(later, at)| later.saturating_sub(at).min(GAP_MS_MAX));
         let ages = gaps.scan(0, |age, gap| {
             *age += gap;
             Some(*age)
         });
-        let older = ages.take_while(|age| *age <= UNDER_WAY_MS).count();
+        let older = ages.take_while(|age| *age <= IN_FLIGHT_MS).count();
         let newest = self.0.iter().skip(self.0.len().saturating_sub(older + 1));
         newest.map(|(_, message)| &**message).filter(|message| message.logged > 0)
     }
 
     /// At most `limit` messages that match `request`, oldest first, each stamped with its original time.
-    pub(super) fn wanted(&self, request: &HistoryRequest, most: u32, room: &BareJid, now: Timestamp) -> Vec<Envelope> {
+    pub(super) fn select(&self, request: &HistoryRequest, limit: u32, room: &BareJid, now: Timestamp) -> Vec<Envelope> {
         // §7.2.14: a client that gives a time wants all messages since then.
-        let unasked = if *request == HistoryRequest::default() { UNASKED_MAX } else { HISTORY_MAX };
-        let most = request.max_stanzas.map_or(unasked, |wanted| wanted as usize).min(most as usize);
+        let default_count = if *request == HistoryRequest::default() { DEFAULT_COUNT } else { HISTORY_MAX };
+        let limit = request.max_stanzas.map_or(default_count, |wanted| wanted as usize).min(limit as usize);
         let age = request.seconds.map(|seconds| now.0.saturating_sub(seconds.saturating_mul(1_000)));
         let since = request.since.map(|since| u64::try_from(since.0).unwrap_or(0));
         let earliest = age.max(since).unwrap_or(0);
         let mut characters = request.max_characters;
         let mut wanted = Vec::new();
         // A joining user receives the subject separately.
-        let said = self.0.iter().rev().filter(|(_, message)| !sets_subject(message));
-        for (at, message) in said.take(most).take_while(|(at, _)| at.0 >= earliest) {
-            let message = stamped(message, room, *at);
+        let stored = self.0.iter().rev().filter(|(_, message)| !sets_subject(message));
+        for (at, message) in stored.take(limit).take_while(|(at, _)| at.0 >= earliest) {
+            let message = with_delay(message, room, *at);
             // §7.2.14: the limit counts the characters of whole stanzas, not only of their bodies.
             if let Some(left) = &mut characters {
                 let mut written = Vec::new();
@@ -101,9 +101,9 @@ impl History {
 }
 
 /// A copy of `message` with a delay stamp (XEP-0203).
-pub(super) fn stamped(message: &Envelope, room: &BareJid, at: Timestamp) -> Envelope {
+pub(super) fn with_delay(message: &Envelope, room: &BareJid, at: Timestamp) -> Envelope {
     let mut message = Envelope { logged: 0, ..message.clone() };
-    if !is_stamped(&message, room) {
+    if !has_room_delay(&message, room) {
         let delay = Delay { from: Some(room.clone().into()), stamp: DateTime::from_unix_ms(at.0), reason: None };
         message.append(&delay.to_element());
     }
@@ -111,7 +111,7 @@ pub(super) fn stamped(message: &Envelope, room: &BareJid, at: Timestamp) -> Enve
 }
 
 /// Whether the message already has a delay stamp from the room. See [`with_imported_delay`].
-fn is_stamped(message: &Envelope, room: &BareJid) -> bool {
+fn has_room_delay(message: &Envelope, room: &BareJid) -> bool {
     let is_of_room = |delay: Delay| delay.from.is_some_and(|from| from.as_str() == room.as_str());
     let has_stamp = |message: Element| message.children().filter_map(|it| Delay::parse(it).ok()).any(is_of_room);
     message.flags.has(Flags::DELAY) && message.to_element().is_ok_and(has_stamp)
@@ -119,8 +119,8 @@ fn is_stamped(message: &Envelope, room: &BareJid) -> bool {
 
 /// §7.9: a message that an owner imports from a one-to-one chat keeps the time of its delay stamp. The stamp is rewritten to come from the
 /// room, because clients look for the room's stamp.
-pub(super) fn brought_along(message: Envelope, room: &BareJid) -> Envelope {
-    let in_name_of_room = || {
+pub(super) fn with_imported_delay(message: Envelope, room: &BareJid) -> Envelope {
+    let restamped = || {
         let (delay, mut message) =
             (Delay::parse(message.to_element().ok()?.child(ns::DELAY, "delay")?).ok()?, message.clone());
         message.remove_children(|namespace, name| (namespace, name) == (ns::DELAY, "delay")).ok()?;
@@ -128,7 +128,7 @@ pub(super) fn brought_along(message: Envelope, room: &BareJid) -> Envelope {
         message.flags.set(Flags::DELAY);
         Some(message)
     };
-    in_name_of_room().unwrap_or(message)
+    restamped().unwrap_or(message)
 }
 
 #[cfg(test)]
@@ -145,14 +145,14 @@ mod tests {
             history.push(Arc::new(message), Timestamp(second * 1_000));
         }
         let room = BareJid::parse("coven@rooms.example.com").expect("a JID");
-        let wanted = history.wanted(&request, 50, &room, Timestamp(60_000));
+        let wanted = history.select(&request, 50, &room, Timestamp(60_000));
         wanted.iter().map(|message| message.id.as_deref().unwrap_or_default().to_owned()).collect()
     }
 
     #[test]
     fn join_history_returns_newest_messages_within_all_limits() {
         let none = HistoryRequest::default();
-        assert_eq!(ids(none.clone()).len(), UNASKED_MAX);
+        assert_eq!(ids(none.clone()).len(), DEFAULT_COUNT);
         assert_eq!(ids(none.clone()).last().map(String::as_str), Some("60"));
         assert_eq!(ids(HistoryRequest { max_stanzas: Some(2), ..none.clone() }), ["59", "60"]);
         assert_eq!(
@@ -173,17 +173,17 @@ mod tests {
     }
     #[test]
     fn recent_messages_count_as_in_flight_despite_clock_jumps() {
-        let under_way = |times: &[u64]| {
+        let in_flight = |times: &[u64]| {
             let mut history = History::default();
             for (second, logged) in times.iter().zip(1..) {
-                let said = Envelope::new(StanzaType::Message(MessageType::Groupchat));
-                history.push(Arc::new(Envelope { logged, ..said }), Timestamp(second * 1_000));
+                let stored = Envelope::new(StanzaType::Message(MessageType::Groupchat));
+                history.push(Arc::new(Envelope { logged, ..stored }), Timestamp(second * 1_000));
             }
-            history.under_way().map(|message| message.logged).collect::<Vec<_>>()
+            history.in_flight().map(|message| message.logged).collect::<Vec<_>>()
         };
-        assert_eq!(under_way(&[]), [0; 0]);
-        assert_eq!(under_way(&[100, 104, 108, 112, 116, 120, 124, 128, 132, 136]), [3, 4, 5, 6, 7, 8, 9, 10]);
-        assert_eq!(under_way(&[100, 101, 3_700, 3_701]), [1, 2, 3, 4], "set forward by an hour");
-        assert_eq!(under_way(&[3_700, 3_701, 100, 101]), [1, 2, 3, 4], "set back by an hour");
+        assert_eq!(in_flight(&[]), [0; 0]);
+        assert_eq!(in_flight(&[100, 104, 108, 112, 116, 120, 124, 128, 132, 136]), [3, 4, 5, 6, 7, 8, 9, 10]);
+        assert_eq!(in_flight(&[100, 101, 3_700, 3_701]), [1, 2, 3, 4], "set forward by an hour");
+        assert_eq!(in_flight(&[3_700, 3_701, 100, 101]), [1, 2, 3, 4], "set back by an hour");
     }
 }

@@ -8,12 +8,12 @@ use vesta_xmpp::payload::muc::{Affiliation, Role};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
-use super::privileges::{Act, may};
-use super::telling::Telling;
+use super::privileges::{Privilege, has_privilege};
+use super::broadcast::PresenceUpdate;
 use super::{Effects, Occupant, Room};
 
 /// How many people one message may invite.
-const INVITED_MAX: usize = 20;
+const INVITEES_MAX: usize = 20;
 
 impl Room {
     /// Handles a message to the room itself that is not of type `groupchat`.
@@ -21,9 +21,9 @@ impl Room {
     /// # Errors
     /// Those of §7.8.2 and §7.13; `bad-request` for a message without a payload that a room understands; `policy-violation` if the sender
     /// exceeds a limit.
-    pub(in super::super) fn hear(&mut self, stanza: &Envelope, now: Timestamp) -> Result<Effects, StanzaError> {
+    pub(in super::super) fn handle_message(&mut self, stanza: &Envelope, now: Timestamp) -> Result<Effects, StanzaError> {
         let from = stanza.from.as_ref().ok_or(Condition::BadRequest)?;
-        self.paces.request(&from.to_bare(), now)?;
+        self.rate_limiter.check_request(&from.to_bare(), now)?;
         let element = stanza.to_element().map_err(|_| Condition::BadRequest)?;
         if let Some(user) = User::of(&element) {
             if !user.invitations.is_empty() {
@@ -35,10 +35,10 @@ impl Room {
         }
         let form = element.child(ns::DATA_FORMS, "x").and_then(|form| Form::parse(form).ok());
         match form.as_ref().and_then(|form| Some((form, form.form_type()?))) {
-            Some((form, ns::MUC_REGISTRATION_FORM)) => self.decide_on_registration(stanza, form),
+            Some((form, ns::MUC_REGISTRATION_FORM)) => self.handle_registration_approval(stanza, form),
             Some((form, ns::MUC_REQUEST_FORM)) => match form.field("muc#request_allow") {
-                Some(_) => self.decide_on_voice(stanza, form),
-                None => self.ask_for_voice(stanza),
+                Some(_) => self.handle_voice_approval(stanza, form),
+                None => self.request_voice(stanza),
             },
             _ => Err(StanzaError::new(Condition::BadRequest)
                 .with_text("A message to the room must have the type groupchat.")),
@@ -47,17 +47,17 @@ impl Room {
 
     /// Sends mediated invitations (§7.8.2). In a members-only room the invitee becomes a member (§9.3) if the inviter may grant membership.
     fn invite(&mut self, stanza: &Envelope, invitations: &[Invitation]) -> Result<Effects, StanzaError> {
-        let inviter = self.speaker(stanza)?;
+        let inviter = self.sending_occupant(stanza)?;
         let affiliation = self.affiliation(&inviter.jid.clone().into());
-        let least = match (self.config.is_members_only, self.config.members_invite) {
+        let required = match (self.config.is_members_only, self.config.members_invite) {
             (false, _) => Affiliation::None,
             (true, true) => Affiliation::Member,
             (true, false) => Affiliation::Admin,
         };
-        if affiliation < least {
+        if affiliation < required {
             return Err(Condition::Forbidden.into());
         }
-        if invitations.len() > INVITED_MAX {
+        if invitations.len() > INVITEES_MAX {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("The message has too many invitations."));
         }
         // Only a non-anonymous room reveals the inviter's real JID. Other rooms use the occupant JID.
@@ -73,7 +73,7 @@ impl Room {
         let mut effects = Effects::default();
         for (invitation, to) in invitations.iter().zip(&invited) {
             if self.config.is_members_only && self.affiliation(to) == Affiliation::None {
-                self.make(&to.to_bare(), Affiliation::Member, None, &Telling::default(), &mut effects);
+                self.set_affiliation(&to.to_bare(), Affiliation::Member, None, &PresenceUpdate::default(), &mut effects);
             }
             effects.send_to(to, Envelope { id: stanza.id.clone(), ..self.invitation(&from, invitation) });
         }
@@ -82,7 +82,7 @@ impl Room {
 
     /// §9.3: invites a new member of a members-only room who is not in the room.
     pub(super) fn invite_member(&self, person: &BareJid, by: &Jid, effects: &mut Effects) {
-        if self.config.is_members_only && self.of_account(person.as_str()).is_none() {
+        if self.config.is_members_only && self.occupant_by_account(person.as_str()).is_none() {
             let from = self.occupant(by).map_or_else(|| self.jid.clone().into(), |it| it.address.clone().into());
             effects.send_to(&person.clone().into(), self.invitation(&from, &Invitation::default()));
         }
@@ -90,17 +90,17 @@ impl Room {
 
     /// The message for the invitee. It also carries an equivalent direct invitation (XEP-0249), for clients that do not support mediated
     /// invitations.
-    fn invitation(&self, from: &Jid, asked: &Invitation) -> Envelope {
+    fn invitation(&self, from: &Jid, original: &Invitation) -> Envelope {
         let password = self.config.password().map(str::to_owned);
         let direct = Element::new(ns::DIRECT_INVITATION, "x")
             .with("jid", self.jid.as_str())
             .with_optional("password", password.as_deref())
-            .with_optional("reason", asked.reason.as_deref())
-            .with_optional("continue", asked.goes_on.as_ref().map(|_| "true"))
-            .with_optional("thread", asked.goes_on.as_deref().filter(|thread| !thread.is_empty()));
-        let invitation = Invitation { to: None, from: Some(from.clone()), ..asked.clone() };
+            .with_optional("reason", original.reason.as_deref())
+            .with_optional("continue", original.goes_on.as_ref().map(|_| "true"))
+            .with_optional("thread", original.goes_on.as_deref().filter(|thread| !thread.is_empty()));
+        let invitation = Invitation { to: None, from: Some(from.clone()), ..original.clone() };
         let user = User { invitations: vec![invitation], password, ..User::default() };
-        let mut message = self.own_message(MessageType::Normal, &user);
+        let mut message = self.message_from_room(MessageType::Normal, &user);
         message.append(&direct);
         message.flags.set(Flags::CONTENT);
         message
@@ -109,9 +109,9 @@ impl Room {
     /// §7.8.2: forwards a decline to the inviter. An absent inviter causes no error, because that would reveal who is in the room (T35).
     fn decline(&self, stanza: &Envelope, decline: &Invitation) -> Result<Effects, StanzaError> {
         let (Some(from), Some(to)) = (&stanza.from, &decline.to) else { return Err(Condition::BadRequest.into()) };
-        let is_open = self.config.is_non_anonymous;
+        let is_non_anonymous = self.config.is_non_anonymous;
         let is_inviter =
-            |it: &&Occupant| it.address.as_str() == to.as_str() || (is_open && it.jid.as_str() == to.bare_str());
+            |it: &&Occupant| it.address.as_str() == to.as_str() || (is_non_anonymous && it.jid.as_str() == to.bare_str());
         let may_answer = self.affiliation(from) > Affiliation::Outcast;
         let inviters = self.occupants().filter(is_inviter).filter(|_| may_answer);
         let to: Vec<Jid> = inviters.flat_map(Occupant::addresses).collect();
@@ -120,14 +120,14 @@ impl Room {
         }
         let decline = Invitation { to: None, from: Some(from.to_bare().into()), ..decline.clone() };
         let user = User { decline: Some(decline), ..User::default() };
-        let stanza = Envelope { id: stanza.id.clone(), ..self.own_message(MessageType::Normal, &user) }.into();
+        let stanza = Envelope { id: stanza.id.clone(), ..self.message_from_room(MessageType::Normal, &user) }.into();
         Ok(Effects { send: vec![Outgoing { stanza, to }], ..Effects::default() })
     }
 
     /// §7.13: forwards a voice request to the moderators.
-    fn ask_for_voice(&self, stanza: &Envelope) -> Result<Effects, StanzaError> {
-        let visitor = self.speaker(stanza)?;
-        if may(visitor.role, Act::Speak) {
+    fn request_voice(&self, stanza: &Envelope) -> Result<Effects, StanzaError> {
+        let visitor = self.sending_occupant(stanza)?;
+        if has_privilege(visitor.role, Privilege::Speak) {
             return Err(StanzaError::new(Condition::NotAllowed).with_text("You have voice already."));
         }
         let field = |name: &str, kind, value: &str| Field { kind: Some(kind), ..Field::new(name, [value]) };
@@ -138,35 +138,35 @@ impl Room {
             .with(field("muc#request_allow", FieldKind::Boolean, "false"));
         let mut message = Envelope::new(StanzaType::Message(MessageType::Normal)).with_from(self.jid.clone());
         message.append(&form.to_element());
-        let moderators = self.occupants().filter(|it| may(it.role, Act::Moderate));
+        let moderators = self.occupants().filter(|it| has_privilege(it.role, Privilege::Moderate));
         let to = moderators.flat_map(Occupant::addresses).collect();
         Ok(Effects { send: vec![Outgoing { stanza: message.into(), to }], ..Effects::default() })
     }
 
     /// §7.13, §8.6: handles a moderator's answer to a voice request.
-    fn decide_on_voice(&mut self, stanza: &Envelope, form: &Form) -> Result<Effects, StanzaError> {
-        if !may(self.speaker(stanza)?.role, Act::Moderate) {
+    fn handle_voice_approval(&mut self, stanza: &Envelope, form: &Form) -> Result<Effects, StanzaError> {
+        if !has_privilege(self.sending_occupant(stanza)?.role, Privilege::Moderate) {
             return Err(Condition::Forbidden.into());
         }
         let mut effects = Effects::default();
         let nick = form.value("muc#roomnick").ok_or(Condition::BadRequest)?;
-        let is_waiting = self.with_nick(nick).ok_or(Condition::ItemNotFound)?.role == Role::Visitor;
-        if is_waiting && matches!(form.value("muc#request_allow"), Some("1" | "true")) {
-            self.assign(nick, Role::Participant, Telling::default(), &mut effects);
+        let is_visitor = self.occupant_by_nick(nick).ok_or(Condition::ItemNotFound)?.role == Role::Visitor;
+        if is_visitor && matches!(form.value("muc#request_allow"), Some("1" | "true")) {
+            self.set_role(nick, Role::Participant, PresenceUpdate::default(), &mut effects);
         }
         Ok(effects)
     }
 
     /// §4.2: grants voice to all visitors when the room stops being moderated.
-    pub(super) fn give_all_voice(&mut self, effects: &mut Effects) {
+    pub(super) fn grant_voice_to_all(&mut self, effects: &mut Effects) {
         let visitors: Vec<_> = self.occupants().filter(|it| it.role == Role::Visitor).cloned().collect();
         for visitor in visitors {
-            self.assign(visitor.nick(), Role::Participant, Telling::default(), effects);
+            self.set_role(visitor.nick(), Role::Participant, PresenceUpdate::default(), effects);
         }
     }
 
     /// Builds a message from the room's own JID.
-    pub(super) fn own_message(&self, kind: MessageType, user: &User) -> Envelope {
+    pub(super) fn message_from_room(&self, kind: MessageType, user: &User) -> Envelope {
         let mut message = Envelope::new(StanzaType::Message(kind)).with_from(self.jid.clone());
         message.payload = Some(vesta_xmpp::envelope::Name::new(ns::MUC_USER, "x"));
         message.flags.set(Flags::MUC_USER);

@@ -24,16 +24,16 @@ mod hats;
 mod history;
 mod invitations;
 mod moderation;
-mod owning;
-mod pace;
-mod people;
+mod owner;
+mod rate_limits;
+mod affiliations;
 mod presence;
 pub(super) mod privileges;
 mod records;
 mod registration;
 pub(super) mod stored;
-mod talk;
-mod telling;
+mod messages;
+mod broadcast;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,10 +55,10 @@ use hats::Hat;
 pub(super) use history::HISTORY_MAX;
 use history::History;
 pub(super) use moderation::{FASTENING, MODERATION_0, Retraction, TOMBSTONES, corrections};
-pub(super) use owning::OWNERS;
-use pace::Paces;
-pub(super) use presence::{Entering, has_left, not_there, shown};
-pub(super) use records::{DIRECTORY, Listing, PERSON, ROOM, VCARD, avatars, is_ban, made_by, person_key};
+pub(super) use owner::OWNERS_FIELD;
+use rate_limits::RateLimiter;
+pub(super) use presence::{JoinRequest, leave_confirmation, not_in_room_presence, broadcast_payload};
+pub(super) use records::{DIRECTORY_KEY, Listing, AFFILIATION_PREFIX, ROOM_KEY, VCARD_KEY, avatar_hashes, is_ban, creator_key, affiliation_key};
 use versions::ListVersion;
 
 /// The state of one room.
@@ -69,7 +69,7 @@ pub(super) struct Room {
     /// Whether the room is created but not yet configured. Only its owner may join a locked room (§10.1.3).
     pub(super) is_locked: bool,
     /// The user who created the room by joining it.
-    maker: Option<BareJid>,
+    creator: Option<BareJid>,
     /// The secret that makes occupant ids specific to this room (XEP-0421).
     secret: String,
     /// The cluster generation. A temporary room does not outlive it.
@@ -78,8 +78,8 @@ pub(super) struct Room {
     archive_ids: ArchiveIds,
     /// The id of the newest archived message; never 0. It is passed to joining sessions, so that each later message has a known
     /// predecessor.
-    newest: u64,
-    people: BTreeMap<BareJid, Affiliate>,
+    newest_archive_id: u64,
+    affiliates: BTreeMap<BareJid, Affiliate>,
     list_version: ListVersion,
     /// The room's hats, by URI.
     hats: BTreeMap<String, Hat>,
@@ -89,18 +89,18 @@ pub(super) struct Room {
     nicks: HashMap<Jid, String>,
     subject: Option<Envelope>,
     history: History,
-    paces: Paces,
+    rate_limiter: RateLimiter,
     /// The maximum number of occupants whose presence a joining user receives.
-    told_max: usize,
+    occupant_list_max: usize,
     /// Nicks that were omitted from a joining user's occupant list because of `occupant_list_max`.
-    left_out: BTreeSet<String>,
+    omitted_nicks: BTreeSet<String>,
     /// The hashes of the avatars in the room's vCard (XEP-0486).
     pub(super) avatars: Vec<String>,
 }
 
 /// The settings that a room receives from its service.
 #[derive(Clone, Debug)]
-pub(super) struct Surroundings {
+pub(super) struct RoomEnvironment {
     /// The cluster generation.
     pub(super) generation: u64,
     /// The service administrators, who own every room.
@@ -135,7 +135,7 @@ pub(super) struct Occupant {
     /// The occupant id, which is stable across nick changes (XEP-0421).
     id: String,
     /// Whether this occupant's presence was broadcast. A large room does not broadcast every occupant's.
-    is_told: bool,
+    is_announced: bool,
     /// Never empty. The session whose presence was broadcast most recently comes last.
     sessions: Vec<OccupantSession>,
 }
@@ -154,24 +154,24 @@ pub(super) struct Effects {
     /// First, these changes are written durably.
     pub(super) write: Vec<Change>,
     /// Second, the shard replicates these records, so that no occupant is announced before its record is committed.
-    pub(super) remember: Vec<RecordChange>,
+    pub(super) put_records: Vec<RecordChange>,
     /// Third, these stanzas are sent.
     pub(super) send: Vec<Outgoing>,
     /// Last, the shard replicates these removals. If the leader dies first, the request is retried at the next leader, which sends the
     /// stanzas again.
-    pub(super) forget: Vec<RecordChange>,
+    pub(super) remove_records: Vec<RecordChange>,
     /// Whether the room ends, because it is temporary and its last occupant has left.
     pub(super) ends: bool,
 }
 
 impl Effects {
     /// Appends the effects of the next decision.
-    fn and(mut self, next: Self) -> Self {
-        let Self { write, remember, send, forget, ends } = next;
+    fn merge(mut self, next: Self) -> Self {
+        let Self { write, put_records, send, remove_records, ends } = next;
         self.write.extend(write);
-        self.remember.extend(remember);
+        self.put_records.extend(put_records);
         self.send.extend(send);
-        self.forget.extend(forget);
+        self.remove_records.extend(remove_records);
         self.ends |= ends;
         self
     }
@@ -202,69 +202,69 @@ impl Occupant {
 }
 
 /// Whether `jid` owns every room of the domain: the service itself and its configured administrators do.
-pub(super) fn owns_every_room(who: &Jid, administrators: &[BareJid], domain: &str) -> bool {
-    who.as_str() == domain || administrators.iter().any(|it| it.as_str() == who.bare_str())
+pub(super) fn owns_every_room(jid: &Jid, administrators: &[BareJid], domain: &str) -> bool {
+    jid.as_str() == domain || administrators.iter().any(|it| it.as_str() == jid.bare_str())
 }
 
 impl Room {
     /// Creates a room, which is locked until it is configured. `secret` must be random. Without an `owner`, the configuration must name
     /// one.
-    pub(super) fn new(jid: BareJid, owner: Option<&BareJid>, secret: String, surroundings: Surroundings) -> Self {
+    pub(super) fn new(jid: BareJid, owner: Option<&BareJid>, secret: String, environment: RoomEnvironment) -> Self {
         let affiliate = || Affiliate { affiliation: Affiliation::Owner, ..Affiliate::default() };
-        let people = owner.map(|owner| (owner.clone(), affiliate())).into_iter().collect();
-        let empty = Self::empty(jid, RoomConfig::default(), secret, surroundings);
-        let mut room = Self { people, is_locked: true, maker: owner.cloned(), ..empty };
-        room.weigh_people();
+        let affiliates = owner.map(|owner| (owner.clone(), affiliate())).into_iter().collect();
+        let empty = Self::empty(jid, RoomConfig::default(), secret, environment);
+        let mut room = Self { affiliates, is_locked: true, creator: owner.cloned(), ..empty };
+        room.compute_list_version();
         room
     }
 
-    fn empty(jid: BareJid, config: RoomConfig, secret: String, surroundings: Surroundings) -> Self {
-        let paces = Paces::new(jid.clone(), surroundings.limits);
+    fn empty(jid: BareJid, config: RoomConfig, secret: String, environment: RoomEnvironment) -> Self {
+        let rate_limiter = RateLimiter::new(jid.clone(), environment.limits);
         Self {
             jid,
             config,
             is_locked: false,
-            maker: None,
+            creator: None,
             secret,
-            generation: surroundings.generation,
-            administrators: surroundings.administrators,
-            archive_ids: surroundings.archive_ids,
-            newest: 1,
-            people: BTreeMap::new(),
+            generation: environment.generation,
+            administrators: environment.administrators,
+            archive_ids: environment.archive_ids,
+            newest_archive_id: 1,
+            affiliates: BTreeMap::new(),
             list_version: ListVersion::default(),
             hats: BTreeMap::new(),
             occupants: BTreeMap::new(),
             nicks: HashMap::default(),
             subject: None,
             history: History::default(),
-            paces,
-            told_max: surroundings.limits.occupant_list_max as usize,
-            left_out: BTreeSet::new(),
+            rate_limiter,
+            occupant_list_max: environment.limits.occupant_list_max as usize,
+            omitted_nicks: BTreeSet::new(),
             avatars: Vec::new(),
         }
     }
 
     /// A user's effective affiliation.
-    pub(super) fn affiliation(&self, of: &Jid) -> Affiliation {
-        if self.is_administrator(of) {
+    pub(super) fn affiliation(&self, user: &Jid) -> Affiliation {
+        if self.is_administrator(user) {
             return Affiliation::Owner;
         }
-        let known = |name: &str| self.people.get(name).map(|it| it.affiliation).unwrap_or_default();
-        match known(of.bare_str()) {
+        let known = |name: &str| self.affiliates.get(name).map(|it| it.affiliation).unwrap_or_default();
+        match known(user.bare_str()) {
             // §9.1: a whole domain may be banned. The ban does not apply to users with an affiliation of their own.
-            Affiliation::None => Some(known(of.domain())).filter(|it| *it == Affiliation::Outcast).unwrap_or_default(),
+            Affiliation::None => Some(known(user.domain())).filter(|it| *it == Affiliation::Outcast).unwrap_or_default(),
             own => own,
         }
     }
 
     /// The room's contact addresses (§6.4): the owners if the room is non-anonymous, otherwise none.
     pub(super) fn contacts(&self) -> Vec<&str> {
-        let owners = self.people.iter().filter(|(_, it)| it.affiliation == Affiliation::Owner);
+        let owners = self.affiliates.iter().filter(|(_, it)| it.affiliation == Affiliation::Owner);
         owners.filter(|_| self.config.is_non_anonymous).map(|(jid, _)| jid.as_str()).collect()
     }
 
-    fn is_administrator(&self, who: &Jid) -> bool {
-        owns_every_room(who, &self.administrators, self.jid.domain())
+    fn is_administrator(&self, jid: &Jid) -> bool {
+        owns_every_room(jid, &self.administrators, self.jid.domain())
     }
 
     /// The occupant that a session belongs to.
@@ -273,18 +273,18 @@ impl Room {
     }
 
     /// The occupant with this nick.
-    pub(super) fn with_nick(&self, nick: &str) -> Option<&Occupant> {
+    pub(super) fn occupant_by_nick(&self, nick: &str) -> Option<&Occupant> {
         self.occupants.get(nick)
     }
 
     /// An account's occupant. If the account has several nicks, the first one.
-    pub(super) fn of_account(&self, account: &str) -> Option<&Occupant> {
+    pub(super) fn occupant_by_account(&self, account: &str) -> Option<&Occupant> {
         self.occupants().find(|occupant| occupant.jid.as_str() == account)
     }
 
     /// A user's reserved nick (§7.12).
-    pub(super) fn reserved_nick(&self, of: &Jid) -> Option<&str> {
-        self.people.get(of.bare_str())?.nick.as_deref()
+    pub(super) fn reserved_nick(&self, user: &Jid) -> Option<&str> {
+        self.affiliates.get(user.bare_str())?.nick.as_deref()
     }
 
     /// All occupants, in the order of their nicks.
@@ -293,32 +293,32 @@ impl Room {
     }
 
     /// Whether `requester` may read the archive: members, occupants, and users who could join now.
-    pub(super) fn may_read(&self, asker: &Jid) -> bool {
-        let affiliation = self.affiliation(asker);
+    pub(super) fn may_read_archive(&self, requester: &Jid) -> bool {
+        let affiliation = self.affiliation(requester);
         let is_closed = self.is_locked || self.config.is_members_only || self.config.has_password;
-        let is_here = || self.occupant(asker).is_some();
-        affiliation >= Affiliation::Member || is_here() || (affiliation == Affiliation::None && !is_closed)
+        let is_occupant = || self.occupant(requester).is_some();
+        affiliation >= Affiliation::Member || is_occupant() || (affiliation == Affiliation::None && !is_closed)
     }
 
     /// Adds a message that was sent at `at` to the history.
-    pub(super) fn remember_message(&mut self, message: Arc<Envelope>, at: Timestamp) {
-        self.newest = self.newest.max(message.logged);
+    pub(super) fn add_to_history(&mut self, message: Arc<Envelope>, at: Timestamp) {
+        self.newest_archive_id = self.newest_archive_id.max(message.logged);
         self.history.push(message, at);
     }
 
     /// Retransmits the newest messages after a leader change, for occupants that did not receive them from the old leader.
-    pub(super) fn catch_up(&self) -> Vec<Outgoing> {
-        let everybody = self.everybody();
-        let again = |message: &Envelope| {
+    pub(super) fn retransmit_in_flight(&self) -> Vec<Outgoing> {
+        let all_sessions = self.all_sessions();
+        let retransmit = |message: &Envelope| {
             let mut message = message.clone();
             message.flags.set(Flags::MAYBE_DELIVERED);
-            Outgoing { stanza: message.into(), to: everybody.clone() }
+            Outgoing { stanza: message.into(), to: all_sessions.clone() }
         };
-        if everybody.is_empty() { Vec::new() } else { self.history.under_way().map(again).collect() }
+        if all_sessions.is_empty() { Vec::new() } else { self.history.in_flight().map(retransmit).collect() }
     }
 
     /// All sessions in the room.
-    pub(super) fn everybody(&self) -> Vec<Jid> {
+    pub(super) fn all_sessions(&self) -> Vec<Jid> {
         self.occupants().flat_map(Occupant::addresses).collect()
     }
 
@@ -327,12 +327,12 @@ impl Room {
     }
 
     /// Whether the room is empty and temporary.
-    pub(super) fn is_over(&self) -> bool {
-        self.occupants.is_empty() && !self.is_to_stay()
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.occupants.is_empty() && !self.persists_when_empty()
     }
 
     /// Whether the room persists without occupants.
-    fn is_to_stay(&self) -> bool {
+    fn persists_when_empty(&self) -> bool {
         self.config.is_persistent && !self.is_locked
     }
 }

@@ -11,8 +11,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
 use super::Room;
-use super::privileges::{Act, may};
-use super::telling::occupant_id;
+use super::privileges::{Privilege, has_privilege};
+use super::broadcast::occupant_id;
 
 /// The namespaces of XEP-0425 version 0.2.
 pub(in super::super) const FASTENING: &str = "urn:xmpp:fasten:0";
@@ -47,7 +47,7 @@ impl Room {
         request: &Element,
         announcement_id: String,
     ) -> Result<Retraction, StanzaError> {
-        let moderator = self.occupant(moderator).filter(|it| may(it.role, Act::Moderate));
+        let moderator = self.occupant(moderator).filter(|it| has_privilege(it.role, Privilege::Moderate));
         let moderator = moderator.ok_or(Condition::Forbidden)?;
         let (moderate, retraction) = match (request.namespace(), request.name()) {
             (ns::MODERATION, "moderate") => (Some(request), ns::RETRACTION),
@@ -67,7 +67,7 @@ impl Room {
     }
 
     /// Parses an occupant's message as a retraction, if it is one (XEP-0424 §3).
-    pub(in super::super) fn taken_back(&self, stanza: &Envelope) -> Option<Retraction> {
+    pub(in super::super) fn parse_retraction(&self, stanza: &Envelope) -> Option<Retraction> {
         let element = stanza.flags.has(Flags::CONTENT).then(|| stanza.to_element().ok())??;
         let old_form = || element.child(FASTENING, "apply-to").filter(|it| it.child(RETRACTION_0, "retract").is_some());
         let target = element.child(ns::RETRACTION, "retract").or_else(old_form)?.attribute("id")?;
@@ -81,17 +81,17 @@ impl Room {
     }
 
     /// Returns the tombstone that replaces a message in the archive, or `None` if this retraction may not retract the message.
-    pub(in super::super) fn bury(
+    pub(in super::super) fn replace_with_tombstone(
         &mut self,
         retraction: &Retraction,
-        said: &StoredMessage,
+        original: &StoredMessage,
         now: Timestamp,
     ) -> Option<StoredMessage> {
-        let said = StoredMessage { stanza: retraction.tombstone(&said.stanza, now)?.to_bytes(""), ..said.clone() };
-        if let Some(stanza) = said.read(&self.jid, self.archive_ids) {
+        let original = StoredMessage { stanza: retraction.tombstone(&original.stanza, now)?.to_bytes(""), ..original.clone() };
+        if let Some(stanza) = original.read(&self.jid, self.archive_ids) {
             self.history.replace(stanza);
         }
-        Some(said)
+        Some(original)
     }
 }
 
@@ -124,40 +124,40 @@ impl Retraction {
     pub(in super::super) fn announcement(&self, room: &Room) -> Envelope {
         let target = room.archive_ids.format(&room.jid, self.message);
         let mut retract = Element::new(ns::RETRACTION, "retract").with("id", &target);
-        self.explain(&mut retract);
+        self.add_moderation_details(&mut retract);
         let mut message = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room.jid.clone());
         message.id = Some(self.id.as_str().into());
         message.append(&retract);
-        let old_form = self.moderated_0(Element::new(RETRACTION_0, "retract"));
+        let old_form = self.legacy_moderated(Element::new(RETRACTION_0, "retract"));
         message.append(&Element::new(FASTENING, "apply-to").with("id", target).with_children(old_form));
         message.flags.set(Flags::CONTENT);
         message
     }
 
     /// Builds the tombstone of a message (XEP-0424 §5, XEP-0425 §4).
-    fn tombstone(&self, said: &[u8], now: Timestamp) -> Option<Element> {
-        let said = Element::parse(said).ok()?;
-        let author = said.child(ns::OCCUPANT_ID, "occupant-id");
-        let is_theirs = |id: &String| author_of(&said) == Some(id.as_str());
-        if !self.author.as_ref().is_none_or(is_theirs) {
+    fn tombstone(&self, original: &[u8], now: Timestamp) -> Option<Element> {
+        let original = Element::parse(original).ok()?;
+        let author = original.child(ns::OCCUPANT_ID, "occupant-id");
+        let is_author = |id: &String| author_of(&original) == Some(id.as_str());
+        if !self.author.as_ref().is_none_or(is_author) {
             return None;
         }
         let stamp = DateTime::from_unix_ms(now.0).to_string();
         let mut retracted = Element::new(ns::RETRACTION, "retracted").with("id", &self.id).with("stamp", &stamp);
-        self.explain(&mut retracted);
-        let old_form = self.moderated_0(Element::new(RETRACTION_0, "retracted").with("stamp", stamp));
-        Some(said.without_content().with_children(author.cloned()).with_child(retracted).with_children(old_form))
+        self.add_moderation_details(&mut retracted);
+        let old_form = self.legacy_moderated(Element::new(RETRACTION_0, "retracted").with("stamp", stamp));
+        Some(original.without_content().with_children(author.cloned()).with_child(retracted).with_children(old_form))
     }
 
     /// The `<moderated/>` element in the format of XEP-0425 version 0.2. `None` if the author retracts the message.
-    fn moderated_0(&self, action: Element) -> Option<Element> {
+    fn legacy_moderated(&self, action: Element) -> Option<Element> {
         let moderated = self.moderated.as_ref()?;
         let reason = self.reason.as_ref().map(|reason| Element::new(MODERATION_0, "reason").with_text(reason));
         Some(moderated.clone().with_namespace(MODERATION_0).with_child(action).with_children(reason))
     }
 
     /// Adds the moderator and the reason, if any, to `element`.
-    fn explain(&self, element: &mut Element) {
+    fn add_moderation_details(&self, element: &mut Element) {
         self.moderated.iter().for_each(|moderated| element.push(moderated.clone()));
         if let Some(reason) = &self.reason {
             element.push(Element::new(ns::RETRACTION, "reason").with_text(reason));

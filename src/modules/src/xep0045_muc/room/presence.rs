@@ -12,8 +12,8 @@ use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{Element, Envelope, Flags, FullJid, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
-use super::privileges::role_on_entering;
-use super::telling::Telling;
+use super::privileges::initial_role;
+use super::broadcast::PresenceUpdate;
 use super::{Effects, Occupant, OccupantSession, Room};
 
 /// The occupant limit of a room whose configuration sets none.
@@ -26,7 +26,7 @@ const PRESENCE_BYTES_MAX: usize = 16 * 1024;
 
 /// A request to join the room.
 #[derive(Clone, Debug)]
-pub(in super::super) struct Entering<'a> {
+pub(in super::super) struct JoinRequest<'a> {
     /// The real JID of the joining session.
     pub(in super::super) session: &'a Jid,
     /// The requested nick.
@@ -43,37 +43,37 @@ pub(in super::super) struct Entering<'a> {
 ///
 /// # Errors
 /// `policy-violation` if the serialized children are too large.
-pub(in super::super) fn shown(presence: &Element) -> Result<Bytes, StanzaError> {
-    let between_us = [ns::MUC, ns::MUC_USER, ns::OCCUPANT_ID, ns::HATS];
-    let mut shown = Vec::new();
-    for child in presence.children().filter(|child| !between_us.contains(&child.namespace())) {
-        child.write(&mut shown, ns::CLIENT);
-        if shown.len() > PRESENCE_BYTES_MAX {
+pub(in super::super) fn broadcast_payload(presence: &Element) -> Result<Bytes, StanzaError> {
+    let room_only = [ns::MUC, ns::MUC_USER, ns::OCCUPANT_ID, ns::HATS];
+    let mut payload = Vec::new();
+    for child in presence.children().filter(|child| !room_only.contains(&child.namespace())) {
+        child.write(&mut payload, ns::CLIENT);
+        if payload.len() > PRESENCE_BYTES_MAX {
             let text = "A presence may have 16 KiB, with the namespace of each child.";
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
     }
-    Ok(shown.into())
+    Ok(payload.into())
 }
 
 /// The presence for a client that believes it is an occupant but is not (§7.2.18).
-pub(in super::super) fn not_there(address: Jid, affiliation: Affiliation) -> Envelope {
+pub(in super::super) fn not_in_room_presence(address: Jid, affiliation: Affiliation) -> Envelope {
     let reason = Some("You are not in the room.".into());
     let item = Item { affiliation: Some(affiliation), role: Some(Role::None), reason, ..Item::default() };
-    absence(address, item, vec![Status::OwnPresence, Status::Kicked, Status::Unreachable])
+    unavailable_presence(address, item, vec![Status::OwnPresence, Status::Kicked, Status::Unreachable])
 }
 
 /// The presence that confirms a client's exit (§7.14) when the room has no record of the occupant any more.
-pub(in super::super) fn has_left(address: Jid, affiliation: Affiliation) -> Envelope {
+pub(in super::super) fn leave_confirmation(address: Jid, affiliation: Affiliation) -> Envelope {
     let item = Item { affiliation: Some(affiliation), role: Some(Role::None), ..Item::default() };
-    absence(address, item, vec![Status::OwnPresence])
+    unavailable_presence(address, item, vec![Status::OwnPresence])
 }
 
 /// Builds the unavailable presence of a user who is not an occupant.
-pub(super) fn absence(address: Jid, item: Item, statuses: Vec<Status>) -> Envelope {
-    let mut absence = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(address);
-    absence.append(&User { items: vec![item], statuses, ..User::default() }.to_element());
-    absence
+pub(super) fn unavailable_presence(address: Jid, item: Item, statuses: Vec<Status>) -> Envelope {
+    let mut unavailable_presence = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(address);
+    unavailable_presence.append(&User { items: vec![item], statuses, ..User::default() }.to_element());
+    unavailable_presence
 }
 
 impl Room {
@@ -81,79 +81,79 @@ impl Room {
     ///
     /// # Errors
     /// Those of §7.2.5 to §7.2.10, in the order of [`Room::check_join`].
-    pub(in super::super) fn enter(&mut self, entering: &Entering<'_>) -> Result<Effects, StanzaError> {
-        let Entering { session, nick, presence, now, .. } = entering;
-        self.paces.presence(&session.to_bare(), *now)?;
+    pub(in super::super) fn join(&mut self, request: &JoinRequest<'_>) -> Result<Effects, StanzaError> {
+        let JoinRequest { session, nick, presence, now, .. } = request;
+        self.rate_limiter.check_presence(&session.to_bare(), *now)?;
         if self.occupant(session).is_none_or(|occupant| occupant.nick() == *nick) {
-            return self.let_in(entering);
+            return self.admit(request);
         }
         // The session rejoins under a different nick: change the nick, then send the full join sequence.
         let changed = self.change_nick(session, nick, presence)?;
-        Ok(changed.and(self.let_in(entering)?))
+        Ok(changed.merge(self.admit(request)?))
     }
 
-    fn let_in(&mut self, entering: &Entering<'_>) -> Result<Effects, StanzaError> {
-        let Entering { session, nick, presence, now, join } = entering;
-        self.check_entering(entering)?;
-        let address = self.address(nick)?;
-        let role = role_on_entering(self.affiliation(session), self.config.is_moderated);
-        let is_told = role >= Role::Moderator || self.occupants.len() < self.told_max;
-        let mut occupant = self.take(nick).unwrap_or_else(|| Occupant {
+    fn admit(&mut self, request: &JoinRequest<'_>) -> Result<Effects, StanzaError> {
+        let JoinRequest { session, nick, presence, now, join } = request;
+        self.check_join(request)?;
+        let address = self.occupant_jid(nick)?;
+        let role = initial_role(self.affiliation(session), self.config.is_moderated);
+        let is_announced = role >= Role::Moderator || self.occupants.len() < self.occupant_list_max;
+        let mut occupant = self.take_occupant(nick).unwrap_or_else(|| Occupant {
             address,
             id: self.occupant_id(&session.to_bare()),
             jid: session.to_bare(),
             role,
-            is_told,
+            is_announced,
             sessions: Vec::new(),
         });
-        occupant.show(session, presence);
-        let mut effects = Effects { remember: vec![occupant.record()], ..Effects::default() };
-        self.put(occupant.clone());
+        occupant.set_presence(session, presence);
+        let mut effects = Effects { put_records: vec![occupant.record()], ..Effects::default() };
+        self.put_occupant(occupant.clone());
         // XEP-0463 §5.2.1: the affiliation list is sent before any presence.
         let versions = join.versions.as_ref().and_then(|known| {
-            self.people_since(session, known).into_iter().for_each(|message| effects.send_to(session, message));
+            self.affiliations_since(session, known).into_iter().for_each(|message| effects.send_to(session, message));
             self.current_version()
         });
-        self.introduce(&occupant, session, &mut effects);
-        let about_the_room = [
+        self.send_occupant_list(&occupant, session, &mut effects);
+        let room_statuses = [
             (self.config.is_non_anonymous, Status::RealAddressesSeen),
             (self.config.is_logged, Status::LoggingOn),
             (self.is_locked, Status::Created),
         ];
-        let own_statuses = about_the_room.into_iter().filter_map(|(is_so, status)| is_so.then_some(status)).collect();
-        let telling = Telling { own_statuses, own_versions: versions, ..Telling::present(&occupant) };
-        self.tell(&occupant, &telling, &mut effects);
-        for message in self.history.wanted(&join.history, self.config.history_max, &self.jid, *now) {
+        let own_statuses = room_statuses.into_iter().filter_map(|(applies, status)| applies.then_some(status)).collect();
+        let update = PresenceUpdate { own_statuses, own_versions: versions, ..PresenceUpdate::available(&occupant) };
+        self.broadcast_presence(&occupant, &update, &mut effects);
+        for message in self.history.select(&join.history, self.config.history_max, &self.jid, *now) {
             effects.send_to(session, message);
         }
         effects.send_to(session, self.subject_for_newcomers());
-        for told in effects.send.iter_mut().filter(|it| it.to.contains(session)) {
-            Arc::make_mut(&mut told.stanza).flags.set(Flags::JOIN_RESPONSE);
+        for outgoing in effects.send.iter_mut().filter(|it| it.to.contains(session)) {
+            Arc::make_mut(&mut outgoing.stanza).flags.set(Flags::JOIN_RESPONSE);
         }
         Ok(effects)
     }
 
     /// §7.2.5 to §7.2.10, and §10.1.3: checks that the session may join with this nick.
-    fn check_entering(&self, entering: &Entering<'_>) -> Result<(), StanzaError> {
-        let affiliation = self.affiliation(entering.session);
-        let account = entering.session.bare_str();
-        let is_wrong_password = self.config.password().is_some_and(|it| entering.join.password.as_deref() != Some(it));
-        let holder = self.with_nick(entering.nick);
-        let is_here = self.occupant(entering.session).is_some();
-        let most = Some(self.config.occupants_max as usize).filter(|most| *most > 0).unwrap_or(OCCUPANTS_MAX);
+    fn check_join(&self, request: &JoinRequest<'_>) -> Result<(), StanzaError> {
+        let affiliation = self.affiliation(request.session);
+        let account = request.session.bare_str();
+        let is_wrong_password = self.config.password().is_some_and(|it| request.join.password.as_deref() != Some(it));
+        let holder = self.occupant_by_nick(request.nick);
+        let is_occupant = self.occupant(request.session).is_some();
+        let limit = Some(self.config.occupants_max as usize).filter(|limit| *limit > 0).unwrap_or(OCCUPANTS_MAX);
         #[rustfmt::skip]
-        let hindrances = [
+        let refusals = [
             (affiliation == Affiliation::Outcast,                                   Condition::Forbidden),            // §7.2.7
             (self.is_locked && affiliation < Affiliation::Owner,                    Condition::ItemNotFound),         // §10.1.3
             (self.config.is_members_only && affiliation < Affiliation::Member,      Condition::RegistrationRequired), // §7.2.6
-            (!is_here && is_wrong_password,                                         Condition::NotAuthorized),        // §7.2.5
+            (!is_occupant && is_wrong_password,                                         Condition::NotAuthorized),        // §7.2.5
             (holder.is_some_and(|it| it.jid.as_str() != account),                   Condition::Conflict),             // §7.2.8
-            (self.is_reserved_from(entering.nick, account),                         Condition::Conflict),             // §7.2.8
-            (holder.is_some_and(|it| it.sessions.len() >= SESSIONS_MAX) && !is_here, Condition::Conflict),            // §7.2.8
-            (holder.is_none() && self.occupants.len() >= most && affiliation < Affiliation::Admin,
+            (self.is_reserved_by_other(request.nick, account),                         Condition::Conflict),             // §7.2.8
+            (holder.is_some_and(|it| it.sessions.len() >= SESSIONS_MAX) && !is_occupant, Condition::Conflict),            // §7.2.8
+            (holder.is_none() && self.occupants.len() >= limit && affiliation < Affiliation::Admin,
                                                                                     Condition::ServiceUnavailable),   // §7.2.9
         ];
-        match hindrances.into_iter().find(|(is_so, _)| *is_so) {
+        match refusals.into_iter().find(|(applies, _)| *applies) {
             // The error is temporary, because an occupant may leave.
             Some((_, Condition::ServiceUnavailable)) => {
                 Err(StanzaError::new(Condition::ServiceUnavailable).with_type(ErrorType::Wait))
@@ -164,14 +164,14 @@ impl Room {
     }
 
     /// The occupant JID for a nick. A nick of only whitespace is invalid (§17.1).
-    pub(super) fn address(&self, nick: &str) -> Result<FullJid, StanzaError> {
+    pub(super) fn occupant_jid(&self, nick: &str) -> Result<FullJid, StanzaError> {
         let address = self.jid.with_resource(nick).ok().filter(|_| !nick.trim().is_empty());
         address.ok_or_else(|| Condition::JidMalformed.into())
     }
 
     /// Whether the nick is reserved for another account (§7.10).
-    pub(super) fn is_reserved_from(&self, nick: &str, account: &str) -> bool {
-        self.people.iter().any(|(owner, it)| it.nick.as_deref() == Some(nick) && owner.as_str() != account)
+    pub(super) fn is_reserved_by_other(&self, nick: &str, account: &str) -> bool {
+        self.affiliates.iter().any(|(owner, it)| it.nick.as_deref() == Some(nick) && owner.as_str() != account)
     }
 
     /// Changes an occupant's nick (§7.6), for all sessions that share it. If the account already has the new nick, the two occupants are
@@ -180,24 +180,24 @@ impl Room {
         let account = session.bare_str();
         let moving = self.occupant(session).map_or(0, |it| it.sessions.len());
         let is_taken = |it: &Occupant| it.jid.as_str() != account || it.sessions.len() + moving > SESSIONS_MAX;
-        if self.with_nick(nick).is_some_and(is_taken) || self.is_reserved_from(nick, account) {
+        if self.occupant_by_nick(nick).is_some_and(is_taken) || self.is_reserved_by_other(nick, account) {
             return Err(Condition::Conflict.into());
         }
-        let address = self.address(nick)?;
-        let old = self.nicks.get(session).cloned().and_then(|old| self.take(&old));
+        let address = self.occupant_jid(nick)?;
+        let old = self.nicks.get(session).cloned().and_then(|old| self.take_occupant(&old));
         let Some(old) = old else { return Err(Condition::NotAcceptable.into()) };
         let mut effects = Effects::default();
-        let mut occupant = match self.with_nick(nick) {
+        let mut occupant = match self.occupant_by_nick(nick) {
             Some(own) => Occupant { sessions: [&own.sessions[..], &old.sessions].concat(), ..own.clone() },
             None => Occupant { address, ..old.clone() },
         };
-        occupant.show(session, presence);
-        effects.remember = vec![old.no_record(), occupant.record()];
-        let next_nick = Some(nick.to_owned());
-        let goes = Telling { next_nick, content: Bytes::new(), ..Telling::gone(&[Status::NickChanged]) };
-        self.tell(&old, &goes, &mut effects);
-        self.put(occupant.clone());
-        self.tell(&occupant, &Telling::present(&occupant), &mut effects);
+        occupant.set_presence(session, presence);
+        effects.put_records = vec![old.record_removal(), occupant.record()];
+        let new_nick = Some(nick.to_owned());
+        let departure = PresenceUpdate { new_nick, content: Bytes::new(), ..PresenceUpdate::unavailable(&[Status::NickChanged]) };
+        self.broadcast_presence(&old, &departure, &mut effects);
+        self.put_occupant(occupant.clone());
+        self.broadcast_presence(&occupant, &PresenceUpdate::available(&occupant), &mut effects);
         Ok(effects)
     }
 
@@ -212,21 +212,21 @@ impl Room {
         presence: &Bytes,
         now: Timestamp,
     ) -> Result<Effects, StanzaError> {
-        let Some(known) = self.nicks.get(session).cloned() else { return self.tell_stranger(session, nick) };
-        self.paces.presence(&session.to_bare(), now)?;
+        let Some(known) = self.nicks.get(session).cloned() else { return self.reply_not_in_room(session, nick) };
+        self.rate_limiter.check_presence(&session.to_bare(), now)?;
         if known != nick {
             return self.change_nick(session, nick, presence);
         }
-        let Some(mut occupant) = self.take(&known) else { return Err(Condition::NotAcceptable.into()) };
-        occupant.show(session, presence);
-        self.put(occupant.clone());
-        let mut effects = Effects { remember: vec![occupant.record()], ..Effects::default() };
-        self.tell(&occupant, &Telling::present(&occupant), &mut effects);
+        let Some(mut occupant) = self.take_occupant(&known) else { return Err(Condition::NotAcceptable.into()) };
+        occupant.set_presence(session, presence);
+        self.put_occupant(occupant.clone());
+        let mut effects = Effects { put_records: vec![occupant.record()], ..Effects::default() };
+        self.broadcast_presence(&occupant, &PresenceUpdate::available(&occupant), &mut effects);
         Ok(effects)
     }
 
-    pub(super) fn tell_stranger(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
-        let kick = not_there(self.address(nick)?.into(), self.affiliation(session));
+    pub(super) fn reply_not_in_room(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
+        let kick = not_in_room_presence(self.occupant_jid(nick)?.into(), self.affiliation(session));
         Ok(Effects { send: vec![Outgoing::to(session.clone(), kick)], ..Effects::default() })
     }
 
@@ -234,25 +234,25 @@ impl Room {
     pub(in super::super) fn leave(&mut self, session: &Jid, presence: Bytes, statuses: &[Status]) -> Effects {
         let mut effects = Effects::default();
         let Some(nick) = self.nicks.get(session).cloned() else { return effects };
-        let Some(mut occupant) = self.take(&nick) else { return effects };
+        let Some(mut occupant) = self.take_occupant(&nick) else { return effects };
         let is_last_session = occupant.sessions.len() == 1;
-        let telling = Telling { content: presence, ..Telling::gone(statuses) };
+        let update = PresenceUpdate { content: presence, ..PresenceUpdate::unavailable(statuses) };
         if is_last_session {
-            self.tell(&occupant, &telling, &mut effects);
-            effects.forget.push(occupant.no_record());
-            effects.ends = self.is_over();
+            self.broadcast_presence(&occupant, &update, &mut effects);
+            effects.remove_records.push(occupant.record_removal());
+            effects.ends = self.is_abandoned();
             return effects;
         }
         // Other sessions still share the nick, so only the leaving session gets the unavailable presence.
         let mut leaving = occupant.clone();
         leaving.sessions.retain(|it| it.jid == *session);
-        self.tell_self(&leaving, &telling, vec![session.clone()], &mut effects);
+        self.send_self_presence(&leaving, &update, vec![session.clone()], &mut effects);
         let was_shown = occupant.sessions.last().is_some_and(|last| last.jid == *session);
         occupant.sessions.retain(|it| it.jid != *session);
-        effects.forget.push(occupant.record());
-        self.put(occupant.clone());
+        effects.remove_records.push(occupant.record());
+        self.put_occupant(occupant.clone());
         if was_shown {
-            self.tell(&occupant, &Telling::present(&occupant), &mut effects);
+            self.broadcast_presence(&occupant, &PresenceUpdate::available(&occupant), &mut effects);
         }
         effects
     }
@@ -262,43 +262,43 @@ impl Room {
     ///
     /// # Errors
     /// `jid-malformed` for an invalid nick.
-    pub(in super::super) fn leave_again(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
-        let (address, affiliation) = (Jid::from(self.address(nick)?), self.affiliation(session));
+    pub(in super::super) fn handle_repeated_leave(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
+        let (address, affiliation) = (Jid::from(self.occupant_jid(nick)?), self.affiliation(session));
         let mut effects = Effects::default();
-        let least = if self.config.is_members_only { Affiliation::Member } else { Affiliation::None };
-        let role = role_on_entering(affiliation, self.config.is_moderated);
-        let may_have_been_seen = affiliation >= least && self.config.told_roles.contains(&role);
+        let required = if self.config.is_members_only { Affiliation::Member } else { Affiliation::None };
+        let role = initial_role(affiliation, self.config.is_moderated);
+        let may_have_been_seen = affiliation >= required && self.config.broadcast_roles.contains(&role);
         // If another user has the nick by now, the occupants have already received that user's presence.
-        if may_have_been_seen && self.with_nick(nick).is_none() {
+        if may_have_been_seen && self.occupant_by_nick(nick).is_none() {
             let item = Item { affiliation: Some(affiliation), role: Some(Role::None), ..Item::default() };
-            let stanza = Arc::new(absence(address.clone(), item, Vec::new()));
-            effects.send.push(Outgoing { stanza, to: self.everybody() });
+            let stanza = Arc::new(unavailable_presence(address.clone(), item, Vec::new()));
+            effects.send.push(Outgoing { stanza, to: self.all_sessions() });
         }
-        effects.send_to(session, has_left(address, affiliation));
+        effects.send_to(session, leave_confirmation(address, affiliation));
         Ok(effects)
     }
 
     /// Removes an occupant with all of its sessions.
-    pub(super) fn remove(&mut self, nick: &str, telling: &Telling, effects: &mut Effects) {
-        if let Some(occupant) = self.take(nick) {
-            self.tell(&occupant, telling, effects);
-            effects.forget.push(occupant.no_record());
-            effects.ends = self.is_over();
+    pub(super) fn remove_occupant(&mut self, nick: &str, update: &PresenceUpdate, effects: &mut Effects) {
+        if let Some(occupant) = self.take_occupant(nick) {
+            self.broadcast_presence(&occupant, update, effects);
+            effects.remove_records.push(occupant.record_removal());
+            effects.ends = self.is_abandoned();
         }
     }
 
     /// Sets an occupant's role, and broadcasts the role and the affiliation.
-    pub(super) fn assign(&mut self, nick: &str, role: Role, telling: Telling, effects: &mut Effects) {
-        let Some(mut occupant) = self.take(nick) else { return };
-        let was_told = self.is_told(&occupant);
+    pub(super) fn set_role(&mut self, nick: &str, role: Role, update: PresenceUpdate, effects: &mut Effects) {
+        let Some(mut occupant) = self.take_occupant(nick) else { return };
+        let was_visible = self.is_visible(&occupant);
         occupant.role = role;
-        occupant.is_told |= role >= Role::Moderator;
-        self.put(occupant.clone());
-        effects.remember.push(occupant.record());
-        if was_told {
-            self.follow_visibility(&occupant, was_told, effects);
+        occupant.is_announced |= role >= Role::Moderator;
+        self.put_occupant(occupant.clone());
+        effects.put_records.push(occupant.record());
+        if was_visible {
+            self.broadcast_visibility_change(&occupant, was_visible, effects);
         }
-        self.tell(&occupant, &Telling { content: occupant.presence(), ..telling }, effects);
+        self.broadcast_presence(&occupant, &PresenceUpdate { content: occupant.presence(), ..update }, effects);
     }
 
     /// §7.2.15: the subject message that ends the join sequence. Its subject is empty if the room has none.
@@ -308,7 +308,7 @@ impl Room {
             none.content = Bytes::from_static(b"<subject/>");
             none
         });
-        let mut subject = Envelope { logged: self.newest, ..subject };
+        let mut subject = Envelope { logged: self.newest_archive_id, ..subject };
         subject.flags.set(Flags::COPY);
         subject
     }
@@ -316,7 +316,7 @@ impl Room {
 
 impl Occupant {
     /// Sets a session's presence, and makes it the presence that is broadcast for the occupant.
-    fn show(&mut self, session: &Jid, presence: &Bytes) {
+    fn set_presence(&mut self, session: &Jid, presence: &Bytes) {
         self.sessions.retain(|it| it.jid != *session);
         self.sessions.push(OccupantSession { jid: session.clone(), presence: presence.clone() });
     }

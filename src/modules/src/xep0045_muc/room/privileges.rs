@@ -12,7 +12,7 @@ use Role::{Moderator, Participant, Visitor};
 /// A privilege that depends on the role (§5.1.1, table 3). [`super::config::RoomConfig`] documents the settings that widen or narrow these
 /// privileges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Act {
+pub(crate) enum Privilege {
     /// Send a groupchat message.
     Speak,
     /// Change the subject in a room that restricts this to moderators.
@@ -20,25 +20,25 @@ pub(crate) enum Act {
     /// Grant and revoke voice, and kick occupants.
     Moderate,
     /// See real JIDs in a semi-anonymous room.
-    SeeAddresses,
+    SeeRealJids,
 }
 
 #[rustfmt::skip]
-const BY_ROLE: &[(Act, Role, &str)] = &[
+const ROLE_PRIVILEGES: &[(Privilege, Role, &str)] = &[
     // privilege         lowest role        XEP-0045 sections
-    (Act::Speak,         Participant,       "5.1.1, 7.4"),
-    (Act::ChangeSubject, Moderator,         "5.1.1, 8.1"),
-    (Act::Moderate,      Moderator,         "5.1.1, 8.2, 8.3, 8.4"),
-    (Act::SeeAddresses,  Moderator,         "3, 4.2: semi-anonymous"),
+    (Privilege::Speak,         Participant,       "5.1.1, 7.4"),
+    (Privilege::ChangeSubject, Moderator,         "5.1.1, 8.1"),
+    (Privilege::Moderate,      Moderator,         "5.1.1, 8.2, 8.3, 8.4"),
+    (Privilege::SeeRealJids,  Moderator,         "3, 4.2: semi-anonymous"),
 ];
 
 /// Whether `role` has `privilege`.
-pub(crate) fn may(role: Role, act: Act) -> bool {
-    BY_ROLE.iter().any(|(allowed, least, _)| *allowed == act && role >= *least)
+pub(crate) fn has_privilege(role: Role, privilege: Privilege) -> bool {
+    ROLE_PRIVILEGES.iter().any(|(allowed, required, _)| *allowed == privilege && role >= *required)
 }
 
 /// A user's initial role on joining (§5.1.2, table 4).
-pub(crate) fn role_on_entering(affiliation: Affiliation, is_moderated: bool) -> Role {
+pub(crate) fn initial_role(affiliation: Affiliation, is_moderated: bool) -> Role {
     match affiliation {
         Owner | Admin => Moderator,
         Member => Participant,
@@ -52,9 +52,9 @@ pub(crate) fn role_on_entering(affiliation: Affiliation, is_moderated: bool) -> 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RoleChange {
     /// The requester's affiliation and role.
-    pub(crate) by: (Affiliation, Role),
+    pub(crate) requester: (Affiliation, Role),
     /// The target's affiliation and role.
-    pub(crate) of: (Affiliation, Role),
+    pub(crate) target: (Affiliation, Role),
     /// The requested role.
     pub(crate) to: Role,
 }
@@ -66,19 +66,19 @@ impl RoleChange {
     /// `forbidden` if the requester may not make this kind of role change, `not-allowed` if the requester's rank is too low for this
     /// target.
     pub(crate) fn check(self) -> Result<(), StanzaError> {
-        let (by, role) = self.by;
-        let (of, now) = self.of;
-        if !may(role, Act::Moderate) {
+        let (requester, role) = self.requester;
+        let (target, current_role) = self.target;
+        if !has_privilege(role, Privilege::Moderate) {
             return Err(Condition::Forbidden.into());
         }
         // §8.2, §8.4, §9.7: a user with a lower affiliation cannot demote the target. Administrators and owners can be kicked, but are
         // demoted only through their affiliation.
-        let loses = self.to < now;
-        if loses && (of > by || (of >= Admin && self.to != Role::None)) {
+        let is_demotion = self.to < current_role;
+        if is_demotion && (target > requester || (target >= Admin && self.to != Role::None)) {
             return Err(Condition::NotAllowed.into());
         }
         // §5.1.3, §9.6, §9.7: only administrators and owners may grant or revoke the moderator role, or kick a moderator.
-        if (self.to == Moderator || now == Moderator) && by < Admin {
+        if (self.to == Moderator || current_role == Moderator) && requester < Admin {
             return Err(if self.to == Role::None { Condition::NotAllowed } else { Condition::Forbidden }.into());
         }
         Ok(())
@@ -89,9 +89,9 @@ impl RoleChange {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AffiliationChange {
     /// The requester's affiliation.
-    pub(crate) by: Affiliation,
+    pub(crate) requester: Affiliation,
     /// The target's affiliation.
-    pub(crate) of: Affiliation,
+    pub(crate) target: Affiliation,
     /// The requested affiliation.
     pub(crate) to: Affiliation,
 }
@@ -104,11 +104,11 @@ impl AffiliationChange {
     /// target.
     pub(crate) fn check(self) -> Result<(), StanzaError> {
         // §10.3 to §10.8: only owners may grant or revoke the owner and admin affiliations.
-        let least = if self.to >= Admin { Owner } else { Admin };
-        if self.by < least {
+        let required = if self.to >= Admin { Owner } else { Admin };
+        if self.requester < required {
             return Err(Condition::Forbidden.into());
         }
-        if self.of >= Admin && self.by < Owner {
+        if self.target >= Admin && self.requester < Owner {
             return Err(Condition::NotAllowed.into());
         }
         Ok(())
@@ -125,17 +125,17 @@ mod tests {
     #[test]
     fn role_privileges_match_the_xep_table() {
         let allowed = |role| {
-            let acts = [Act::Speak, Act::ChangeSubject, Act::Moderate, Act::SeeAddresses];
-            acts.into_iter().filter(|act| may(role, *act)).count()
+            let privileges = [Privilege::Speak, Privilege::ChangeSubject, Privilege::Moderate, Privilege::SeeRealJids];
+            privileges.into_iter().filter(|privilege| has_privilege(role, *privilege)).count()
         };
         assert_eq!([Role::None, Visitor, Participant, Moderator].map(allowed), [0, 0, 1, 4]);
     }
 
     /// Affiliation and role.
-    type Standing = (Affiliation, Role);
+    type Rank = (Affiliation, Role);
 
     #[rustfmt::skip]
-    const ROLES: &[(Standing, Standing, Role, Option<Condition>)] = &[
+    const ROLES: &[(Rank, Rank, Role, Option<Condition>)] = &[
         // requester                          target                                 to           fails with
         ((Affiliation::None, Moderator),      (Affiliation::None, Participant),     Role::None,  None),
         ((Affiliation::None, Moderator),      (Affiliation::None, Visitor),         Participant, None),
@@ -158,26 +158,26 @@ mod tests {
 
     #[test]
     fn role_changes_require_sufficient_privileges() {
-        for (by, of, to, fails) in ROLES {
-            let outcome = RoleChange { by: *by, of: *of, to: *to }.check().map_err(|error| error.condition);
-            assert_eq!(outcome.err(), *fails, "{by:?} makes {of:?} {to:?}");
+        for (requester, target, to, expected_error) in ROLES {
+            let outcome = RoleChange { requester: *requester, target: *target, to: *to }.check().map_err(|error| error.condition);
+            assert_eq!(outcome.err(), *expected_error, "{requester:?} makes {target:?} {to:?}");
         }
     }
 
     /// §5.2.2: every cell of the table. Rows are the current affiliation, columns the new one.
     #[test]
     fn affiliation_changes_require_sufficient_privileges() {
-        let check = |by, of, to| AffiliationChange { by, of, to }.check().map_err(|error| error.condition).err();
-        for of in Affiliation::ALL {
+        let check = |requester, target, to| AffiliationChange { requester, target, to }.check().map_err(|error| error.condition).err();
+        for target in Affiliation::ALL {
             for to in Affiliation::ALL {
-                assert_eq!(check(Owner, of, to), None);
-                assert_eq!(check(Member, of, to), Some(Forbidden));
-                let by_admin = match (of, to) {
+                assert_eq!(check(Owner, target, to), None);
+                assert_eq!(check(Member, target, to), Some(Forbidden));
+                let by_admin = match (target, to) {
                     (_, Admin | Owner) => Some(Forbidden),
                     (Admin | Owner, _) => Some(NotAllowed),
                     _ => None,
                 };
-                assert_eq!(check(Admin, of, to), by_admin, "{of:?} to {to:?}");
+                assert_eq!(check(Admin, target, to), by_admin, "{target:?} to {to:?}");
             }
         }
     }

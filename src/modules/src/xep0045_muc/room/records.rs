@@ -27,24 +27,24 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
 use super::config::RoomConfig;
 use super::hats::Hat;
-use super::talk::without_user;
-use super::{Affiliate, Effects, Occupant, OccupantSession, Room, Surroundings};
+use super::messages::without_muc_user;
+use super::{Affiliate, Effects, Occupant, OccupantSession, Room, RoomEnvironment};
 
 /// The key of a room's configuration and metadata.
-pub(in super::super) const ROOM: &str = "room";
-pub(super) const SUBJECT: &str = "subject";
-pub(in super::super) const PERSON: &str = "person:";
+pub(in super::super) const ROOM_KEY: &str = "room";
+pub(super) const SUBJECT_KEY: &str = "subject";
+pub(in super::super) const AFFILIATION_PREFIX: &str = "person:";
 /// The key of a public room's disco listing.
-pub(in super::super) const DIRECTORY: &str = "directory";
+pub(in super::super) const DIRECTORY_KEY: &str = "directory";
 
 /// The key that marks a room as created by `account`.
-pub(in super::super) fn made_by(account: &BareJid) -> String {
+pub(in super::super) fn creator_key(account: &BareJid) -> String {
     format!("made-by:{account}")
 }
 
 /// The key of an account's affiliation.
-pub(in super::super) fn person_key(account: &BareJid) -> String {
-    [PERSON, account.as_str()].concat()
+pub(in super::super) fn affiliation_key(account: &BareJid) -> String {
+    [AFFILIATION_PREFIX, account.as_str()].concat()
 }
 
 /// Whether a stored value is the affiliation `outcast`.
@@ -53,10 +53,10 @@ pub(in super::super) fn is_ban(value: &[u8]) -> bool {
 }
 
 /// The key of a room's vCard.
-pub(in super::super) const VCARD: &str = "vcard";
+pub(in super::super) const VCARD_KEY: &str = "vcard";
 
 /// The hashes of the avatars in a vCard (XEP-0153 §3.1).
-pub(in super::super) fn avatars(card: &Element) -> Vec<String> {
+pub(in super::super) fn avatar_hashes(card: &Element) -> Vec<String> {
     let photos = card.children().filter(|child| child.is(ns::VCARD, "PHOTO"));
     let data = photos.filter_map(|photo| photo.child(ns::VCARD, "BINVAL"));
     let bytes = data.filter_map(|data| decode_base64(&data.text().split_whitespace().collect::<String>()).ok());
@@ -70,25 +70,25 @@ pub(in super::super) struct Listing {
     /// The room's human-readable name.
     pub(in super::super) name: String,
     /// For a temporary room, the cluster generation that the room does not outlive.
-    pub(in super::super) until_after: Option<u64>,
+    pub(in super::super) only_in_generation: Option<u64>,
 }
 
 impl Listing {
     pub(super) fn to_bytes(&self) -> Bytes {
         let listing = Element::new("", "room").with("name", &self.name);
-        listing.with_optional("generation", self.until_after.map(|it| it.to_string())).to_bytes("")
+        listing.with_optional("generation", self.only_in_generation.map(|it| it.to_string())).to_bytes("")
     }
 
     /// Parses the value stored under [`DIRECTORY_KEY`] or [`ROOM_KEY`]. Returns `None` if it is malformed.
     pub(in super::super) fn parse(value: &[u8]) -> Option<Self> {
         let listing = Element::parse(value).ok()?;
         let generation = listing.attribute("generation").and_then(|value| value.parse().ok());
-        Some(Self { name: listing.attribute("name")?.to_owned(), until_after: generation })
+        Some(Self { name: listing.attribute("name")?.to_owned(), only_in_generation: generation })
     }
 
     /// Whether the room exists in this cluster generation.
-    pub(in super::super) fn holds_in(&self, generation: u64) -> bool {
-        self.until_after.is_none_or(|it| it == generation)
+    pub(in super::super) fn exists_in(&self, generation: u64) -> bool {
+        self.only_in_generation.is_none_or(|it| it == generation)
     }
 }
 
@@ -99,103 +99,103 @@ impl Room {
         data: &[(String, Bytes)],
         records: &[(String, Bytes)],
         newest: &[StoredMessage],
-        surroundings: Surroundings,
+        environment: RoomEnvironment,
     ) -> Option<Self> {
         let value = |wanted| data.iter().find(|(name, _)| name == wanted).map(|(_, value)| value);
-        let kept = Element::parse(value(ROOM)?).ok()?;
-        let config = Form::parse(kept.child(ns::DATA_FORMS, "x")?).ok()?;
-        let config = RoomConfig::default().changed_by(&config).ok()?;
-        let engine_limits = surroundings.engine_limits;
-        let mut room = Self::empty(jid.clone(), config, kept.attribute("secret")?.to_owned(), surroundings);
-        room.is_locked = kept.attribute("locked").is_some();
-        room.maker = kept.attribute("maker").and_then(|maker| BareJid::from_prepared(maker).ok());
-        room.hats = kept.children().filter(|child| child.is(ns::HATS, "hat")).filter_map(read_hat).collect();
-        room.subject = value(SUBJECT).and_then(|value| Envelope::read_standalone(value).ok());
+        let stored = Element::parse(value(ROOM_KEY)?).ok()?;
+        let config = Form::parse(stored.child(ns::DATA_FORMS, "x")?).ok()?;
+        let config = RoomConfig::default().with_form(&config).ok()?;
+        let engine_limits = environment.engine_limits;
+        let mut room = Self::empty(jid.clone(), config, stored.attribute("secret")?.to_owned(), environment);
+        room.is_locked = stored.attribute("locked").is_some();
+        room.creator = stored.attribute("maker").and_then(|creator| BareJid::from_prepared(creator).ok());
+        room.hats = stored.children().filter(|child| child.is(ns::HATS, "hat")).filter_map(read_hat).collect();
+        room.subject = value(SUBJECT_KEY).and_then(|value| Envelope::read_standalone(value).ok());
         room.avatars =
-            value(VCARD).and_then(|card| Element::parse(card).ok()).map(|it| avatars(&it)).unwrap_or_default();
+            value(VCARD_KEY).and_then(|card| Element::parse(card).ok()).map(|it| avatar_hashes(&it)).unwrap_or_default();
         for (name, value) in data {
-            if let Some(person) = name.strip_prefix(PERSON).and_then(|jid| BareJid::from_prepared(jid).ok()) {
-                room.people.insert(person, Affiliate::parse(value)?);
+            if let Some(person) = name.strip_prefix(AFFILIATION_PREFIX).and_then(|jid| BareJid::from_prepared(jid).ok()) {
+                room.affiliates.insert(person, Affiliate::parse(value)?);
             }
         }
-        room.weigh_people();
+        room.compute_list_version();
         for (nick, value) in records {
             match room.read_occupant(nick, value) {
-                Some(occupant) => room.put(occupant),
+                Some(occupant) => room.put_occupant(occupant),
                 None => {
                     tracing::error!(room = %jid, nick, "skipping a corrupt occupant record; the occupant has to rejoin")
                 }
             }
         }
         for message in newest {
-            if let Some(stanza) = message.read_size_limited(jid, room.archive_ids, engine_limits).and_then(without_user) {
-                room.remember_message(Arc::new(stanza), Timestamp(message.id.arrival_time().0));
+            if let Some(stanza) = message.read_size_limited(jid, room.archive_ids, engine_limits).and_then(without_muc_user) {
+                room.add_to_history(Arc::new(stanza), Timestamp(message.id.arrival_time().0));
             }
         }
         Some(room)
     }
 
     /// Stores the configuration and the room's listings.
-    pub(super) fn keep_config(&self, effects: &mut Effects) {
-        let until_after = (!self.config.is_persistent).then_some(self.generation);
+    pub(super) fn store_config(&self, effects: &mut Effects) {
+        let only_in_generation = (!self.config.is_persistent).then_some(self.generation);
         let room = room_record(&self.secret, &self.config)
-            .with_optional("generation", until_after.map(|it| it.to_string()))
+            .with_optional("generation", only_in_generation.map(|it| it.to_string()))
             .with_optional("locked", self.is_locked.then_some("true"))
-            .with_optional("maker", self.maker.as_ref().map(|maker| maker.as_str()))
+            .with_optional("maker", self.creator.as_ref().map(|creator| creator.as_str()))
             .with_children(self.hats.iter().map(|(uri, hat)| {
                 let element = Element::new(ns::HATS, "hat").with("uri", uri).with("title", &hat.title);
                 element.with_optional("hue", hat.hue.as_deref())
             }));
-        effects.write.push(Change::DataPut { key: ROOM.into(), value: room.to_bytes("") });
-        let listing = Listing { name: self.config.name.clone(), until_after };
-        if let Some(maker) = &self.maker {
-            effects.write.push(Change::DataPut { key: made_by(maker), value: listing.to_bytes() });
+        effects.write.push(Change::DataPut { key: ROOM_KEY.into(), value: room.to_bytes("") });
+        let listing = Listing { name: self.config.name.clone(), only_in_generation };
+        if let Some(creator) = &self.creator {
+            effects.write.push(Change::DataPut { key: creator_key(creator), value: listing.to_bytes() });
         }
         effects.write.push(match self.config.is_public && !self.is_locked {
-            true => Change::DataPut { key: DIRECTORY.into(), value: listing.to_bytes() },
-            false => Change::DataRemove { key: DIRECTORY.into() },
+            true => Change::DataPut { key: DIRECTORY_KEY.into(), value: listing.to_bytes() },
+            false => Change::DataRemove { key: DIRECTORY_KEY.into() },
         });
-        effects.write.push(match self.is_to_stay() {
+        effects.write.push(match self.persists_when_empty() {
             true => Change::DataRemove { key: UNTIL_EMPTY.into() },
             false => Change::DataPut { key: UNTIL_EMPTY.into(), value: Bytes::from_static(b"true") },
         });
     }
 
     /// Stores all persistent state of a newly created room.
-    pub(in super::super) fn keep_all(&self) -> Effects {
+    pub(in super::super) fn store_all(&self) -> Effects {
         let mut effects = Effects::default();
-        self.keep_config(&mut effects);
-        self.people.keys().for_each(|person| self.keep_person(person, &mut effects));
+        self.store_config(&mut effects);
+        self.affiliates.keys().for_each(|person| self.store_affiliate(person, &mut effects));
         effects
     }
 
     /// Stores or removes a user's affiliation record.
-    pub(super) fn keep_person(&self, person: &BareJid, effects: &mut Effects) {
-        let key = person_key(person);
-        effects.write.push(match self.people.get(person) {
+    pub(super) fn store_affiliate(&self, person: &BareJid, effects: &mut Effects) {
+        let key = affiliation_key(person);
+        effects.write.push(match self.affiliates.get(person) {
             Some(affiliate) => Change::DataPut { key, value: affiliate.to_bytes() },
             None => Change::DataRemove { key },
         });
     }
 
     /// Stores the subject.
-    pub(super) fn keep_subject(&self, effects: &mut Effects) {
+    pub(super) fn store_subject(&self, effects: &mut Effects) {
         if let Some(subject) = &self.subject {
             let mut value = Vec::new();
             subject.write_standalone(&mut value);
-            effects.write.push(Change::DataPut { key: SUBJECT.into(), value: value.into() });
+            effects.write.push(Change::DataPut { key: SUBJECT_KEY.into(), value: value.into() });
         }
     }
 
     /// Adds or replaces an occupant.
-    pub(super) fn put(&mut self, occupant: Occupant) {
+    pub(super) fn put_occupant(&mut self, occupant: Occupant) {
         let nick = occupant.nick().to_owned();
         self.nicks.extend(occupant.addresses().map(|session| (session, nick.clone())));
         self.occupants.insert(nick, occupant);
     }
 
     /// Removes and returns an occupant.
-    pub(super) fn take(&mut self, nick: &str) -> Option<Occupant> {
+    pub(super) fn take_occupant(&mut self, nick: &str) -> Option<Occupant> {
         let occupant = self.occupants.remove(nick)?;
         for session in occupant.addresses() {
             self.nicks.remove(&session);
@@ -204,9 +204,9 @@ impl Room {
     }
 
     fn read_occupant(&self, nick: &str, value: &[u8]) -> Option<Occupant> {
-        let kept = Element::parse(value).ok()?;
-        let jid = BareJid::from_prepared(kept.attribute("jid")?).ok()?;
-        let sessions = kept.children().map(|session| {
+        let stored = Element::parse(value).ok()?;
+        let jid = BareJid::from_prepared(stored.attribute("jid")?).ok()?;
+        let sessions = stored.children().map(|session| {
             let mut presence = Vec::new();
             session.children().for_each(|child| child.write(&mut presence, ns::CLIENT));
             Some(OccupantSession {
@@ -219,8 +219,8 @@ impl Room {
             address: self.jid.with_resource(nick).ok()?,
             id: self.occupant_id(&jid),
             jid,
-            role: Role::from_name(kept.attribute("role")?)?,
-            is_told: kept.attribute("unheard").is_none(),
+            role: Role::from_name(stored.attribute("role")?)?,
+            is_announced: stored.attribute("unheard").is_none(),
             sessions: Some(sessions).filter(|sessions| !sessions.is_empty())?,
         })
     }
@@ -232,9 +232,9 @@ pub(super) fn room_record(secret: &str, config: &RoomConfig) -> Element {
     room.with_child(config.to_form(FormKind::Submit).to_element())
 }
 
-fn read_hat(kept: &Element) -> Option<(String, Hat)> {
-    let hat = Hat { title: kept.attribute("title")?.to_owned(), hue: kept.attribute("hue").map(str::to_owned) };
-    Some((kept.attribute("uri")?.to_owned(), hat))
+fn read_hat(stored: &Element) -> Option<(String, Hat)> {
+    let hat = Hat { title: stored.attribute("title")?.to_owned(), hue: stored.attribute("hue").map(str::to_owned) };
+    Some((stored.attribute("uri")?.to_owned(), hat))
 }
 
 impl Occupant {
@@ -242,7 +242,7 @@ impl Occupant {
     pub(super) fn record(&self) -> RecordChange {
         let mut value = Vec::with_capacity(256);
         let head = Element::new("", "occupant").with("jid", self.jid.as_str()).with("role", self.role.name());
-        let head = head.with_optional("unheard", (!self.is_told).then_some("true"));
+        let head = head.with_optional("unheard", (!self.is_announced).then_some("true"));
         // The presence is copied as raw bytes, because parsing it for each record would cost more than all the rest.
         let head = head.to_bytes("");
         value.extend_from_slice(head.strip_suffix(b"/>").unwrap_or(&head));
@@ -259,7 +259,7 @@ impl Occupant {
     }
 
     /// The change that removes this occupant's shard record.
-    pub(super) fn no_record(&self) -> RecordChange {
+    pub(super) fn record_removal(&self) -> RecordChange {
         RecordChange { name: self.nick().to_owned(), value: None }
     }
 }
@@ -273,9 +273,9 @@ impl Affiliate {
     }
 
     fn parse(value: &[u8]) -> Option<Self> {
-        let kept = Element::parse(value).ok()?;
-        let Item { affiliation, nick, reason, .. } = Item::parse(&kept).ok()?;
-        let hats = kept.children().filter(|child| child.is(ns::HATS, "hat"));
+        let stored = Element::parse(value).ok()?;
+        let Item { affiliation, nick, reason, .. } = Item::parse(&stored).ok()?;
+        let hats = stored.children().filter(|child| child.is(ns::HATS, "hat"));
         let hats = hats.filter_map(|hat| hat.attribute("uri").map(str::to_owned)).collect();
         Some(Self { affiliation: affiliation.unwrap_or(Affiliation::None), nick, reason, hats })
     }

@@ -16,30 +16,30 @@ use vesta_xmpp::payload::register::Register;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
-use super::telling::Telling;
+use super::broadcast::PresenceUpdate;
 use super::{Affiliate, Effects, Room};
 
-const NICK: &str = "muc#register_roomnick";
-const ALLOW: &str = "muc#register_allow";
+const NICK_FIELD: &str = "muc#register_roomnick";
+const ALLOW_FIELD: &str = "muc#register_allow";
 /// The form field with the JID of the user whose request an administrator answers.
-const WHO: &str = "muc#jid";
+const JID_FIELD: &str = "muc#jid";
 
 impl Room {
     /// The registration form for `requester`, with their reserved nick if they have one.
     ///
     /// # Errors
     /// `not-allowed` for a banned user.
-    pub(in super::super) fn registration(&self, asker: &Jid) -> Result<Register, StanzaError> {
-        let affiliation = self.affiliation(asker);
+    pub(in super::super) fn registration_form(&self, requester: &Jid) -> Result<Register, StanzaError> {
+        let affiliation = self.affiliation(requester);
         if affiliation == Affiliation::Outcast {
             return Err(Condition::NotAllowed.into());
         }
-        let nick = self.reserved_nick(asker).map(str::to_owned);
+        let nick = self.reserved_nick(requester).map(str::to_owned);
         let field = Field {
             kind: Some(FieldKind::TextSingle),
             label: Some("Nickname".into()),
             required: true,
-            ..Field::new(NICK, nick.clone())
+            ..Field::new(NICK_FIELD, nick.clone())
         };
         let form = Form::of_type(FormKind::Form, ns::MUC_REGISTRATION_FORM).with(field);
         let registered = affiliation >= Affiliation::Member;
@@ -53,39 +53,39 @@ impl Room {
     /// non-member cancels, `policy-violation` if the rate limit is exceeded.
     pub(in super::super) fn register(
         &mut self,
-        asker: &Jid,
-        wanted: &Register,
+        requester: &Jid,
+        request: &Register,
         now: Timestamp,
     ) -> Result<Effects, StanzaError> {
-        let (affiliation, person) = (self.affiliation(asker), asker.to_bare());
-        self.paces.request(&person, now)?;
+        let (affiliation, person) = (self.affiliation(requester), requester.to_bare());
+        self.rate_limiter.check_request(&person, now)?;
         let mut effects = Effects::default();
         if affiliation == Affiliation::Outcast {
             return Err(Condition::NotAllowed.into());
         }
-        if wanted.remove {
+        if request.remove {
             return match affiliation {
                 Affiliation::Outcast | Affiliation::None => Err(Condition::RegistrationRequired.into()),
                 Affiliation::Member => {
-                    self.make(&person, Affiliation::None, None, &Telling::default(), &mut effects);
+                    self.set_affiliation(&person, Affiliation::None, None, &PresenceUpdate::default(), &mut effects);
                     Ok(effects)
                 }
                 Affiliation::Admin | Affiliation::Owner => {
-                    self.reserve(&person, None, &mut effects);
+                    self.reserve_nick(&person, None, &mut effects);
                     Ok(effects)
                 }
             };
         }
-        let form = wanted.form.as_ref().filter(|form| form.form_type() == Some(ns::MUC_REGISTRATION_FORM));
-        let nick = form.and_then(|form| form.value(NICK)).ok_or(Condition::BadRequest)?;
-        self.check_free(nick, &person)?;
+        let form = request.form.as_ref().filter(|form| form.form_type() == Some(ns::MUC_REGISTRATION_FORM));
+        let nick = form.and_then(|form| form.value(NICK_FIELD)).ok_or(Condition::BadRequest)?;
+        self.check_nick_available(nick, &person)?;
         let is_open = !self.config.is_members_only && !self.config.has_password && !self.config.is_moderated;
         if affiliation >= Affiliation::Member {
-            self.reserve(&person, Some(nick.to_owned()), &mut effects);
+            self.reserve_nick(&person, Some(nick.to_owned()), &mut effects);
         } else if is_open {
-            self.make(&person, Affiliation::Member, Some(nick.to_owned()), &Telling::default(), &mut effects);
+            self.set_affiliation(&person, Affiliation::Member, Some(nick.to_owned()), &PresenceUpdate::default(), &mut effects);
         } else {
-            effects.send.push(self.request(&person, nick));
+            effects.send.push(self.approval_request(&person, nick));
         }
         Ok(effects)
     }
@@ -95,59 +95,59 @@ impl Room {
     /// # Errors
     /// `forbidden` for a non-administrator, `bad-request` for a form that names no user, `conflict` if the nick has been taken in the
     /// meantime.
-    pub(super) fn decide_on_registration(&mut self, stanza: &Envelope, form: &Form) -> Result<Effects, StanzaError> {
+    pub(super) fn handle_registration_approval(&mut self, stanza: &Envelope, form: &Form) -> Result<Effects, StanzaError> {
         let administrator = stanza.from.as_ref().filter(|from| self.affiliation(from) >= Affiliation::Admin);
         let administrator = administrator.ok_or(Condition::Forbidden)?;
-        let (who, nick) = (form.value(WHO).ok_or(Condition::BadRequest)?, form.value(NICK));
-        let person = BareJid::parse(who).map_err(|_| Condition::JidMalformed)?;
+        let (jid, nick) = (form.value(JID_FIELD).ok_or(Condition::BadRequest)?, form.value(NICK_FIELD));
+        let person = BareJid::parse(jid).map_err(|_| Condition::JidMalformed)?;
         let mut effects = Effects::default();
-        let is_waiting = self.affiliation(&person.clone().into()) == Affiliation::None;
-        if is_waiting && matches!(form.value(ALLOW), Some("1" | "true")) {
-            nick.map_or(Ok(()), |nick| self.check_free(nick, &person))?;
+        let is_unaffiliated = self.affiliation(&person.clone().into()) == Affiliation::None;
+        if is_unaffiliated && matches!(form.value(ALLOW_FIELD), Some("1" | "true")) {
+            nick.map_or(Ok(()), |nick| self.check_nick_available(nick, &person))?;
             let actor = self.occupant(administrator).map(|it| Actor { jid: None, nick: Some(it.nick().to_owned()) });
-            let telling = Telling { actor, ..Telling::default() };
-            self.make(&person, Affiliation::Member, nick.map(str::to_owned), &telling, &mut effects);
+            let update = PresenceUpdate { actor, ..PresenceUpdate::default() };
+            self.set_affiliation(&person, Affiliation::Member, nick.map(str::to_owned), &update, &mut effects);
             self.invite_member(&person, administrator, &mut effects);
         }
         Ok(effects)
     }
 
     /// Checks that `person` may reserve `nick`.
-    pub(super) fn check_free(&self, nick: &str, person: &BareJid) -> Result<(), StanzaError> {
+    pub(super) fn check_nick_available(&self, nick: &str, person: &BareJid) -> Result<(), StanzaError> {
         self.jid.with_resource(nick).map_err(|_| Condition::BadRequest)?;
-        let is_worn = self.with_nick(nick).is_some_and(|it| it.jid != *person);
-        if is_worn || self.is_reserved_from(nick, person.as_str()) {
+        let is_in_use = self.occupant_by_nick(nick).is_some_and(|it| it.jid != *person);
+        if is_in_use || self.is_reserved_by_other(nick, person.as_str()) {
             return Err(Condition::Conflict.into());
         }
         Ok(())
     }
 
     /// Sets or clears the reserved nick of an affiliated user.
-    fn reserve(&mut self, person: &BareJid, nick: Option<String>, effects: &mut Effects) {
-        if let Some(affiliate) = self.people.get_mut(person) {
+    fn reserve_nick(&mut self, person: &BareJid, nick: Option<String>, effects: &mut Effects) {
+        if let Some(affiliate) = self.affiliates.get_mut(person) {
             *affiliate = Affiliate { nick, ..affiliate.clone() };
-            self.keep_person(person, effects);
+            self.store_affiliate(person, effects);
         }
     }
 
     /// The approval request for the administrators: a human-readable message, and a form for the answer.
-    fn request(&self, person: &BareJid, nick: &str) -> Outgoing {
+    fn approval_request(&self, person: &BareJid, nick: &str) -> Outgoing {
         let field = |name: &str, kind, label: &str, value: &str| Field {
             kind: Some(kind),
             label: Some(label.into()),
             ..Field::new(name, [value])
         };
         let mut form = Form::of_type(FormKind::Form, ns::MUC_REGISTRATION_FORM)
-            .with(field(WHO, FieldKind::JidSingle, "Who", person.as_str()))
-            .with(field(NICK, FieldKind::TextSingle, "Requested nickname", nick))
-            .with(field(ALLOW, FieldKind::Boolean, "Approve the membership", "0"));
+            .with(field(JID_FIELD, FieldKind::JidSingle, "Who", person.as_str()))
+            .with(field(NICK_FIELD, FieldKind::TextSingle, "Requested nickname", nick))
+            .with(field(ALLOW_FIELD, FieldKind::Boolean, "Approve the membership", "0"));
         form.title = Some("Membership request".into());
         let mut message = Envelope::new(StanzaType::Message(MessageType::Normal)).with_from(self.jid.clone());
         let text = format!("{person} wants to be a member of {}, as {nick}.", self.jid);
         message.append(&Element::new(ns::CLIENT, "body").with_text(text));
         message.append(&form.to_element());
         message.flags.set(Flags::BODY);
-        let administrators = self.people.iter().filter(|(_, it)| it.affiliation >= Affiliation::Admin);
+        let administrators = self.affiliates.iter().filter(|(_, it)| it.affiliation >= Affiliation::Admin);
         Outgoing { stanza: message.into(), to: administrators.map(|(jid, _)| jid.clone().into()).collect() }
     }
 }

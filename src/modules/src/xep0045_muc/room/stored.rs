@@ -9,11 +9,11 @@ use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::payload::muc::{Affiliation, Item};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
-use super::history::stamped;
-use super::records::{SUBJECT, room_record};
-use super::talk::without_user;
-use super::telling::occupant_id;
-use super::{Affiliate, DIRECTORY, Listing, ROOM, RoomConfig, person_key};
+use super::history::with_delay;
+use super::records::{SUBJECT_KEY, room_record};
+use super::messages::without_muc_user;
+use super::broadcast::occupant_id;
+use super::{Affiliate, DIRECTORY_KEY, Listing, ROOM_KEY, RoomConfig, affiliation_key};
 
 pub(super) fn occupant_id_of(secret: &str, account: &BareJid) -> String {
     format!("{:032x}", digest128(&[secret.as_bytes(), account.as_str().as_bytes()]))
@@ -47,7 +47,7 @@ impl Person {
     /// Returns the store change that writes this affiliation.
     pub fn change(self) -> Change {
         let affiliate = Affiliate { affiliation: self.affiliation, nick: self.nick, ..Affiliate::default() };
-        Change::DataPut { key: person_key(&self.jid), value: affiliate.to_bytes() }
+        Change::DataPut { key: affiliation_key(&self.jid), value: affiliate.to_bytes() }
     }
 }
 
@@ -66,23 +66,23 @@ impl StoredRoom {
     /// # Errors
     /// A message that names the form's invalid field.
     pub fn new(jid: BareJid, form: &Form, secret: String) -> Result<Self, String> {
-        let config = RoomConfig::default().changed_by(form).map_err(|error| error.to_string())?;
+        let config = RoomConfig::default().with_form(form).map_err(|error| error.to_string())?;
         Ok(Self { jid, config: RoomConfig { is_persistent: true, ..config }, secret })
     }
 
     /// Returns the store changes that write the room's configuration and, for a public room, its listing.
     pub fn changes(&self) -> impl Iterator<Item = Change> {
-        let listing = Listing { name: self.config.name.clone(), until_after: None };
-        let room = Change::DataPut { key: ROOM.into(), value: room_record(&self.secret, &self.config).to_bytes("") };
+        let listing = Listing { name: self.config.name.clone(), only_in_generation: None };
+        let room = Change::DataPut { key: ROOM_KEY.into(), value: room_record(&self.secret, &self.config).to_bytes("") };
         let listed =
-            self.config.is_public.then(|| Change::DataPut { key: DIRECTORY.into(), value: listing.to_bytes() });
+            self.config.is_public.then(|| Change::DataPut { key: DIRECTORY_KEY.into(), value: listing.to_bytes() });
         std::iter::once(room).chain(listed)
     }
 
     /// Converts a message to the form in which the room archives it. `from` is the occupant JID, and `sender` the real JID.
     pub fn message(&self, mut message: Envelope, from: Jid, sender: Option<&BareJid>) -> Option<Envelope> {
         message.strip_server_asserted(|by| by.bare_str() == self.jid.as_str()).ok()?;
-        let mut message = Envelope { to: None, ..without_user(message)?.with_from(from) };
+        let mut message = Envelope { to: None, ..without_muc_user(message)?.with_from(from) };
         if let Some(sender) = sender {
             message.append(&occupant_id(&occupant_id_of(&self.secret, sender)));
             if self.config.is_non_anonymous {
@@ -97,7 +97,7 @@ impl StoredRoom {
     /// Returns the store change that makes `message`, a result of [`StoredRoom::message`], the room's subject.
     pub fn subject(&self, message: Envelope, at: Timestamp) -> Option<Change> {
         let mut value = Vec::new();
-        stamped(&without_user(message)?, &self.jid, at).write_standalone(&mut value);
-        Some(Change::DataPut { key: SUBJECT.into(), value: Bytes::from(value) })
+        with_delay(&without_muc_user(message)?, &self.jid, at).write_standalone(&mut value);
+        Some(Change::DataPut { key: SUBJECT_KEY.into(), value: Bytes::from(value) })
     }
 }

@@ -17,31 +17,31 @@ use super::Room;
 /// How many changes are remembered.
 const CHANGES_MAX: usize = 256;
 /// The maximum length of a versioned list, which must fit into one message.
-const PEOPLE_MAX: usize = 1_000;
+const AFFILIATIONS_MAX: usize = 1_000;
 
 /// The current version of the affiliation list, and its recent changes.
 #[derive(Debug, Default)]
 pub(super) struct ListVersion {
-    now: u128,
+    current: u128,
     /// Oldest first: the previous version, the user, and the old and new affiliation.
     changes: VecDeque<(u128, BareJid, [Affiliation; 2])>,
 }
 
 impl ListVersion {
     /// Records an affiliation change, and returns the versions before and after it.
-    pub(super) fn change(&mut self, person: &BareJid, from: Affiliation, to: Affiliation) -> Versions {
-        let before = self.now;
-        self.now = before.wrapping_sub(weight(person, from)).wrapping_add(weight(person, to));
+    pub(super) fn record_change(&mut self, person: &BareJid, from: Affiliation, to: Affiliation) -> Versions {
+        let before = self.current;
+        self.current = before.wrapping_sub(affiliation_hash(person, from)).wrapping_add(affiliation_hash(person, to));
         if self.changes.len() == CHANGES_MAX {
             self.changes.pop_front();
         }
         self.changes.push_back((before, person.clone(), [from, to]));
-        Versions { since: Some(written(before)), until: Some(written(self.now)) }
+        Versions { since: Some(format_version(before)), until: Some(format_version(self.current)) }
     }
 
     /// Each user whose affiliation has changed since `version`, with the affiliation then and now. `None` if the version is unknown.
-    fn since(&self, version: &str) -> Option<BTreeMap<BareJid, [Affiliation; 2]>> {
-        let first = self.changes.iter().rposition(|(before, ..)| written(*before) == version)?;
+    fn changes_since(&self, version: &str) -> Option<BTreeMap<BareJid, [Affiliation; 2]>> {
+        let first = self.changes.iter().rposition(|(before, ..)| format_version(*before) == version)?;
         let mut changed = BTreeMap::new();
         for (_, person, [from, to]) in self.changes.iter().skip(first) {
             changed.entry(person.clone()).or_insert([*from, *to])[1] = *to;
@@ -51,45 +51,45 @@ impl ListVersion {
 }
 
 /// An affiliation's contribution to the version. Users without an affiliation are not in the list.
-fn weight(person: &BareJid, affiliation: Affiliation) -> u128 {
+fn affiliation_hash(person: &BareJid, affiliation: Affiliation) -> u128 {
     match affiliation {
         Affiliation::None => 0,
         _ => digest128(&[person.as_str().as_bytes(), affiliation.name().as_bytes()]),
     }
 }
 
-fn written(version: u128) -> String {
+fn format_version(version: u128) -> String {
     format!("{version:032x}")
 }
 
 impl Room {
     /// Computes the version of a newly loaded list.
-    pub(super) fn weigh_people(&mut self) {
-        let weights = self.people.iter().map(|(person, it)| weight(person, it.affiliation));
-        self.list_version = ListVersion { now: weights.fold(0, u128::wrapping_add), changes: VecDeque::new() };
+    pub(super) fn compute_list_version(&mut self) {
+        let hashes = self.affiliates.iter().map(|(person, it)| affiliation_hash(person, it.affiliation));
+        self.list_version = ListVersion { current: hashes.fold(0, u128::wrapping_add), changes: VecDeque::new() };
     }
 
     /// The current version, or `None` if the list is too long to be versioned.
     pub(super) fn current_version(&self) -> Option<Versions> {
-        let until = Some(written(self.list_version.now));
-        (self.people.len() <= PEOPLE_MAX).then_some(Versions { since: None, until })
+        let until = Some(format_version(self.list_version.current));
+        (self.affiliates.len() <= AFFILIATIONS_MAX).then_some(Versions { since: None, until })
     }
 
     /// The list update for a joining session that knows an older version or none. `None` if there is nothing to send.
-    pub(super) fn people_since(&self, session: &Jid, known: &Versions) -> Option<Envelope> {
+    pub(super) fn affiliations_since(&self, session: &Jid, known: &Versions) -> Option<Envelope> {
         let Versions { until, .. } = self.current_version()?;
         if known.since == until {
             return None;
         }
-        if self.check_reading(session, Affiliation::Member).is_err() {
+        if self.check_list_access(session, Affiliation::Member).is_err() {
             let question = Envelope::new(StanzaType::Message(MessageType::Normal)).with_from(session.clone());
             let refusal = question.with_to(self.jid.clone()).error(&Condition::Forbidden.into())?;
             return Some(Envelope { to: None, ..refusal });
         }
-        let changed = known.since.as_deref().and_then(|since| self.list_version.since(since));
+        let changed = known.since.as_deref().and_then(|since| self.list_version.changes_since(since));
         let since = known.since.clone().filter(|_| changed.is_some());
         let all =
-            || self.people.iter().map(|(person, it)| (person.clone(), [Affiliation::None, it.affiliation])).collect();
+            || self.affiliates.iter().map(|(person, it)| (person.clone(), [Affiliation::None, it.affiliation])).collect();
         let item = |(person, affiliation): (BareJid, Affiliation)| Item {
             affiliation: Some(affiliation),
             jid: Some(person.into()),
@@ -97,14 +97,14 @@ impl Room {
         };
         // XEP-0463 §5.2: a user who moved from a list that the reader may read to one that it may not is reported as `none`. Users who
         // were in no readable list are omitted (T35).
-        let knows = |affiliation| affiliation != Affiliation::None && self.check_reading(session, affiliation).is_ok();
-        let seen = |(person, [was, is]): (BareJid, [Affiliation; 2])| match knows(is) {
+        let may_read = |affiliation| affiliation != Affiliation::None && self.check_list_access(session, affiliation).is_ok();
+        let seen = |(person, [was, is]): (BareJid, [Affiliation; 2])| match may_read(is) {
             true => Some((person, is)),
-            false => knows(was).then_some((person, Affiliation::None)),
+            false => may_read(was).then_some((person, Affiliation::None)),
         };
-        let told = changed.unwrap_or_else(all).into_iter().filter_map(seen);
+        let visible = changed.unwrap_or_else(all).into_iter().filter_map(seen);
         let user =
-            User { versions: Some(Versions { since, until }), items: told.map(item).collect(), ..User::default() };
-        Some(self.own_message(MessageType::Normal, &user))
+            User { versions: Some(Versions { since, until }), items: visible.map(item).collect(), ..User::default() };
+        Some(self.message_from_room(MessageType::Normal, &user))
     }
 }

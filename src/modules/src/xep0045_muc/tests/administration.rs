@@ -3,11 +3,11 @@
 use vesta_engine::engine::AdminError;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::{HAG, ROOM, coven, gone, world};
+use super::{HAG, ROOM, room_with_occupants, unavailable_presence, world};
 
 const OWNER: &str = "http://jabber.org/protocol/muc#owner";
 
-fn asked(world: &vesta_engine::testing::World, address: &str, is_set: bool, payload: &str) -> String {
+fn admin_request(world: &vesta_engine::testing::World, address: &str, is_set: bool, payload: &str) -> String {
     let answer = world.ask(address, is_set, payload).unwrap_or_else(|error| panic!("{error}: {payload}"));
     answer.map(|answer| String::from_utf8_lossy(&answer.to_bytes("")).into_owned()).unwrap_or_default()
 }
@@ -25,23 +25,23 @@ fn server_admin_creates_and_destroys_a_room() {
     let missing = world.ask(ROOM, true, &form(&[("persistentroom", "1")]));
     assert!(matches!(missing, Err(AdminError::Refused(error)) if error.condition == Condition::ItemNotFound));
     let settings = [("persistentroom", "1"), ("publicroom", "0"), ("roomname", "Heath")];
-    asked(&world, ROOM, true, &form(&[&settings[..], &[("roomowners", "crone1@example.com")]].concat()));
+    admin_request(&world, ROOM, true, &form(&[&settings[..], &[("roomowners", "crone1@example.com")]].concat()));
     let items = "<query xmlns='http://jabber.org/protocol/disco#items'/>";
-    let listed = asked(&world, "rooms.example.com", false, items);
+    let listed = admin_request(&world, "rooms.example.com", false, items);
     assert!(listed.contains(&format!("<item jid='{ROOM}' name='Heath'/>")), "{listed}");
     let owners = "<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='owner'/></query>";
-    let owners = asked(&world, ROOM, false, owners);
+    let owners = admin_request(&world, ROOM, false, owners);
     assert!(owners.contains("jid='crone1@example.com'"), "{owners}");
-    asked(&world, ROOM, true, &format!("<query xmlns='{OWNER}'><destroy/></query>"));
-    assert!(!asked(&world, "rooms.example.com", false, items).contains("<item"));
+    admin_request(&world, ROOM, true, &format!("<query xmlns='{OWNER}'><destroy/></query>"));
+    assert!(!admin_request(&world, "rooms.example.com", false, items).contains("<item"));
 }
 
 /// A kick by a server administrator names no occupant as the actor.
 #[test]
 fn an_administrator_removes_an_occupant() {
     let world = world();
-    let (crone, [_hag]) = coven(&world, &[], [HAG]);
+    let (crone, [_hag]) = room_with_occupants(&world, &[], [HAG]);
     let kick = "<query xmlns='http://jabber.org/protocol/muc#admin'><item nick='thirdwitch' role='none'/></query>";
-    asked(&world, ROOM, true, kick);
-    crone.receives(&gone("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='none'", &[307]));
+    admin_request(&world, ROOM, true, kick);
+    crone.receives(&unavailable_presence("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='none'", &[307]));
 }

@@ -1,27 +1,27 @@
 //! Tests of room history and the room archive (XEP-0045 §7.9, XEP-0313).
 
-use super::{HAG, ID, NO_SUBJECT, ROOM, configure, coven, enter, error, say, world};
+use super::{HAG, OCCUPANT_ID, NO_SUBJECT, ROOM, configure, room_with_occupants, join, error, send_groupchat, world};
 
 /// §7.9: history imported by an owner carries only its original timestamp.
 #[test]
 fn history_imported_by_owner_keeps_only_its_original_timestamp() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let delay = |from: &str| format!("<delay xmlns='urn:xmpp:delay' from='{from}' stamp='2004-09-29T01:54:37Z'/>");
     let (by_crone, by_room) = (delay("crone1@example.com/desktop"), delay(ROOM));
     let text = "<thread>t</thread><body>Thrice</body>";
     crone.sends(&format!("<message type='groupchat' to='{ROOM}'>{text}{by_crone}</message>"));
-    let said = format!(
-        "<message from='{ROOM}/firstwitch' type='groupchat'>{text}{ID}{by_room}\
+    let expected = format!(
+        "<message from='{ROOM}/firstwitch' type='groupchat'>{text}{OCCUPANT_ID}{by_room}\
          <stanza-id xmlns='urn:xmpp:sid:0' by='{ROOM}' id='*'/></message>"
     );
-    hag.receives(&said);
+    hag.receives(&expected);
     for (others, nick) in [(2, "secondwitch"), (3, "hecate")] {
         let newcomer = world.online(&format!("{nick}@example.com/broom"));
-        enter(&newcomer, nick);
+        join(&newcomer, nick);
         // Skip the presence of the other occupants and the self-presence.
         (0..=others).for_each(|_| drop(newcomer.takes()));
-        newcomer.receives(&said);
+        newcomer.receives(&expected);
         newcomer.receives(NO_SUBJECT);
         // The next newcomer gets the history from the archive.
         world.forget_caches();
@@ -32,14 +32,14 @@ fn history_imported_by_owner_keeps_only_its_original_timestamp() {
 #[test]
 fn archive_includes_real_jids_only_in_non_anonymous_rooms() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[("whois", "anyone")], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[("whois", "anyone")], [HAG]);
     let archive = || {
         hag.sends(&format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2'/></iq>"));
         let results: Vec<_> = std::iter::from_fn(|| hag.takes()).map(|it| it.content).collect();
         String::from_utf8_lossy(&results.concat()).into_owned()
     };
-    say(&crone, "Thrice");
-    assert!(hag.takes().is_some_and(|said| !String::from_utf8_lossy(&said.content).contains("crone1")));
+    send_groupchat(&crone, "Thrice");
+    assert!(hag.takes().is_some_and(|expected| !String::from_utf8_lossy(&expected.content).contains("crone1")));
     let told = archive();
     assert!(told.contains("<item affiliation='owner' jid='crone1@example.com' role='moderator'/>"), "{told}");
     configure(&crone, &[("whois", "moderators")]);
@@ -52,8 +52,8 @@ fn archive_includes_real_jids_only_in_non_anonymous_rooms() {
 #[test]
 fn only_users_who_may_join_can_read_the_archive() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
-    say(&crone, "Thrice");
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    send_groupchat(&crone, "Thrice");
     crone.sends(&format!(
         "<message type='groupchat' to='{ROOM}'><body>off the record</body><no-store xmlns='urn:xmpp:hints'/></message>"
     ));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vesta_engine::testing::{Actor, World};
 
-use super::{HAG, ROOM, configure, coven, enter, gone, rooms};
+use super::{HAG, ROOM, configure, room_with_occupants, join, unavailable_presence, rooms};
 use crate::xep0045_muc::{Config, Creation};
 
 const SERVICE: &str = "rooms.example.com";
@@ -16,29 +16,29 @@ fn world(creation: Creation) -> World {
     World::new(vec![Arc::new(rooms(&Config { creation, administrators, ..Config::default() }))])
 }
 
-fn ask(who: &Actor<'_>, kind: &str, payload: &str) -> String {
-    who.sends(&format!("<iq type='{kind}' id='q' to='{SERVICE}'>{payload}</iq>"));
-    let answer = who.takes().expect("an answer").to_element().expect("XML");
+fn ask(actor: &Actor<'_>, kind: &str, payload: &str) -> String {
+    actor.sends(&format!("<iq type='{kind}' id='q' to='{SERVICE}'>{payload}</iq>"));
+    let answer = actor.takes().expect("an answer").to_element().expect("XML");
     String::from_utf8_lossy(&answer.to_bytes("")).into_owned()
 }
 
-fn command(who: &Actor<'_>, name: &str, fields: &[(&str, &str)]) -> String {
+fn command(actor: &Actor<'_>, name: &str, fields: &[(&str, &str)]) -> String {
     let field = |(name, value): &(&str, &str)| format!("<field var='{name}'><value>{value}</value></field>");
     let fields: String = fields.iter().map(field).collect();
     let form = if fields.is_empty() { fields } else { format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>") };
     let command = format!("<command xmlns='http://jabber.org/protocol/commands' node='rooms:{name}'>{form}</command>");
-    ask(who, "set", &command)
+    ask(actor, "set", &command)
 }
 
 #[test]
 fn server_admin_creates_lists_and_destroys_rooms_with_ad_hoc_commands() {
     let world = world(Creation::Nobody);
     let nurse = world.online(NURSE);
-    let asked = command(&nurse, "create", &[]);
-    assert!(asked.contains("status='executing'") && asked.contains("var='owner'"), "{asked}");
+    let prompt = command(&nurse, "create", &[]);
+    assert!(prompt.contains("status='executing'") && prompt.contains("var='owner'"), "{prompt}");
     let fields = [("room", "coven"), ("owner", "crone1@example.com"), ("name", "Heath")];
-    let made = command(&nurse, "create", &fields);
-    assert!(made.contains("id='q'") && made.contains("status='completed'") && made.contains(SERVICE), "{made}");
+    let created = command(&nurse, "create", &fields);
+    assert!(created.contains("id='q'") && created.contains("status='completed'") && created.contains(SERVICE), "{created}");
     let again = command(&nurse, "create", &fields);
     assert!(again.contains("<conflict"), "{again}");
     let listed = command(&nurse, "list", &[]);
@@ -69,7 +69,7 @@ fn ad_hoc_commands_are_restricted_to_server_admins() {
 #[test]
 fn server_admin_has_owner_privileges_in_every_room() {
     let world = world(Creation::Local);
-    let (crone, [_hag]) = coven(&world, &[("publicroom", "0"), ("membersonly", "0")], [HAG]);
+    let (crone, [_hag]) = room_with_occupants(&world, &[("publicroom", "0"), ("membersonly", "0")], [HAG]);
     let nurse = world.online(NURSE);
     let items = ask(&nurse, "get", "<query xmlns='http://jabber.org/protocol/disco#items'/>");
     assert!(items.contains(ROOM), "{items}");
@@ -77,7 +77,7 @@ fn server_admin_has_owner_privileges_in_every_room() {
         "<iq type='set' id='k' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
          <item nick='thirdwitch' role='none'/></query></iq>"
     ));
-    crone.receives(&gone("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='none'", &[307]));
+    crone.receives(&unavailable_presence("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='none'", &[307]));
     // Neither a ban nor a members-only room locks the administrator out.
     crone.sends(&format!(
         "<iq type='set' id='b' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
@@ -85,7 +85,7 @@ fn server_admin_has_owner_privileges_in_every_room() {
     ));
     configure(&crone, &[("membersonly", "1")]);
     world.forget_received();
-    enter(&nurse, "nurse");
+    join(&nurse, "nurse");
     let seen = nurse.takes().expect("somebody's presence").to_element().expect("XML");
     assert_eq!(seen.attribute("type"), None, "{seen:?}");
 }

@@ -6,8 +6,8 @@ use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::stanza_id::StanzaId;
 
-use super::around::rest;
-use super::{Config, ROOM, coven, enter, gone, rooms, say};
+use super::extensions::remaining_xml;
+use super::{Config, ROOM, room_with_occupants, join, unavailable_presence, rooms, send_groupchat};
 use crate::xep0054_vcard::VCards;
 use crate::xep0280_carbons::Carbons;
 use crate::xep0313_archive::Archive;
@@ -21,16 +21,16 @@ fn world() -> World {
 }
 
 /// Sets up a room, and returns its owner and Kim's phone and laptop. Both devices have carbons enabled.
-fn scene<'w>(world: &'w World, config: &[(&str, &str)], laptop_nick: &str) -> (Actor<'w>, [Actor<'w>; 2]) {
+fn room_with_two_devices<'w>(world: &'w World, config: &[(&str, &str)], laptop_nick: &str) -> (Actor<'w>, [Actor<'w>; 2]) {
     let (crone, devices) =
-        coven(world, config, [("kim@example.com/phone", "kim"), ("kim@example.com/laptop", laptop_nick)]);
+        room_with_occupants(world, config, [("kim@example.com/phone", "kim"), ("kim@example.com/laptop", laptop_nick)]);
     devices.iter().for_each(|device| device.sends("<iq type='set' id='c'><enable xmlns='urn:xmpp:carbons:2'/></iq>"));
     world.forget_received();
     (crone, devices)
 }
 
-fn whisper(who: &Actor<'_>, nick: &str, content: &str) {
-    who.sends(&format!("<message type='chat' to='{ROOM}/{nick}'>{content}</message>"));
+fn send_private(actor: &Actor<'_>, nick: &str, content: &str) {
+    actor.sends(&format!("<message type='chat' to='{ROOM}/{nick}'>{content}</message>"));
 }
 
 /// The archive ids of all messages that a device has received.
@@ -39,11 +39,11 @@ fn archive_ids(device: &Actor<'_>) -> Vec<String> {
     messages.map(|message| StanzaId::of(&message, KIM).expect("it is archived").id).collect()
 }
 
-fn archived(world: &World) -> usize {
+fn archived_count(world: &World) -> usize {
     world.store().stored_messages(&BareJid::parse(KIM).expect("a JID")).len()
 }
 
-fn change(owner: &Actor<'_>, item: &str) {
+fn admin_change(owner: &Actor<'_>, item: &str) {
     owner.sends(&format!("<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item {item}/></query></iq>"));
 }
 
@@ -51,18 +51,18 @@ fn change(owner: &Actor<'_>, item: &str) {
 fn a_private_message_reaches_each_device_of_a_nickname_once_and_is_archived_once() {
     for (origin, is_store_slow) in [(ORIGIN, false), (ORIGIN, true), ("", false), ("", true)] {
         let world = world();
-        let (crone, [phone, laptop]) = scene(&world, &[], "kim");
+        let (crone, [phone, laptop]) = room_with_two_devices(&world, &[], "kim");
         if is_store_slow {
             world.hold_store();
         }
         // Without an origin id, two equal messages are two messages.
         for body in ["ok", if origin.is_empty() { "ok" } else { "bye" }] {
-            whisper(&crone, "kim", &format!("<body>{body}</body>{origin}"));
+            send_private(&crone, "kim", &format!("<body>{body}</body>{origin}"));
         }
         world.release_store();
         let ids = archive_ids(&phone);
         assert!(ids.len() == 2 && ids[0] != ids[1], "{ids:?}");
-        assert_eq!((archive_ids(&laptop), archived(&world)), (ids, 2));
+        assert_eq!((archive_ids(&laptop), archived_count(&world)), (ids, 2));
     }
 }
 
@@ -70,7 +70,7 @@ fn a_private_message_reaches_each_device_of_a_nickname_once_and_is_archived_once
 fn a_retransmitted_private_message_reaches_no_device_twice() {
     for origin in [ORIGIN, ""] {
         let world = world();
-        let (crone, _) = scene(&world, &[], "kim");
+        let (crone, _) = room_with_two_devices(&world, &[], "kim");
         let message = format!("<message type='chat' to='{ROOM}/kim'><body>x</body>{origin}</message>");
         crone.sends(&message);
         world.forget_received();
@@ -78,16 +78,16 @@ fn a_retransmitted_private_message_reaches_no_device_twice() {
         world.forget_caches();
         crone.sends_again(&message);
         world.nobody_receives_anything();
-        assert_eq!(archived(&world), 1);
+        assert_eq!(archived_count(&world), 1);
     }
 }
 
 #[test]
 fn a_private_message_to_one_of_two_nicknames_reaches_that_device() {
     let world = world();
-    let (crone, [phone, laptop]) = scene(&world, &[], "kim2");
+    let (crone, [phone, laptop]) = room_with_two_devices(&world, &[], "kim2");
     for (nick, device) in [("kim", &phone), ("kim2", &laptop)] {
-        whisper(&crone, nick, &format!("<body>x</body>{ORIGIN}"));
+        send_private(&crone, nick, &format!("<body>x</body>{ORIGIN}"));
         assert_eq!(archive_ids(device).len(), 1);
         world.nobody_receives_anything();
     }
@@ -97,18 +97,18 @@ fn a_private_message_to_one_of_two_nicknames_reaches_that_device() {
 fn messages_subjects_and_bans_reach_both_devices_once() {
     for nick in ["kim", "kim2"] {
         let world = world();
-        let (crone, devices) = scene(&world, &[], nick);
+        let (crone, devices) = room_with_two_devices(&world, &[], nick);
         let each_gets_once =
-            |text: &str| devices.iter().for_each(|it| assert_eq!(rest(it).matches(text).count(), 1, "{text}"));
-        say(&devices[0], "Hello");
+            |text: &str| devices.iter().for_each(|it| assert_eq!(remaining_xml(it).matches(text).count(), 1, "{text}"));
+        send_groupchat(&devices[0], "Hello");
         each_gets_once("<body>Hello</body>");
         crone.sends(&format!("<message type='groupchat' to='{ROOM}'><subject>Fire</subject></message>"));
         each_gets_once("<subject>Fire</subject>");
-        change(&crone, &format!("affiliation='member' jid='{KIM}'"));
+        admin_change(&crone, &format!("affiliation='member' jid='{KIM}'"));
         each_gets_once("code='110'");
-        change(&crone, &format!("affiliation='outcast' jid='{KIM}'"));
+        admin_change(&crone, &format!("affiliation='outcast' jid='{KIM}'"));
         each_gets_once("code='110'");
-        devices.iter().for_each(|device| say(device, "Still here?"));
+        devices.iter().for_each(|device| send_groupchat(device, "Still here?"));
         each_gets_once("not-acceptable");
     }
 }
@@ -117,38 +117,38 @@ fn messages_subjects_and_bans_reach_both_devices_once() {
 fn a_kick_removes_the_devices_of_that_nickname() {
     for (nick, is_laptop_kicked) in [("kim", true), ("kim2", false)] {
         let world = world();
-        let (crone, [phone, laptop]) = scene(&world, &[], nick);
-        change(&crone, "nick='kim' role='none'");
-        assert!(rest(&phone).contains("code='110'"));
-        assert_eq!(rest(&laptop).contains("code='110'"), is_laptop_kicked);
+        let (crone, [phone, laptop]) = room_with_two_devices(&world, &[], nick);
+        admin_change(&crone, "nick='kim' role='none'");
+        assert!(remaining_xml(&phone).contains("code='110'"));
+        assert_eq!(remaining_xml(&laptop).contains("code='110'"), is_laptop_kicked);
     }
 }
 
 #[test]
 fn one_device_leaves_and_the_nickname_stays() {
     let world = world();
-    let (crone, [phone, laptop]) = scene(&world, &[], "kim");
+    let (crone, [phone, laptop]) = room_with_two_devices(&world, &[], "kim");
     phone.sends(&format!("<presence type='unavailable' to='{ROOM}/kim'/>"));
-    phone.receives(&gone("kim", "affiliation='none' jid='kim@example.com/phone' role='none'", &[110]));
+    phone.receives(&unavailable_presence("kim", "affiliation='none' jid='kim@example.com/phone' role='none'", &[110]));
     world.nobody_receives_anything();
-    whisper(&crone, "kim", "<body>x</body>");
+    send_private(&crone, "kim", "<body>x</body>");
     assert_eq!((archive_ids(&phone).len(), archive_ids(&laptop).len()), (0, 1));
 }
 
 #[test]
 fn a_nickname_change_moves_both_devices() {
     let world = world();
-    let (crone, devices) = scene(&world, &[], "kim");
-    enter(&devices[0], "kimberly");
-    devices.iter().for_each(|device| assert_eq!(rest(device).matches("code='303'").count(), 1));
-    whisper(&crone, "kimberly", "<body>x</body>");
+    let (crone, devices) = room_with_two_devices(&world, &[], "kim");
+    join(&devices[0], "kimberly");
+    devices.iter().for_each(|device| assert_eq!(remaining_xml(device).matches("code='303'").count(), 1));
+    send_private(&crone, "kimberly", "<body>x</body>");
     assert_eq!(devices.map(|device| archive_ids(&device).len()), [1, 1]);
 }
 
 #[test]
 fn a_vcard_comes_from_the_nickname_that_was_asked_to_the_device_that_asked() {
     let world = world();
-    let (crone, [phone, laptop]) = scene(&world, &[], "kim2");
+    let (crone, [phone, laptop]) = room_with_two_devices(&world, &[], "kim2");
     let card = "<vCard xmlns='vcard-temp'><FN>Kim</FN></vCard>";
     phone.sends(&format!("<iq type='set' id='v'>{card}</iq>"));
     world.forget_received();
@@ -163,29 +163,29 @@ fn a_vcard_comes_from_the_nickname_that_was_asked_to_the_device_that_asked() {
 fn a_decline_reaches_every_device_of_the_inviter() {
     for nick in ["kim", "kim2"] {
         let world = world();
-        let (_, devices) = scene(&world, &[("whois", "anyone")], nick);
+        let (_, devices) = room_with_two_devices(&world, &[("whois", "anyone")], nick);
         let hecate = world.online("hecate@example.com/broom");
         hecate.sends(&format!(
             "<message to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><decline to='{KIM}'/></x></message>"
         ));
-        assert_eq!(devices.map(|device| rest(&device).matches("<decline").count()), [1, 1]);
+        assert_eq!(devices.map(|device| remaining_xml(&device).matches("<decline").count()), [1, 1]);
     }
 }
 
 #[test]
 fn a_device_can_change_to_the_nickname_of_the_accounts_other_device() {
     let world = world();
-    let (crone, [phone, laptop]) = scene(&world, &[], "kim2");
+    let (crone, [phone, laptop]) = room_with_two_devices(&world, &[], "kim2");
     laptop.sends(&format!("<presence to='{ROOM}/kim'/>"));
-    let told = rest(&laptop);
-    assert!(told.contains("code='303'") && !told.contains("conflict"), "{told}");
+    let received = remaining_xml(&laptop);
+    assert!(received.contains("code='303'") && !received.contains("conflict"), "{received}");
     world.forget_caches();
-    say(&crone, "Welcome");
+    send_groupchat(&crone, "Welcome");
     for device in [&phone, &laptop] {
-        assert!(rest(device).contains("Welcome"));
+        assert!(remaining_xml(device).contains("Welcome"));
     }
-    say(&laptop, "Thanks");
-    assert!(rest(&crone).contains(&format!("from='{ROOM}/kim'")));
+    send_groupchat(&laptop, "Thanks");
+    assert!(remaining_xml(&crone).contains(&format!("from='{ROOM}/kim'")));
 }
 
 #[test]
@@ -194,6 +194,6 @@ fn a_self_ping_to_a_room_that_does_not_exist_says_not_joined() {
     let kim = world.online("kim@example.com/phone");
     for (to, condition) in [(format!("{ROOM}/kim"), "<not-acceptable"), (ROOM.into(), "<item-not-found")] {
         kim.sends(&format!("<iq type='get' id='p' to='{to}'><ping xmlns='urn:xmpp:ping'/></iq>"));
-        assert!(rest(&kim).contains(condition), "{to}");
+        assert!(remaining_xml(&kim).contains(condition), "{to}");
     }
 }

@@ -2,21 +2,21 @@
 
 use vesta_engine::testing::Actor;
 
-use super::{HAG, ID, ROOM, coven, error, user, world};
+use super::{HAG, OCCUPANT_ID, ROOM, room_with_occupants, error, muc_user, world};
 
 const TEACHER: &str = "http://tech.example.edu/hats#Teacher";
 
 /// Sends a command with a completed form.
-fn command(who: &Actor<'_>, name: &str, fields: &[(&str, &str)]) {
+fn command(actor: &Actor<'_>, name: &str, fields: &[(&str, &str)]) {
     let field = |(name, value): &(&str, &str)| format!("<field var='{name}'><value>{value}</value></field>");
     let fields: String = fields.iter().map(field).collect();
-    who.sends(&format!(
+    actor.sends(&format!(
         "<iq type='set' id='h' to='{ROOM}'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:{name}' \
          action='complete'><x xmlns='jabber:x:data' type='submit'>{fields}</x></command></iq>"
     ));
 }
 
-fn completed(name: &str) -> String {
+fn completed_result(name: &str) -> String {
     format!(
         "<iq type='result' id='h' from='{ROOM}'><command xmlns='http://jabber.org/protocol/commands' \
          node='urn:xmpp:hats:commands:{name}' sessionid='urn:xmpp:hats:commands:{name}' status='completed'/></iq>"
@@ -24,38 +24,38 @@ fn completed(name: &str) -> String {
 }
 
 /// The presence of the occupant `thirdwitch` with these hats, as the owner receives it.
-fn hag_with(hats: &str) -> String {
+fn presence_with_hats(hats: &str) -> String {
     let item = "affiliation='none' jid='hag66@example.com/pda' role='participant'";
-    format!("<presence from='{ROOM}/thirdwitch'>{}{ID}{hats}</presence>", user(item, &[]))
+    format!("<presence from='{ROOM}/thirdwitch'>{}{OCCUPANT_ID}{hats}</presence>", muc_user(item, &[]))
 }
 
 #[test]
 fn owner_creates_and_assigns_a_hat() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     command(&crone, "create", &[("hats#title", "Teacher"), ("hats#uri", TEACHER), ("hats#hue", "327.2")]);
-    crone.receives(&completed("create"));
+    crone.receives(&completed_result("create"));
     command(&crone, "assign", &[("hats#jid", "hag66@example.com"), ("hat", TEACHER)]);
     let hats = format!("<hats xmlns='urn:xmpp:hats:0'><hat uri='{TEACHER}' title='Teacher' hue='327.2'/></hats>");
-    crone.receives(&hag_with(&hats));
-    crone.receives(&completed("assign"));
+    crone.receives(&presence_with_hats(&hats));
+    crone.receives(&completed_result("assign"));
     world.forget_received();
     world.forget_caches();
     // T36: the room strips a hat that an occupant puts in her own presence.
     hag.sends(&format!(
         "<presence to='{ROOM}/thirdwitch'><hats xmlns='urn:xmpp:hats:0'><hat uri='urn:x' title='Queen'/></hats></presence>"
     ));
-    crone.receives(&hag_with(&hats));
+    crone.receives(&presence_with_hats(&hats));
     command(&crone, "destroy", &[("hat", TEACHER)]);
-    crone.receives(&hag_with(""));
-    crone.receives(&completed("destroy"));
+    crone.receives(&presence_with_hats(""));
+    crone.receives(&completed_result("destroy"));
 }
 
 /// §3.2: a command without input returns its form. Only owners may run it.
 #[test]
 fn hat_command_without_input_returns_its_form() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let begin =
         "<command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:create' action='execute'/>";
     for witch in [&crone, &hag] {

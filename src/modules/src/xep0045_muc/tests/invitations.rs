@@ -2,13 +2,13 @@
 
 use vesta_engine::testing::Actor;
 
-use super::{HAG, ROOM, configure, coven, enter, present, world};
+use super::{HAG, ROOM, configure, room_with_occupants, join, available_presence, world};
 
 /// §7.8.2: an occupant sends an invitation, and the invitee declines.
 #[test]
 fn mediated_invitation_is_delivered_and_declined() {
     let world = world();
-    let (crone, []) = coven(&world, &[], []);
+    let (crone, []) = room_with_occupants(&world, &[], []);
     let hecate = world.online("hecate@example.com/broom");
     crone.sends(&format!(
         "<message id='i1' to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='hecate@example.com'>\
@@ -33,7 +33,7 @@ fn mediated_invitation_is_delivered_and_declined() {
 fn invitee_gets_room_password_and_membership() {
     let world = world();
     let config = [("membersonly", "1"), ("passwordprotectedroom", "1"), ("roomsecret", "cauldronburn")];
-    let (crone, []) = coven(&world, &config, []);
+    let (crone, []) = room_with_occupants(&world, &config, []);
     let hecate = world.online("hecate@example.com/broom");
     let invitation = |address: &str, password: &str| {
         format!(
@@ -51,23 +51,23 @@ fn invitee_gets_room_password_and_membership() {
     hecate.sends(&format!(
         "<presence to='{ROOM}/hecate'><x xmlns='http://jabber.org/protocol/muc'><password>cauldronburn</password></x></presence>"
     ));
-    hecate.receives(&present("firstwitch", "affiliation='owner' role='moderator'", &[]));
+    hecate.receives(&available_presence("firstwitch", "affiliation='owner' role='moderator'", &[]));
     let item = "affiliation='member' jid='hecate@example.com/broom' role='participant'";
-    hecate.receives(&present("hecate", item, &[110, 170]));
+    hecate.receives(&available_presence("hecate", item, &[110, 170]));
 }
 
 /// §7.8.2, §9.3: members may invite to a members-only room if its owner allows it. A domain cannot be made an admin.
 #[test]
 fn members_can_invite_to_members_only_room_if_allowed() {
-    let ask = |who: &Actor<'_>, affiliation: &str, jid: &str| {
-        who.sends(&format!(
+    let ask = |actor: &Actor<'_>, affiliation: &str, jid: &str| {
+        actor.sends(&format!(
             "<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
              <item affiliation='{affiliation}' jid='{jid}'/></query></iq>"
         ));
     };
     for (may_invite, config) in [(false, &[][..]), (true, &[("allowinvites", "1")])] {
         let world = world();
-        let (crone, [hag]) = coven(&world, &[], [HAG]);
+        let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
         ask(&crone, "member", "hag66@example.com");
         configure(&crone, &[&[("membersonly", "1")], config].concat());
         let hecate = world.online("hecate@example.com/broom");
@@ -77,7 +77,7 @@ fn members_can_invite_to_members_only_room_if_allowed() {
         ));
         assert_eq!(hecate.takes().is_some(), may_invite);
         world.forget_received();
-        enter(&hecate, "hecate");
+        join(&hecate, "hecate");
         assert_eq!(hecate.takes().is_some_and(|answer| !answer.kind.is_error()), may_invite);
         world.forget_received();
         ask(&crone, "admin", "example.net");
@@ -89,7 +89,7 @@ fn members_can_invite_to_members_only_room_if_allowed() {
 #[test]
 fn declining_an_invitation_does_not_reveal_occupants() {
     let world = world();
-    let (crone, []) = coven(&world, &[], []);
+    let (crone, []) = room_with_occupants(&world, &[], []);
     let hecate = world.online("hecate@example.com/broom");
     for to in ["crone1@example.com", "nobody@example.com", &format!("{ROOM}/nobody")] {
         hecate.sends(&format!(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vesta_engine::testing::{Actor, World};
 
 use super::super::{Config, Limits};
-use super::{HAG, ROOM, WISE, configure, coven, enter, error, gone, present, rooms, say, world};
+use super::{HAG, ROOM, WISE, configure, room_with_occupants, join, error, unavailable_presence, available_presence, rooms, send_groupchat, world};
 
 /// Fields of a room's configuration.
 type Fields = &'static [(&'static str, &'static str)];
@@ -26,7 +26,7 @@ fn reading_affiliation_lists_requires_privileges() {
     ];
     for (config, asker, allowed) in cases {
         let world = world();
-        let (crone, [hag]) = coven(&world, config, [HAG]);
+        let (crone, [hag]) = room_with_occupants(&world, config, [HAG]);
         if matches!(asker, "admin" | "member") {
             crone.sends(&format!(
                 "<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
@@ -35,16 +35,16 @@ fn reading_affiliation_lists_requires_privileges() {
             world.forget_received();
         }
         let outside = world.online("hecate@example.com/broom");
-        let asking = match asker {
+        let requester = match asker {
             "owner" => &crone,
             "outside" => &outside,
             _ => &hag,
         };
         for list in ["owner", "admin", "member", "outcast"] {
-            asking.sends(&format!(
+            requester.sends(&format!(
                 "<iq type='get' id='l' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='{list}'/></query></iq>"
             ));
-            let may_read = asking.takes().is_some_and(|answer| !answer.kind.is_error());
+            let may_read = requester.takes().is_some_and(|answer| !answer.kind.is_error());
             assert_eq!(may_read, allowed.contains(&list), "{asker} reads the list {list} of {config:?}");
         }
     }
@@ -54,16 +54,16 @@ fn reading_affiliation_lists_requires_privileges() {
 #[test]
 fn occupant_appears_to_leave_when_its_presence_is_no_longer_broadcast() {
     let world = world();
-    let (crone, [hag, wise]) = coven(&world, &[("presencebroadcast", "participant")], [HAG, WISE]);
+    let (crone, [hag, wise]) = room_with_occupants(&world, &[("presencebroadcast", "participant")], [HAG, WISE]);
     crone.sends(&format!(
         "<iq type='set' id='v' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item nick='thirdwitch' role='visitor'/></query></iq>"
     ));
-    wise.receives(&gone("thirdwitch", "affiliation='none' role='none'", &[]));
+    wise.receives(&unavailable_presence("thirdwitch", "affiliation='none' role='none'", &[]));
     assert!(hag.takes().is_some_and(|it| String::from_utf8_lossy(&it.content).contains("role='visitor'")));
     world.forget_received();
     configure(&crone, &[("presencebroadcast", "visitor")]);
-    wise.receives(&present("thirdwitch", "affiliation='none' role='visitor'", &[]));
-    hag.receives(&gone("secondwitch", "affiliation='none' role='none'", &[]));
+    wise.receives(&available_presence("thirdwitch", "affiliation='none' role='visitor'", &[]));
+    hag.receives(&unavailable_presence("secondwitch", "affiliation='none' role='none'", &[]));
     // §6.5: service discovery hides those occupants too.
     world.forget_received();
     hag.sends(&format!(
@@ -90,7 +90,7 @@ fn truncated_room_list_is_marked_as_partial() {
         ));
     }
     world.forget_received();
-    let listed = asked(&crone, "rooms.example.com", "items");
+    let listed = disco_query(&crone, "rooms.example.com", "items");
     assert!(listed.matches("<item ").count() == 200 && listed.contains("</last>"), "{listed}");
 }
 
@@ -98,21 +98,21 @@ fn truncated_room_list_is_marked_as_partial() {
 #[test]
 fn hidden_room_does_not_reveal_subject_to_outsiders() {
     let world = world();
-    let (crone, []) = coven(&world, &[("publicroom", "0"), ("membersonly", "1")], []);
+    let (crone, []) = room_with_occupants(&world, &[("publicroom", "0"), ("membersonly", "1")], []);
     let hag = world.online(HAG.0);
-    for (witch, is_told) in [(crone, true), (hag, false)] {
-        let info = asked(&witch, ROOM, "info");
+    for (witch, is_revealed) in [(crone, true), (hag, false)] {
+        let info = disco_query(&witch, ROOM, "info");
         assert!(info.contains("muc_hidden"), "{info}");
-        assert_eq!(info.contains("muc#roominfo_subject") && info.contains("muc#roominfo_occupants"), is_told, "{info}");
+        assert_eq!(info.contains("muc#roominfo_subject") && info.contains("muc#roominfo_occupants"), is_revealed, "{info}");
     }
 }
 
 /// Sends a disco query and returns the response as XML.
-pub(super) fn asked(who: &Actor<'_>, address: &str, what: &str) -> String {
-    who.sends(&format!(
-        "<iq type='get' id='d' to='{address}'><query xmlns='http://jabber.org/protocol/disco#{what}'/></iq>"
+pub(super) fn disco_query(actor: &Actor<'_>, address: &str, query: &str) -> String {
+    actor.sends(&format!(
+        "<iq type='get' id='d' to='{address}'><query xmlns='http://jabber.org/protocol/disco#{query}'/></iq>"
     ));
-    let answer = who.takes().expect("an answer").to_element().expect("XML");
+    let answer = actor.takes().expect("an answer").to_element().expect("XML");
     String::from_utf8_lossy(&answer.to_bytes("")).into_owned()
 }
 
@@ -120,7 +120,7 @@ pub(super) fn asked(who: &Actor<'_>, address: &str, what: &str) -> String {
 #[test]
 fn a_whole_domain_is_banned() {
     let world = world();
-    let (crone, [hag, wise]) = coven(&world, &[], [HAG, WISE]);
+    let (crone, [hag, wise]) = room_with_occupants(&world, &[], [HAG, WISE]);
     let ban = |jid: &str| {
         crone.sends(&format!(
             "<iq type='set' id='b' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item jid='{jid}' affiliation='outcast'/></query></iq>"
@@ -128,7 +128,7 @@ fn a_whole_domain_is_banned() {
     };
     ban("example.net");
     assert!(std::iter::from_fn(|| wise.takes()).any(|it| String::from_utf8_lossy(&it.content).contains("code='301'")));
-    enter(&wise, "secondwitch");
+    join(&wise, "secondwitch");
     wise.receives(&error(
         "presence",
         "secondwitch",
@@ -141,7 +141,7 @@ fn a_whole_domain_is_banned() {
     let removed =
         std::iter::from_fn(|| hag.takes()).any(|it| String::from_utf8_lossy(&it.content).contains("code='301'"));
     assert!(removed, "the domain ban removes an unaffiliated occupant");
-    say(&crone, "Alone");
+    send_groupchat(&crone, "Alone");
     assert!(std::iter::from_fn(|| crone.takes()).last().is_some_and(|it| !it.kind.is_error()), "its owner stays");
 }
 
@@ -150,12 +150,12 @@ fn a_whole_domain_is_banned() {
 fn large_room_does_not_broadcast_presence_of_silent_occupants() {
     let limits = Limits { occupant_list_max: 2, ..Limits::default() };
     let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let late = world.online("hecate@example.com/broom");
-    enter(&late, "hecate");
+    join(&late, "hecate");
     assert_eq!(std::iter::from_fn(|| late.takes()).count(), 2 + 1 + 1, "two others, oneself, the subject");
     world.nobody_receives_anything();
-    say(&late, "Have I not reason");
+    send_groupchat(&late, "Have I not reason");
     for witch in [&crone, &hag] {
         let seen = [witch.takes(), witch.takes()].map(|it| it.and_then(|it| it.from).map(|from| from.to_string()));
         assert_eq!(
@@ -167,13 +167,13 @@ fn large_room_does_not_broadcast_presence_of_silent_occupants() {
     }
     // A later joiner also gets the presence of two occupants, and that of the third when the third speaks.
     let macbeth = world.online("macbeth@example.com/heath");
-    enter(&macbeth, "macbeth");
+    join(&macbeth, "macbeth");
     world.forget_received();
     let speak =
-        |who: &Actor<'_>| who.sends(&format!("<message type='groupchat' to='{ROOM}'><body>Hail</body></message>"));
-    let heard = || std::iter::from_fn(|| macbeth.takes()).count();
+        |actor: &Actor<'_>| actor.sends(&format!("<message type='groupchat' to='{ROOM}'><body>Hail</body></message>"));
+    let received_count = || std::iter::from_fn(|| macbeth.takes()).count();
     speak(&hag);
-    assert_eq!(heard(), 2, "presence, then the message");
+    assert_eq!(received_count(), 2, "presence, then the message");
     speak(&hag);
-    assert_eq!(heard(), 1);
+    assert_eq!(received_count(), 1);
 }

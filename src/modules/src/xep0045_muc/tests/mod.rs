@@ -2,7 +2,7 @@
 
 mod administration;
 mod archive;
-mod around;
+mod extensions;
 mod commands;
 mod devices;
 mod hats;
@@ -31,67 +31,67 @@ fn world() -> World {
 }
 
 /// Builds the `muc#user` element of a room's presence, with an `<item/>` and status codes.
-fn user(item: &str, codes: &[u16]) -> String {
+fn muc_user(item: &str, codes: &[u16]) -> String {
     let codes: String = codes.iter().map(|code| format!("<status code='{code}'/>")).collect();
     format!("<x xmlns='http://jabber.org/protocol/muc#user'><item {item}/>{codes}</x>")
 }
 
-fn present(nick: &str, item: &str, codes: &[u16]) -> String {
-    format!("<presence from='{ROOM}/{nick}'>{}{ID}</presence>", user(item, codes))
+fn available_presence(nick: &str, item: &str, codes: &[u16]) -> String {
+    format!("<presence from='{ROOM}/{nick}'>{}{OCCUPANT_ID}</presence>", muc_user(item, codes))
 }
 
-fn gone(nick: &str, item: &str, codes: &[u16]) -> String {
-    format!("<presence from='{ROOM}/{nick}' type='unavailable'>{}{ID}</presence>", user(item, codes))
+fn unavailable_presence(nick: &str, item: &str, codes: &[u16]) -> String {
+    format!("<presence from='{ROOM}/{nick}' type='unavailable'>{}{OCCUPANT_ID}</presence>", muc_user(item, codes))
 }
 
 /// Adds the list version (XEP-0463) that a stanza carries when it announces an affiliation change.
-fn affiliated(stanza: &str) -> String {
+fn with_list_version(stanza: &str) -> String {
     stanza.replace("<item", "<mav xmlns='urn:xmpp:muc:affiliations:1' since='*' until='*'/><item")
 }
 
-const ID: &str = "<occupant-id xmlns='urn:xmpp:occupant-id:0' id='*'/>";
+const OCCUPANT_ID: &str = "<occupant-id xmlns='urn:xmpp:occupant-id:0' id='*'/>";
 const NO_SUBJECT: &str = "<message from='coven@rooms.example.com' type='groupchat'><subject/></message>";
 
-fn enter(who: &Actor<'_>, nick: &str) {
-    who.sends(&format!("<presence to='{ROOM}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
+fn join(actor: &Actor<'_>, nick: &str) {
+    actor.sends(&format!("<presence to='{ROOM}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
 }
 
 /// Sends a groupchat message to the room.
-fn say(who: &Actor<'_>, body: &str) {
-    who.sends(&format!("<message type='groupchat' to='{ROOM}'><body>{body}</body></message>"));
+fn send_groupchat(actor: &Actor<'_>, body: &str) {
+    actor.sends(&format!("<message type='groupchat' to='{ROOM}'><body>{body}</body></message>"));
 }
 
 /// Submits the room's configuration form.
-fn configure(who: &Actor<'_>, fields: &[(&str, &str)]) {
+fn configure(actor: &Actor<'_>, fields: &[(&str, &str)]) {
     let field =
         |(name, value): &(&str, &str)| format!("<field var='muc#roomconfig_{name}'><value>{value}</value></field>");
     let fields: String = fields.iter().map(field).collect();
-    who.sends(&format!(
+    actor.sends(&format!(
         "<iq type='set' id='c' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#owner'>\
          <x xmlns='jabber:x:data' type='submit'>{fields}</x></query></iq>"
     ));
 }
 
-fn error(of: &str, nick: &str, content: &str, kind: &str, condition: &str) -> String {
+fn error(stanza_name: &str, nick: &str, content: &str, kind: &str, condition: &str) -> String {
     let resource = if nick.is_empty() { String::new() } else { format!("/{nick}") };
     format!(
-        "<{of} from='{ROOM}{resource}' type='error'>{content}<error type='{kind}'>\
-         <{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></{of}>"
+        "<{stanza_name} from='{ROOM}{resource}' type='error'>{content}<error type='{kind}'>\
+         <{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></{stanza_name}>"
     )
 }
 
 /// Sets up a room that `crone1@example.com` has created and `others` have joined. All received stanzas are discarded.
-fn coven<'w, const N: usize>(
+fn room_with_occupants<'w, const N: usize>(
     world: &'w World,
     config: &[(&str, &str)],
     others: [(&str, &str); N],
 ) -> (Actor<'w>, [Actor<'w>; N]) {
     let crone = world.online("crone1@example.com/desktop");
-    enter(&crone, "firstwitch");
+    join(&crone, "firstwitch");
     configure(&crone, config);
     let others = others.map(|(jid, nick)| {
         let actor = world.online(jid);
-        enter(&actor, nick);
+        join(&actor, nick);
         actor
     });
     world.forget_received();
@@ -106,12 +106,12 @@ const WISE: (&str, &str) = ("wiccarocks@example.net/laptop", "secondwitch");
 fn joining_a_nonexistent_room_creates_an_instant_room() {
     let world = world();
     let (crone, hag) = (world.online("crone1@example.com/desktop"), world.online("hag66@example.com/pda"));
-    enter(&crone, "firstwitch");
+    join(&crone, "firstwitch");
     let item = "affiliation='owner' jid='crone1@example.com/desktop' role='moderator'";
-    crone.receives(&present("firstwitch", item, &[110, 170, 201]));
+    crone.receives(&available_presence("firstwitch", item, &[110, 170, 201]));
     crone.receives(NO_SUBJECT);
     // §10.1.3: nobody else may join while the room is locked.
-    enter(&hag, "thirdwitch");
+    join(&hag, "thirdwitch");
     hag.receives(&error(
         "presence",
         "thirdwitch",
@@ -121,16 +121,16 @@ fn joining_a_nonexistent_room_creates_an_instant_room() {
     ));
     configure(&crone, &[]);
     crone.receives(&format!("<iq type='result' id='c' from='{ROOM}'/>"));
-    enter(&hag, "thirdwitch");
+    join(&hag, "thirdwitch");
     // §7.2.2: the other occupants, then self-presence, then the subject. Only moderators see real JIDs.
-    hag.receives(&present("firstwitch", "affiliation='owner' role='moderator'", &[]));
-    hag.receives(&present(
+    hag.receives(&available_presence("firstwitch", "affiliation='owner' role='moderator'", &[]));
+    hag.receives(&available_presence(
         "thirdwitch",
         "affiliation='none' jid='hag66@example.com/pda' role='participant'",
         &[110, 170],
     ));
     hag.receives(NO_SUBJECT);
-    crone.receives(&present("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='participant'", &[]));
+    crone.receives(&available_presence("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='participant'", &[]));
     world.nobody_receives_anything();
 }
 
@@ -138,20 +138,20 @@ fn joining_a_nonexistent_room_creates_an_instant_room() {
 #[test]
 fn groupchat_message_reaches_all_occupants_and_later_joiners() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     hag.sends(&format!("<message type='groupchat' id='1' to='{ROOM}'><body>Harpier cries</body></message>"));
-    let said = format!(
-        "<message from='{ROOM}/thirdwitch' type='groupchat' id='1'><body>Harpier cries</body>{ID}\
+    let expected = format!(
+        "<message from='{ROOM}/thirdwitch' type='groupchat' id='1'><body>Harpier cries</body>{OCCUPANT_ID}\
          <stanza-id xmlns='urn:xmpp:sid:0' by='{ROOM}' id='*'/>"
     );
-    crone.receives(&format!("{said}</message>"));
-    hag.receives(&format!("{said}</message>"));
+    crone.receives(&format!("{expected}</message>"));
+    hag.receives(&format!("{expected}</message>"));
     let wise = world.online("wiccarocks@example.net/laptop");
-    enter(&wise, "secondwitch");
+    join(&wise, "secondwitch");
     wise.takes();
     wise.takes();
     wise.takes();
-    wise.receives(&format!("{said}<delay xmlns='urn:xmpp:delay' from='{ROOM}' stamp='*'/></message>"));
+    wise.receives(&format!("{expected}<delay xmlns='urn:xmpp:delay' from='{ROOM}' stamp='*'/></message>"));
     wise.receives(NO_SUBJECT);
     wise.receives_nothing();
 }
@@ -160,8 +160,8 @@ fn groupchat_message_reaches_all_occupants_and_later_joiners() {
 #[test]
 fn room_state_survives_a_leader_change() {
     let world = world();
-    let (crone, [hag, wise]) = coven(&world, &[("moderatedroom", "1"), ("roomname", "A Dark Cave")], [HAG, WISE]);
-    say(&crone, "Thrice");
+    let (crone, [hag, wise]) = room_with_occupants(&world, &[("moderatedroom", "1"), ("roomname", "A Dark Cave")], [HAG, WISE]);
+    send_groupchat(&crone, "Thrice");
     world.forget_received();
     world.forget_caches();
     hag.sends(&format!("<message type='groupchat' id='1' to='{ROOM}'><body>Harpier cries</body></message>"));
@@ -174,7 +174,7 @@ fn room_state_survives_a_leader_change() {
         assert_eq!(stanza.id.as_deref(), Some("2"));
     }
     let late = world.online("hecate@example.com/broom");
-    enter(&late, "hecate");
+    join(&late, "hecate");
     let received: Vec<_> = std::iter::from_fn(|| late.takes()).collect();
     assert_eq!(received.len(), 3 + 1 + 2 + 1, "other occupants, self-presence, history, subject");
 }
@@ -184,11 +184,11 @@ fn room_state_survives_a_leader_change() {
 fn empty_room_is_destroyed_unless_persistent() {
     for (persistent, code) in [("0", &[110, 170, 201][..]), ("1", &[110, 170])] {
         let world = world();
-        let (crone, []) = coven(&world, &[("persistentroom", persistent)], []);
+        let (crone, []) = room_with_occupants(&world, &[("persistentroom", persistent)], []);
         crone.sends(&format!("<presence to='{ROOM}/firstwitch' type='unavailable'/>"));
         world.forget_received();
-        enter(&crone, "firstwitch");
-        crone.receives(&present(
+        join(&crone, "firstwitch");
+        crone.receives(&available_presence(
             "firstwitch",
             "affiliation='owner' jid='crone1@example.com/desktop' role='moderator'",
             code,
@@ -201,7 +201,7 @@ fn empty_room_is_destroyed_unless_persistent() {
 fn locked_room_is_visible_only_to_its_owner() {
     let world = world();
     let (crone, hag) = (world.online("crone1@example.com/desktop"), world.online("hag66@example.com/pda"));
-    enter(&crone, "firstwitch");
+    join(&crone, "firstwitch");
     world.forget_received();
     let question = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
     let asked = [("message", "type='groupchat'", "<body>?</body>"), ("iq", "type='get'", question)];
@@ -220,12 +220,12 @@ fn locked_room_is_visible_only_to_its_owner() {
 fn unconfigured_room_is_destroyed_when_its_creator_leaves() {
     let world = world();
     let crone = world.online("crone1@example.com/desktop");
-    enter(&crone, "firstwitch");
+    join(&crone, "firstwitch");
     world.forget_received();
     crone.sends(&format!("<presence to='{ROOM}/firstwitch' type='unavailable'/>"));
     crone.receives(&format!(
         "<presence from='{ROOM}/firstwitch' type='unavailable'><x xmlns='http://jabber.org/protocol/muc#user'>\
-         <item affiliation='owner' jid='crone1@example.com/desktop' role='none'/><status code='110'/></x>{ID}</presence>"
+         <item affiliation='owner' jid='crone1@example.com/desktop' role='none'/><status code='110'/></x>{OCCUPANT_ID}</presence>"
     ));
     world.nobody_receives_anything();
 }
@@ -234,7 +234,7 @@ fn unconfigured_room_is_destroyed_when_its_creator_leaves() {
 #[test]
 fn occupant_can_be_kicked_and_banned() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let change = |item: &str| {
         format!(
             "<iq type='set' id='k' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item {item}><reason>Avaunt!</reason></item></query></iq>"
@@ -244,7 +244,7 @@ fn occupant_can_be_kicked_and_banned() {
         format!(
             "<presence from='{ROOM}/thirdwitch' type='unavailable'><x xmlns='http://jabber.org/protocol/muc#user'>\
              <item affiliation='{affiliation}' jid='hag66@example.com/pda' role='none'><actor nick='firstwitch'/><reason>Avaunt!</reason></item>\
-             {codes}</x>{ID}</presence>"
+             {codes}</x>{OCCUPANT_ID}</presence>"
         )
     };
     hag.sends(&change("nick='firstwitch' role='none'"));
@@ -253,12 +253,12 @@ fn occupant_can_be_kicked_and_banned() {
     crone.receives(&removed("none", "<status code='307'/>"));
     crone.receives(&format!("<iq type='result' id='k' from='{ROOM}'/>"));
     hag.receives(&removed("none", "<status code='110'/><status code='307'/>"));
-    enter(&hag, "thirdwitch");
+    join(&hag, "thirdwitch");
     world.forget_received();
     crone.sends(&change("jid='hag66@example.com' affiliation='outcast'"));
-    crone.receives(&affiliated(&removed("outcast", "<status code='301'/>")));
-    hag.receives(&affiliated(&removed("outcast", "<status code='110'/><status code='301'/>")));
-    enter(&hag, "thirdwitch");
+    crone.receives(&with_list_version(&removed("outcast", "<status code='301'/>")));
+    hag.receives(&with_list_version(&removed("outcast", "<status code='110'/><status code='301'/>")));
+    join(&hag, "thirdwitch");
     hag.receives(&error("presence", "thirdwitch", "<x xmlns='http://jabber.org/protocol/muc'/>", "auth", "forbidden"));
 }
 
@@ -266,12 +266,12 @@ fn occupant_can_be_kicked_and_banned() {
 #[test]
 fn private_message_reaches_only_the_addressed_occupant() {
     let world = world();
-    let (_, [hag, wise]) = coven(&world, &[], [HAG, WISE]);
+    let (_, [hag, wise]) = room_with_occupants(&world, &[], [HAG, WISE]);
     wise.sends(&format!(
         "<message type='chat' id='p' to='{ROOM}/thirdwitch'><body>I'll give thee a wind.</body></message>"
     ));
     hag.receives(&format!(
-        "<message type='chat' id='p' from='{ROOM}/secondwitch'><body>I'll give thee a wind.</body>{ID}\
+        "<message type='chat' id='p' from='{ROOM}/secondwitch'><body>I'll give thee a wind.</body>{OCCUPANT_ID}\
          <x xmlns='http://jabber.org/protocol/muc#user'/></message>"
     ));
     wise.sends(&format!("<message type='chat' id='p' to='{ROOM}/nobody'><body>?</body></message>"));
@@ -290,20 +290,20 @@ fn private_message_reaches_only_the_addressed_occupant() {
 #[test]
 fn forged_room_elements_are_stripped_from_messages() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[("enablelogging", "0")], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[("enablelogging", "0")], [HAG]);
     hag.sends(&format!(
         "<message type='groupchat' to='{ROOM}'><body>!</body><occupant-id xmlns='urn:xmpp:occupant-id:0' id='stolen'/>\
          <stanza-id xmlns='urn:xmpp:sid:0' by='{ROOM}' id='forged'/>\
          <x xmlns='http://jabber.org/protocol/muc#user'><status code='307'/></x></message>"
     ));
-    crone.receives(&format!("<message from='{ROOM}/thirdwitch' type='groupchat'><body>!</body>{ID}</message>"));
+    crone.receives(&format!("<message from='{ROOM}/thirdwitch' type='groupchat'><body>!</body>{OCCUPANT_ID}</message>"));
 }
 
 /// §4.2: everybody may speak in an unmoderated room. §5.1.3: an assigned role survives an affiliation change.
 #[test]
 fn roles_follow_room_moderation_and_survive_affiliation_changes() {
     let world = world();
-    let (crone, [hag, wise]) = coven(&world, &[("moderatedroom", "1")], [HAG, WISE]);
+    let (crone, [hag, wise]) = room_with_occupants(&world, &[("moderatedroom", "1")], [HAG, WISE]);
     let ask = |item: &str| {
         crone.sends(&format!(
             "<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item {item}/></query></iq>"
@@ -313,8 +313,8 @@ fn roles_follow_room_moderation_and_survive_affiliation_changes() {
     ask("jid='wiccarocks@example.net' affiliation='member'");
     configure(&crone, &[("moderatedroom", "0")]);
     world.forget_received();
-    say(&hag, "At last!");
-    assert!(hag.takes().is_some_and(|said| !said.kind.is_error()));
+    send_groupchat(&hag, "At last!");
+    assert!(hag.takes().is_some_and(|expected| !expected.kind.is_error()));
     wise.sends(&format!(
         "<iq type='set' id='k' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item nick='thirdwitch' role='none'/></query></iq>"
     ));
@@ -325,7 +325,7 @@ fn roles_follow_room_moderation_and_survive_affiliation_changes() {
 #[test]
 fn visitor_requests_voice_and_moderator_grants_it() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[("moderatedroom", "1")], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[("moderatedroom", "1")], [HAG]);
     let form = |kind: &str, allow: &str| {
         format!(
             "<x xmlns='jabber:x:data' type='{kind}'><field var='FORM_TYPE'><value>http://jabber.org/protocol/muc#request</value></field>\
@@ -338,15 +338,15 @@ fn visitor_requests_voice_and_moderator_grants_it() {
     let allow = "<field var='muc#roomnick'><value>thirdwitch</value></field><field var='muc#request_allow'><value>true</value></field>";
     crone.sends(&format!("<message to='{ROOM}'>{}</message>", form("submit", allow)));
     let item = "affiliation='none' jid='hag66@example.com/pda' role='participant'";
-    crone.receives(&present("thirdwitch", item, &[]));
-    hag.receives(&present("thirdwitch", item, &[110]));
+    crone.receives(&available_presence("thirdwitch", item, &[]));
+    hag.receives(&available_presence("thirdwitch", item, &[110]));
 }
 
 /// §8.1: only moderators may set the subject, and later joiners receive it.
 #[test]
 fn moderator_sets_subject_and_later_joiners_receive_it() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let subject = format!("<message type='groupchat' to='{ROOM}'><subject>Fire Burn</subject></message>");
     hag.sends(&subject);
     hag.receives(&error("message", "", "<subject>Fire Burn</subject>", "auth", "forbidden"));
@@ -354,7 +354,7 @@ fn moderator_sets_subject_and_later_joiners_receive_it() {
     world.forget_received();
     world.forget_caches();
     let wise = world.online("wiccarocks@example.net/laptop");
-    enter(&wise, "secondwitch");
+    join(&wise, "secondwitch");
     let last = std::iter::from_fn(|| wise.takes()).last().expect("the subject");
     let last = last.to_element().expect("XML");
     assert_eq!(last.child("jabber:client", "subject").map(|it| it.text()), Some("Fire Burn".into()));
@@ -364,11 +364,11 @@ fn moderator_sets_subject_and_later_joiners_receive_it() {
 #[test]
 fn a_message_with_a_thread_does_not_change_the_subject() {
     let world = world();
-    let (_, [hag]) = coven(&world, &[], [HAG]);
+    let (_, [hag]) = room_with_occupants(&world, &[], [HAG]);
     hag.sends(&format!("<message type='groupchat' to='{ROOM}'><subject>Toads</subject><thread>t</thread></message>"));
     assert!(hag.takes().is_some_and(|it| !it.kind.is_error()), "accepted as an ordinary message");
     let wise = world.online(WISE.0);
-    enter(&wise, "secondwitch");
+    join(&wise, "secondwitch");
     assert!(std::iter::from_fn(|| wise.takes()).last().is_some_and(|it| it.content == "<subject/>".as_bytes()));
 }
 
@@ -376,7 +376,7 @@ fn a_message_with_a_thread_does_not_change_the_subject() {
 #[test]
 fn owner_destroys_the_room() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[("persistentroom", "1")], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[("persistentroom", "1")], [HAG]);
     let destroy = "<destroy jid='heath@rooms.example.com'><reason>Macbeth doth come.</reason></destroy>";
     let iq = format!(
         "<iq type='set' id='d' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#owner'>{destroy}</query></iq>"
@@ -386,7 +386,7 @@ fn owner_destroys_the_room() {
     crone.sends(&iq);
     hag.receives(&format!(
         "<presence from='{ROOM}/thirdwitch' type='unavailable'><x xmlns='http://jabber.org/protocol/muc#user'>\
-         <item affiliation='none' jid='hag66@example.com/pda' role='none'/>{destroy}<status code='110'/></x>{ID}</presence>"
+         <item affiliation='none' jid='hag66@example.com/pda' role='none'/>{destroy}<status code='110'/></x>{OCCUPANT_ID}</presence>"
     ));
     crone.takes();
     crone.receives(&format!("<iq type='result' id='d' from='{ROOM}'/>"));
@@ -400,7 +400,7 @@ fn owner_destroys_the_room() {
 #[test]
 fn iqs_are_relayed_between_occupants() {
     let world = world();
-    let (_, [hag, wise]) = coven(&world, &[], [HAG, WISE]);
+    let (_, [hag, wise]) = room_with_occupants(&world, &[], [HAG, WISE]);
     hag.sends(&format!("<iq type='get' id='v' to='{ROOM}/secondwitch'><query xmlns='jabber:iq:version'/></iq>"));
     let request = wise.takes().expect("the request");
     assert_eq!(request.from.as_ref().map(|from| from.as_str()), Some("coven@rooms.example.com/thirdwitch"));
@@ -421,12 +421,12 @@ fn iqs_are_relayed_between_occupants() {
 #[test]
 fn message_that_cannot_be_stored_is_bounced_and_not_broadcast() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     world.hold_store();
-    let cry = format!(
+    let message = format!(
         "<message type='groupchat' id='1' to='{ROOM}'><body>Harpier cries</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>"
     );
-    hag.sends(&cry);
+    hag.sends(&message);
     hag.sends(&format!("<presence to='{ROOM}/thirdwitch'><show>away</show></presence>"));
     world.nobody_receives_anything();
     world.store().set_unavailable(true);
@@ -436,7 +436,7 @@ fn message_that_cannot_be_stored_is_bounced_and_not_broadcast() {
     crone.takes().filter(|it| !it.kind.is_error()).expect("the presence is still broadcast");
     hag.takes();
     world.nobody_receives_anything();
-    hag.sends(&cry);
+    hag.sends(&message);
     assert!(crone.takes().is_some(), "the retry is not dropped as a duplicate");
 }
 
@@ -444,7 +444,7 @@ fn message_that_cannot_be_stored_is_bounced_and_not_broadcast() {
 #[test]
 fn rooms_are_found_by_discovery() {
     let world = World::new(vec![Arc::new(crate::xep0030_disco::ServiceDiscovery), Arc::new(rooms(&Config::default()))]);
-    let (crone, []) = coven(&world, &[("roomname", "A Dark Cave")], []);
+    let (crone, []) = room_with_occupants(&world, &[("roomname", "A Dark Cave")], []);
     let items = "<query xmlns='http://jabber.org/protocol/disco#items'/>";
     crone.sends(&format!("<iq type='get' id='1' to='example.com'>{items}</iq>"));
     crone.receives(
@@ -473,7 +473,7 @@ fn rooms_are_found_by_discovery() {
 
 #[test]
 fn room_creation_follows_the_configured_policy() {
-    for (creation, jid, may) in [
+    for (creation, jid, is_allowed) in [
         (Creation::Local, "crone1@example.com/desktop", true),
         (Creation::Local, "wiccarocks@example.net/laptop", false),
         (Creation::Anyone, "wiccarocks@example.net/laptop", true),
@@ -481,8 +481,8 @@ fn room_creation_follows_the_configured_policy() {
     ] {
         let world = World::new(vec![Arc::new(rooms(&Config { creation, ..Config::default() }))]);
         let witch = world.online(jid);
-        enter(&witch, "witch");
+        join(&witch, "witch");
         let answer = witch.takes().expect("an answer");
-        assert_eq!(!answer.kind.is_error(), may, "{creation:?} {jid}");
+        assert_eq!(!answer.kind.is_error(), is_allowed, "{creation:?} {jid}");
     }
 }

@@ -3,8 +3,8 @@
 use vesta_engine::testing::Actor;
 use vesta_xmpp::ns;
 
-use super::lists::asked;
-use super::{HAG, ROOM, WISE, configure, coven, enter, gone, say, world};
+use super::lists::disco_query;
+use super::{HAG, ROOM, WISE, configure, room_with_occupants, join, unavailable_presence, send_groupchat, world};
 
 /// §10.2.1: each privacy-related change has its own status code, and all other changes share one.
 #[test]
@@ -17,7 +17,7 @@ fn config_changes_are_announced_with_status_codes() {
         (&[("roomname", "A Dark Cave")], 104),
     ];
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     for (fields, code) in changes {
         configure(&crone, fields);
         hag.receives(&format!(
@@ -31,11 +31,11 @@ fn config_changes_are_announced_with_status_codes() {
 #[test]
 fn switching_to_members_only_removes_non_members() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     configure(&crone, &[("membersonly", "1")]);
     let item = "affiliation='none' jid='hag66@example.com/pda' role='none'";
-    crone.receives(&gone("thirdwitch", item, &[322]));
-    hag.receives(&gone("thirdwitch", item, &[110, 322]));
+    crone.receives(&unavailable_presence("thirdwitch", item, &[322]));
+    hag.receives(&unavailable_presence("thirdwitch", item, &[110, 322]));
     hag.receives_nothing();
 }
 
@@ -49,19 +49,19 @@ fn private_messages_are_restricted_by_sender_role() {
         ("moderators", [false, false, true]),
         ("none", [false, false, false]),
     ];
-    let writes = |who: &Actor<'_>, nick: &str| {
-        who.sends(&format!("<message type='chat' to='{ROOM}/{nick}'><body>I'll give thee a wind.</body></message>"));
-        std::iter::from_fn(|| who.takes()).all(|it| !it.kind.is_error())
+    let can_send_private = |actor: &Actor<'_>, nick: &str| {
+        actor.sends(&format!("<message type='chat' to='{ROOM}/{nick}'><body>I'll give thee a wind.</body></message>"));
+        std::iter::from_fn(|| actor.takes()).all(|it| !it.kind.is_error())
     };
-    for (allowed, may) in cases {
+    for (allowed, expected) in cases {
         let world = world();
-        let (crone, [hag]) = coven(&world, &[("moderatedroom", "1"), ("allowpm", allowed)], [HAG]);
-        let visitor = writes(&hag, "firstwitch");
+        let (crone, [hag]) = room_with_occupants(&world, &[("moderatedroom", "1"), ("allowpm", allowed)], [HAG]);
+        let visitor = can_send_private(&hag, "firstwitch");
         crone.sends(&format!(
             "<iq type='set' id='v' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item nick='thirdwitch' role='participant'/></query></iq>"
         ));
         world.forget_received();
-        assert_eq!([visitor, writes(&hag, "firstwitch"), writes(&crone, "thirdwitch")], may, "{allowed}");
+        assert_eq!([visitor, can_send_private(&hag, "firstwitch"), can_send_private(&crone, "thirdwitch")], expected, "{allowed}");
     }
 }
 
@@ -75,8 +75,8 @@ fn room_disco_info_reflects_its_configuration() {
         ("pubsub", "xmpp:pubsub.example.com?;node=coven"),
     ];
     let world = world();
-    let (_, []) = coven(&world, &[&described[..], &[("whois", "anyone")]].concat(), []);
-    let info = asked(&world.online(HAG.0), ROOM, "info");
+    let (_, []) = room_with_occupants(&world, &[&described[..], &[("whois", "anyone")]].concat(), []);
+    let info = disco_query(&world.online(HAG.0), ROOM, "info");
     for (_, value) in described {
         assert!(info.contains(value), "{value} is not in {info}");
     }
@@ -88,30 +88,30 @@ fn room_disco_info_reflects_its_configuration() {
 #[test]
 fn room_with_archiving_disabled_stores_no_messages() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[("enablelogging", "1"), ("enablearchiving", "0")], [HAG]);
-    say(&crone, "Thrice the brinded cat hath mew'd");
+    let (crone, [hag]) = room_with_occupants(&world, &[("enablelogging", "1"), ("enablearchiving", "0")], [HAG]);
+    send_groupchat(&crone, "Thrice the brinded cat hath mew'd");
     world.forget_received();
     hag.sends(&format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2'/></iq>"));
     assert_eq!(std::iter::from_fn(|| hag.takes()).count(), 1, "the end of an empty page");
-    assert!(!asked(&hag, ROOM, "info").contains("urn:xmpp:mam:2"));
+    assert!(!disco_query(&hag, ROOM, "info").contains("urn:xmpp:mam:2"));
 }
 
 /// §7.2.13: a joiner gets no more history than the room's limit.
 #[test]
 fn join_history_is_capped_by_the_room_limit() {
     let world = world();
-    let (crone, []) = coven(&world, &[], []);
+    let (crone, []) = room_with_occupants(&world, &[], []);
     crone.sends(&format!(
         "<iq type='set' id='c' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>\
          <field var='muc#maxhistoryfetch'><value>1</value></field></x></query></iq>"
     ));
-    say(&crone, "Thrice the brinded cat hath mew'd");
-    say(&crone, "Harpier cries");
+    send_groupchat(&crone, "Thrice the brinded cat hath mew'd");
+    send_groupchat(&crone, "Harpier cries");
     let wise = world.online(WISE.0);
-    enter(&wise, "secondwitch");
-    let told: Vec<_> = std::iter::from_fn(|| wise.takes()).map(|it| it.content).collect();
-    let told = String::from_utf8_lossy(&told.concat()).into_owned();
-    assert!(told.contains("Harpier") && !told.contains("brinded"), "{told}");
+    join(&wise, "secondwitch");
+    let received: Vec<_> = std::iter::from_fn(|| wise.takes()).map(|it| it.content).collect();
+    let received = String::from_utf8_lossy(&received.concat()).into_owned();
+    assert!(received.contains("Harpier") && !received.contains("brinded"), "{received}");
 }
 
 /// XEP-0307: the service generates a unique room name.

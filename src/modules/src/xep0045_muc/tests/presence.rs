@@ -2,7 +2,7 @@
 
 use vesta_engine::testing::Actor;
 
-use super::{HAG, ID, NO_SUBJECT, ROOM, WISE, coven, enter, error, gone, present, say, world};
+use super::{HAG, OCCUPANT_ID, NO_SUBJECT, ROOM, WISE, room_with_occupants, join, error, unavailable_presence, available_presence, send_groupchat, world};
 
 /// §7.2.5 to §7.2.9: the errors for a refused join.
 #[test]
@@ -18,7 +18,7 @@ fn refused_join_returns_the_matching_error() {
     ];
     for (config, nick, kind, condition) in cases {
         let world = world();
-        coven(&world, config, []);
+        room_with_occupants(&world, config, []);
         let wise = world.online("wiccarocks@example.net/laptop");
         let to = if nick.is_empty() { ROOM.to_owned() } else { format!("{ROOM}/{nick}") };
         wise.sends(&format!("<presence to='{to}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
@@ -41,25 +41,25 @@ fn join_without_nick_does_not_create_a_room() {
 #[test]
 fn correct_password_allows_joining_the_room() {
     let world = world();
-    coven(&world, &[("passwordprotectedroom", "1"), ("roomsecret", "cauldronburn")], []);
+    room_with_occupants(&world, &[("passwordprotectedroom", "1"), ("roomsecret", "cauldronburn")], []);
     let wise = world.online("wiccarocks@example.net/laptop");
     wise.sends(&format!(
         "<presence to='{ROOM}/secondwitch'><x xmlns='http://jabber.org/protocol/muc'><password>cauldronburn</password></x></presence>"
     ));
-    wise.receives(&present("firstwitch", "affiliation='owner' role='moderator'", &[]));
+    wise.receives(&available_presence("firstwitch", "affiliation='owner' role='moderator'", &[]));
 }
 
 /// §7.6: unavailable presence for the old nick, then available presence for the new one.
 #[test]
 fn nick_change_is_broadcast_to_all_occupants() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     hag.sends(&format!("<presence to='{ROOM}/oldhag'/>"));
     let item = "affiliation='none' jid='hag66@example.com/pda' role='participant'";
     for (witch, own) in [(crone, &[][..]), (hag, &[110][..])] {
         let codes = [own, &[303]].concat();
-        witch.receives(&gone("thirdwitch", &format!("{item} nick='oldhag'"), &codes));
-        witch.receives(&present("oldhag", item, own));
+        witch.receives(&unavailable_presence("thirdwitch", &format!("{item} nick='oldhag'"), &codes));
+        witch.receives(&available_presence("oldhag", item, own));
     }
     hag.sends(&format!("<presence to='{ROOM}/firstwitch'/>"));
     hag.receives(&error("presence", "firstwitch", "", "cancel", "conflict"));
@@ -70,16 +70,16 @@ fn nick_change_is_broadcast_to_all_occupants() {
 #[test]
 fn rejoin_under_another_nick_resends_the_join_sequence() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
-    enter(&hag, "oldhag");
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    join(&hag, "oldhag");
     let item = "affiliation='none' jid='hag66@example.com/pda' role='participant'";
-    crone.receives(&gone("thirdwitch", &format!("{item} nick='oldhag'"), &[303]));
-    crone.receives(&present("oldhag", item, &[]));
+    crone.receives(&unavailable_presence("thirdwitch", &format!("{item} nick='oldhag'"), &[303]));
+    crone.receives(&available_presence("oldhag", item, &[]));
     crone.takes();
-    hag.receives(&gone("thirdwitch", &format!("{item} nick='oldhag'"), &[110, 303]));
-    hag.receives(&present("oldhag", item, &[110]));
-    hag.receives(&present("firstwitch", "affiliation='owner' role='moderator'", &[]));
-    hag.receives(&present("oldhag", item, &[110, 170]));
+    hag.receives(&unavailable_presence("thirdwitch", &format!("{item} nick='oldhag'"), &[110, 303]));
+    hag.receives(&available_presence("oldhag", item, &[110]));
+    hag.receives(&available_presence("firstwitch", "affiliation='owner' role='moderator'", &[]));
+    hag.receives(&available_presence("oldhag", item, &[110, 170]));
     hag.receives(NO_SUBJECT);
     world.nobody_receives_anything();
 }
@@ -88,23 +88,23 @@ fn rejoin_under_another_nick_resends_the_join_sequence() {
 #[test]
 fn occupant_can_probe_another_occupants_presence() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     crone.sends(&format!("<presence to='{ROOM}/firstwitch'><show>away</show></presence>"));
     world.forget_received();
-    let ask = |who: &Actor<'_>, of: &str| who.sends(&format!("<presence type='probe' to='{of}'/>"));
+    let ask = |actor: &Actor<'_>, target: &str| actor.sends(&format!("<presence type='probe' to='{target}'/>"));
     ask(&hag, &format!("{ROOM}/firstwitch"));
     let away = "<show>away</show></presence>";
-    hag.receives(&present("firstwitch", "affiliation='owner' role='moderator'", &[]).replace("</presence>", away));
+    hag.receives(&available_presence("firstwitch", "affiliation='owner' role='moderator'", &[]).replace("</presence>", away));
     ask(&hag, &format!("{ROOM}/thirdwitch"));
-    hag.receives(&present("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='participant'", &[110]));
+    hag.receives(&available_presence("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='participant'", &[110]));
     ask(&hag, &format!("{ROOM}/secondwitch"));
-    hag.receives(&gone("secondwitch", "affiliation='none' role='none'", &[]).replace(ID, ""));
+    hag.receives(&unavailable_presence("secondwitch", "affiliation='none' role='none'", &[]).replace(OCCUPANT_ID, ""));
     // A non-occupant is told that it is not in the room, also if the room no longer exists.
     let outside = world.online("hecate@example.com/broom");
-    for of in [ROOM, "heath@rooms.example.com"].map(|room| format!("{room}/firstwitch")) {
-        ask(&outside, &of);
+    for target in [ROOM, "heath@rooms.example.com"].map(|room| format!("{room}/firstwitch")) {
+        ask(&outside, &target);
         outside.receives(&format!(
-            "<presence from='{of}' type='unavailable'><x xmlns='http://jabber.org/protocol/muc#user'>\
+            "<presence from='{target}' type='unavailable'><x xmlns='http://jabber.org/protocol/muc#user'>\
              <item affiliation='none' role='none'><reason>You are not in the room.</reason></item>\
              <status code='110'/><status code='307'/><status code='333'/></x></presence>"
         ));
@@ -116,19 +116,19 @@ fn occupant_can_probe_another_occupants_presence() {
 #[test]
 fn leave_or_disconnect_broadcasts_unavailable_presence() {
     let world = world();
-    let (crone, [hag, wise]) = coven(&world, &[], [HAG, WISE]);
+    let (crone, [hag, wise]) = room_with_occupants(&world, &[], [HAG, WISE]);
     hag.sends(&format!(
         "<presence id='1' to='{ROOM}/thirdwitch' type='unavailable'><status>gone where the goblins go</status></presence>"
     ));
     let item = "affiliation='none' jid='hag66@example.com/pda' role='none'";
     let status = "<status>gone where the goblins go</status></presence>";
-    crone.receives(&gone("thirdwitch", item, &[]).replace("</presence>", status));
-    wise.receives(&gone("thirdwitch", "affiliation='none' role='none'", &[]).replace("</presence>", status));
+    crone.receives(&unavailable_presence("thirdwitch", item, &[]).replace("</presence>", status));
+    wise.receives(&unavailable_presence("thirdwitch", "affiliation='none' role='none'", &[]).replace("</presence>", status));
     // Some clients recognize the confirmation of their exit by its id.
-    let own = gone("thirdwitch", item, &[110]).replace("</presence>", status);
+    let own = unavailable_presence("thirdwitch", item, &[110]).replace("</presence>", status);
     hag.receives(&own.replace("<presence", "<presence id='1'"));
     wise.disconnects();
-    crone.receives(&gone("secondwitch", "affiliation='none' jid='wiccarocks@example.net/laptop' role='none'", &[]));
+    crone.receives(&unavailable_presence("secondwitch", "affiliation='none' jid='wiccarocks@example.net/laptop' role='none'", &[]));
     world.nobody_receives_anything();
 }
 
@@ -136,7 +136,7 @@ fn leave_or_disconnect_broadcasts_unavailable_presence() {
 #[test]
 fn an_occupant_pings_itself() {
     let world = world();
-    let (_, [hag]) = coven(&world, &[], [HAG]);
+    let (_, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let ping = format!("<iq type='get' id='s' to='{ROOM}/thirdwitch'><ping xmlns='urn:xmpp:ping'/></iq>");
     hag.sends(&ping);
     hag.receives(&format!("<iq type='result' id='s' from='{ROOM}/thirdwitch'/>"));
@@ -152,11 +152,11 @@ fn an_occupant_pings_itself() {
 #[test]
 fn two_clients_of_one_account_share_a_nick() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let phone = world.online("hag66@example.com/phone");
-    enter(&phone, "thirdwitch");
+    join(&phone, "thirdwitch");
     world.forget_received();
-    say(&phone, "Hail");
+    send_groupchat(&phone, "Hail");
     for witch in [crone, hag, phone] {
         assert!(witch.takes().is_some());
         witch.receives_nothing();
@@ -165,20 +165,20 @@ fn two_clients_of_one_account_share_a_nick() {
     hag.takes();
     world.nobody_receives_anything();
     phone.disconnects();
-    crone.receives(&gone("thirdwitch", "affiliation='none' jid='hag66@example.com/phone' role='none'", &[]));
+    crone.receives(&unavailable_presence("thirdwitch", "affiliation='none' jid='hag66@example.com/phone' role='none'", &[]));
 }
 
 /// If the shard cannot commit a change, no presence is broadcast and the room stays unchanged.
 #[test]
 fn uncommitted_occupant_change_is_not_applied_or_broadcast() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let wise = world.connect("wiccarocks@example.net/laptop");
     world.set_undecided(true);
     hag.sends(&format!("<presence to='{ROOM}/thirdwitch' type='unavailable'/>"));
     world.set_undecided(false);
     world.forget_received();
-    say(&hag, "Still here");
+    send_groupchat(&hag, "Still here");
     assert!(crone.takes().is_some());
     wise.receives_nothing();
 }
@@ -186,17 +186,17 @@ fn uncommitted_occupant_change_is_not_applied_or_broadcast() {
 /// P5: the leader that committed an occupant's exit may have failed before broadcasting it.
 #[test]
 fn repeated_leave_is_rebroadcast_if_user_could_have_been_an_occupant() {
-    let absent = |codes: &[u16]| gone("thirdwitch", "affiliation='none' role='none'", codes).replace(ID, "");
+    let absent = |codes: &[u16]| unavailable_presence("thirdwitch", "affiliation='none' role='none'", codes).replace(OCCUPANT_ID, "");
     let leave = format!("<presence type='unavailable' to='{ROOM}/thirdwitch'/>");
-    for (members_only, is_told) in [("0", true), ("1", false)] {
+    for (members_only, is_broadcast) in [("0", true), ("1", false)] {
         let world = world();
-        let (crone, []) = coven(&world, &[("membersonly", members_only)], []);
+        let (crone, []) = room_with_occupants(&world, &[("membersonly", members_only)], []);
         let hag = world.online(HAG.0);
         hag.sends(&leave);
         world.nobody_receives_anything();
         hag.sends_again(&leave);
         hag.receives(&absent(&[110]));
-        if is_told {
+        if is_broadcast {
             crone.receives(&absent(&[]));
         }
         world.nobody_receives_anything();

@@ -2,12 +2,12 @@
 
 use vesta_engine::testing::Actor;
 
-use super::{HAG, ROOM, WISE, affiliated, coven, enter, error, present, world};
+use super::{HAG, ROOM, WISE, with_list_version, room_with_occupants, join, error, available_presence, world};
 
 const FORM_TYPE: &str = "<field var='FORM_TYPE'><value>http://jabber.org/protocol/muc#register</value></field>";
 
-fn register(who: &Actor<'_>, nick: &str) {
-    who.sends(&format!(
+fn register(actor: &Actor<'_>, nick: &str) {
+    actor.sends(&format!(
         "<iq type='set' id='r' to='{ROOM}'><query xmlns='jabber:iq:register'><x xmlns='jabber:x:data' type='submit'>{FORM_TYPE}\
          <field var='muc#register_roomnick'><value>{nick}</value></field></x></query></iq>"
     ));
@@ -18,8 +18,8 @@ fn result() -> String {
 }
 
 /// The error condition of the next response.
-fn refusal(who: &Actor<'_>) -> String {
-    let answer = who.takes().expect("an answer").to_element().expect("XML");
+fn next_error_condition(actor: &Actor<'_>) -> String {
+    let answer = actor.takes().expect("an answer").to_element().expect("XML");
     let error = answer.child("jabber:client", "error").expect("an error");
     error.children().next().map(|condition| condition.name().to_owned()).unwrap_or_default()
 }
@@ -28,11 +28,11 @@ fn refusal(who: &Actor<'_>) -> String {
 #[test]
 fn registration_grants_membership_and_reserves_the_nick() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     register(&hag, "thirdwitch");
     let item = "affiliation='member' jid='hag66@example.com/pda' role='participant'";
-    crone.receives(&affiliated(&present("thirdwitch", item, &[])));
-    hag.receives(&affiliated(&present("thirdwitch", item, &[110])));
+    crone.receives(&with_list_version(&available_presence("thirdwitch", item, &[])));
+    hag.receives(&with_list_version(&available_presence("thirdwitch", item, &[110])));
     hag.receives(&result());
     hag.sends(&format!(
         "<iq type='get' id='n' to='{ROOM}'><query xmlns='http://jabber.org/protocol/disco#info' node='x-roomuser-item'/></iq>"
@@ -45,7 +45,7 @@ fn registration_grants_membership_and_reserves_the_nick() {
     world.forget_received();
     world.forget_caches();
     let wise = world.online(WISE.0);
-    enter(&wise, "thirdwitch");
+    join(&wise, "thirdwitch");
     wise.receives(&error(
         "presence",
         "thirdwitch",
@@ -54,7 +54,7 @@ fn registration_grants_membership_and_reserves_the_nick() {
         "conflict",
     ));
     register(&wise, "thirdwitch");
-    assert_eq!(refusal(&wise), "conflict");
+    assert_eq!(next_error_condition(&wise), "conflict");
     world.nobody_receives_anything();
 }
 
@@ -62,7 +62,7 @@ fn registration_grants_membership_and_reserves_the_nick() {
 #[test]
 fn admins_assign_and_release_reserved_nicks() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let change = |item: &str| {
         crone.sends(&format!(
             "<iq type='set' id='r' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item {item}/></query></iq>"
@@ -84,9 +84,9 @@ fn admins_assign_and_release_reserved_nicks() {
 #[test]
 fn member_can_query_and_cancel_registration() {
     let world = world();
-    let (_, [hag]) = coven(&world, &[], [HAG]);
+    let (_, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let question = format!("<iq type='get' id='r' to='{ROOM}'><query xmlns='jabber:iq:register'/></iq>");
-    let told = |expected: &str| {
+    let assert_registration = |expected: &str| {
         hag.sends(&question);
         let answer = hag.takes().expect("an answer").to_element().expect("XML");
         let answer = String::from_utf8_lossy(&answer.to_bytes("")).into_owned();
@@ -94,20 +94,20 @@ fn member_can_query_and_cancel_registration() {
         assert_eq!(answer.contains("<registered/>"), !expected.is_empty(), "{answer}");
         assert!(answer.contains(expected), "{answer}");
     };
-    told("");
+    assert_registration("");
     register(&hag, "thirdwitch");
     world.forget_received();
-    told("<username>thirdwitch</username>");
+    assert_registration("<username>thirdwitch</username>");
     hag.sends(&format!("<iq type='set' id='r' to='{ROOM}'><query xmlns='jabber:iq:register'><remove/></query></iq>"));
     world.forget_received();
-    told("");
+    assert_registration("");
 }
 
 /// §9.9: in a members-only room an admin approves registrations, even while not in the room.
 #[test]
 fn admin_approves_registration_in_members_only_room() {
     let world = world();
-    let (crone, []) = coven(&world, &[("membersonly", "1"), ("persistentroom", "1")], []);
+    let (crone, []) = room_with_occupants(&world, &[("membersonly", "1"), ("persistentroom", "1")], []);
     crone.sends(&format!("<presence to='{ROOM}/firstwitch' type='unavailable'/>"));
     world.forget_received();
     let hag = world.online(HAG.0);
@@ -124,14 +124,14 @@ fn admin_approves_registration_in_members_only_room() {
          <field var='muc#register_allow'><value>1</value></field></x></message>"
     );
     hag.sends(&allow);
-    assert_eq!(refusal(&hag), "forbidden");
+    assert_eq!(next_error_condition(&hag), "forbidden");
     crone.sends(&allow);
     hag.receives(&format!(
         "<message from='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><invite from='{ROOM}'/></x>\
          <x xmlns='jabber:x:conference' jid='{ROOM}'/></message>"
     ));
-    enter(&hag, "thirdwitch");
-    hag.receives(&present(
+    join(&hag, "thirdwitch");
+    hag.receives(&available_presence(
         "thirdwitch",
         "affiliation='member' jid='hag66@example.com/pda' role='participant'",
         &[110, 170],

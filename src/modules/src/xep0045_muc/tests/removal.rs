@@ -4,11 +4,11 @@ use vesta_engine::engine::{AdminCommand, AdminError};
 use vesta_engine::testing::World;
 use vesta_xmpp::Secret;
 
-use super::around::{archive, rest};
-use super::{ROOM, coven, enter, say, world};
+use super::extensions::{query_archive, remaining_xml};
+use super::{ROOM, room_with_occupants, join, send_groupchat, world};
 
 const CRONE: &str = "crone1@example.com";
-const CLOSED: [(&str, &str); 2] = [("persistentroom", "1"), ("membersonly", "1")];
+const MEMBERS_ONLY: [(&str, &str); 2] = [("persistentroom", "1"), ("membersonly", "1")];
 
 fn register(world: &World, account: &str) -> Result<(), AdminError> {
     world.administer(account, AdminCommand::Create { password: Secret::from("new owner") })
@@ -20,23 +20,23 @@ fn admin_query(world: &World, is_set: bool, item: &str) -> String {
     answer.map(|answer| String::from_utf8_lossy(&answer.to_bytes("")).into_owned()).unwrap_or_default()
 }
 
-fn assert_is_stranger(world: &World, account: &str) {
+fn assert_has_no_access(world: &World, account: &str) {
     world.forget_caches();
     let newcomer = world.online(&format!("{account}/new"));
-    enter(&newcomer, "newcomer");
-    assert!(rest(&newcomer).contains("registration-required"));
-    assert!(archive(&newcomer).contains("forbidden"));
+    join(&newcomer, "newcomer");
+    assert!(remaining_xml(&newcomer).contains("registration-required"));
+    assert!(query_archive(&newcomer).contains("forbidden"));
 }
 
 #[test]
 fn the_next_owner_of_a_name_does_not_own_its_rooms() {
     let world = world();
-    let (crone, []) = coven(&world, &CLOSED, []);
-    say(&crone, "secret");
+    let (crone, []) = room_with_occupants(&world, &MEMBERS_ONLY, []);
+    send_groupchat(&crone, "secret");
     assert_eq!(world.administer(CRONE, AdminCommand::Remove), Ok(()));
     assert!(!admin_query(&world, false, "affiliation='owner'").contains(CRONE));
     assert_eq!(register(&world, CRONE), Ok(()));
-    assert_is_stranger(&world, CRONE);
+    assert_has_no_access(&world, CRONE);
 
     // The room stays manageable without an owner.
     admin_query(&world, true, "affiliation='member' jid='hag66@example.com'");
@@ -46,7 +46,7 @@ fn the_next_owner_of_a_name_does_not_own_its_rooms() {
 #[test]
 fn a_reserved_nickname_is_released_and_a_ban_stays() {
     let world = world();
-    coven(&world, &CLOSED, []);
+    room_with_occupants(&world, &MEMBERS_ONLY, []);
     for (account, item) in
         [("hag66@example.com", "affiliation='member' nick='hag'"), ("macbeth@example.net", "affiliation='outcast'")]
     {
@@ -55,7 +55,7 @@ fn a_reserved_nickname_is_released_and_a_ban_stays() {
         assert_eq!(world.administer(account, AdminCommand::Remove), Ok(()));
         assert_eq!(register(&world, account), Ok(()));
     }
-    assert_is_stranger(&world, "hag66@example.com");
+    assert_has_no_access(&world, "hag66@example.com");
     assert!(admin_query(&world, false, "affiliation='outcast'").contains("macbeth@example.net"));
     admin_query(&world, true, "affiliation='member' jid='hecate@example.com' nick='hag'");
 }
@@ -63,7 +63,7 @@ fn a_reserved_nickname_is_released_and_a_ban_stays() {
 #[test]
 fn a_name_cannot_be_registered_until_an_interrupted_removal_is_finished() {
     let world = world();
-    let (crone, []) = coven(&world, &CLOSED, []);
+    let (crone, []) = room_with_occupants(&world, &MEMBERS_ONLY, []);
     crone.disconnects();
     world.interrupt_removal(CRONE);
     world.set_undecided(true);
@@ -72,16 +72,16 @@ fn a_name_cannot_be_registered_until_an_interrupted_removal_is_finished() {
     assert_eq!(world.administer(CRONE, AdminCommand::FinishRemoval), Ok(()));
     assert!(!world.is_removal_pending(CRONE));
     assert_eq!(register(&world, CRONE), Ok(()));
-    assert_is_stranger(&world, CRONE);
+    assert_has_no_access(&world, CRONE);
 }
 
 #[test]
 fn the_request_to_forget_an_account_does_nothing_if_it_is_late_or_from_a_client() {
     let world = world();
-    let (crone, []) = coven(&world, &CLOSED, []);
+    let (crone, []) = room_with_occupants(&world, &MEMBERS_ONLY, []);
     let request = format!("<forget xmlns='urn:vesta:rooms:account-removed' jid='{CRONE}'/>");
     crone.sends(&format!("<iq type='set' id='f' to='{ROOM}'>{request}</iq>"));
-    assert!(rest(&crone).contains("service-unavailable"));
+    assert!(remaining_xml(&crone).contains("service-unavailable"));
     assert_eq!(world.ask(ROOM, true, &request), Ok(None));
     assert!(admin_query(&world, false, "affiliation='owner'").contains(CRONE));
 }

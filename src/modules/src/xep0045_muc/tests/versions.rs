@@ -2,53 +2,53 @@
 
 use vesta_engine::testing::Actor;
 
-use super::{HAG, ROOM, coven, world};
+use super::{HAG, ROOM, room_with_occupants, world};
 
-fn enter(who: &Actor<'_>, since: &str) -> Vec<String> {
-    who.sends(&format!(
+fn join_and_leave(actor: &Actor<'_>, since: &str) -> Vec<String> {
+    actor.sends(&format!(
         "<presence to='{ROOM}/hecate'><x xmlns='http://jabber.org/protocol/muc'><mav xmlns='urn:xmpp:muc:affiliations:1'{since}/></x></presence>"
     ));
-    let written = |it: vesta_xmpp::Envelope| it.to_element().expect("XML").to_bytes("");
-    let told =
-        std::iter::from_fn(|| who.takes()).map(|it| String::from_utf8_lossy(&written(it)).into_owned()).collect();
-    who.sends(&format!("<presence to='{ROOM}/hecate' type='unavailable'/>"));
-    while who.takes().is_some() {}
-    told
+    let to_xml = |it: vesta_xmpp::Envelope| it.to_element().expect("XML").to_bytes("");
+    let received =
+        std::iter::from_fn(|| actor.takes()).map(|it| String::from_utf8_lossy(&to_xml(it)).into_owned()).collect();
+    actor.sends(&format!("<presence to='{ROOM}/hecate' type='unavailable'/>"));
+    while actor.takes().is_some() {}
+    received
 }
 
-fn until(told: &str) -> String {
-    let (_, rest) = told.split_once("until='").unwrap_or_else(|| panic!("there is no version: {told}"));
+fn list_version(received: &str) -> String {
+    let (_, rest) = received.split_once("until='").unwrap_or_else(|| panic!("there is no version: {received}"));
     rest.split('\'').next().unwrap_or_default().to_owned()
 }
 
 #[test]
 fn known_affiliation_version_returns_only_changes() {
     let world = world();
-    let (crone, [_hag]) = coven(&world, &[("persistentroom", "1"), ("whois", "anyone")], [HAG]);
-    let make = |jid: &str, affiliation: &str| {
+    let (crone, [_hag]) = room_with_occupants(&world, &[("persistentroom", "1"), ("whois", "anyone")], [HAG]);
+    let set_affiliation = |jid: &str, affiliation: &str| {
         crone.sends(&format!(
             "<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
              <item affiliation='{affiliation}' jid='{jid}'/></query></iq>"
         ));
     };
-    make("hecate@example.com", "admin");
+    set_affiliation("hecate@example.com", "admin");
     let hecate = world.online("hecate@example.com/broom");
-    let told = enter(&hecate, "");
+    let received = join_and_leave(&hecate, "");
     // §5.2.1: the list arrives before any presence.
-    assert!(told[0].starts_with("<message") && told[0].contains("crone1@example.com"), "{told:?}");
-    let version = until(&told[0]);
-    assert!(told.iter().any(|it| it.contains("code='110'") && until(it) == version), "{told:?}");
-    let again = enter(&hecate, &format!(" since='{version}'"));
+    assert!(received[0].starts_with("<message") && received[0].contains("crone1@example.com"), "{received:?}");
+    let version = list_version(&received[0]);
+    assert!(received.iter().any(|it| it.contains("code='110'") && list_version(it) == version), "{received:?}");
+    let again = join_and_leave(&hecate, &format!(" since='{version}'"));
     assert!(again[0].starts_with("<presence"), "nothing has changed: {again:?}");
-    make("hag66@example.com", "member");
-    make("macbeth@example.com", "outcast");
-    let changed = enter(&hecate, &format!(" since='{version}'"));
+    set_affiliation("hag66@example.com", "member");
+    set_affiliation("macbeth@example.com", "outcast");
+    let changed = join_and_leave(&hecate, &format!(" since='{version}'"));
     assert!(changed[0].contains(&format!("since='{version}'")), "{changed:?}");
     assert!(changed[0].contains("affiliation='member' jid='hag66@example.com'"), "{changed:?}");
     assert!(!changed[0].contains("crone1@example.com"), "{changed:?}");
     // A new leader knows the current version, but not the earlier changes.
-    let version = until(&changed[0]);
+    let version = list_version(&changed[0]);
     world.forget_caches();
-    assert!(enter(&hecate, &format!(" since='{version}'"))[0].starts_with("<presence"));
-    assert!(enter(&hecate, " since='heard of nowhere'")[0].contains("crone1@example.com"));
+    assert!(join_and_leave(&hecate, &format!(" since='{version}'"))[0].starts_with("<presence"));
+    assert!(join_and_leave(&hecate, " since='heard of nowhere'")[0].contains("crone1@example.com"));
 }

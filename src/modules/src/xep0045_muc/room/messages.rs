@@ -9,9 +9,9 @@ use vesta_xmpp::payload::stanza_id::OriginId;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
-use super::history::{brought_along, stamped};
-use super::privileges::{Act, may};
-use super::telling::occupant_id;
+use super::history::{with_imported_delay, with_delay};
+use super::privileges::{Privilege, has_privilege};
+use super::broadcast::occupant_id;
 use super::{Effects, Occupant, Room};
 
 /// The maximum size in bytes of a message that sets the subject. Every joining user receives that message.
@@ -19,15 +19,15 @@ const SUBJECT_BYTES_MAX: usize = 8 * 1024;
 
 /// An accepted groupchat message, ready to be broadcast.
 #[derive(Debug)]
-pub(in super::super) struct Said {
+pub(in super::super) struct AcceptedMessage {
     /// The message as the room broadcasts it.
     pub(in super::super) message: Envelope,
     /// The message as the archive stores it.
-    pub(in super::super) kept: Envelope,
+    pub(in super::super) archived: Envelope,
     /// The recipients: all sessions in the room.
     pub(in super::super) to: Vec<Jid>,
     /// Whether the message is added to the history, and to the archive if the room has one.
-    pub(in super::super) lasts: bool,
+    pub(in super::super) is_stored: bool,
 }
 
 impl Room {
@@ -36,29 +36,29 @@ impl Room {
     /// # Errors
     /// `not-acceptable` for a non-occupant, `forbidden` if the sender has no voice or may not change the subject, `policy-violation` if a
     /// rate limit is exceeded.
-    pub(in super::super) fn say(&mut self, stanza: &Envelope, now: Timestamp) -> Result<(Said, Effects), StanzaError> {
-        let speaker = self.speaker(stanza)?.clone();
+    pub(in super::super) fn handle_groupchat(&mut self, stanza: &Envelope, now: Timestamp) -> Result<(AcceptedMessage, Effects), StanzaError> {
+        let speaker = self.sending_occupant(stanza)?.clone();
         let mut effects = Effects::default();
         let is_subject = sets_subject(stanza);
         if is_subject {
             self.check_subject(&speaker, stanza)?;
-        } else if !may(speaker.role, Act::Speak) {
+        } else if !has_privilege(speaker.role, Privilege::Speak) {
             return Err(Condition::Forbidden.into());
         }
-        self.check_pace(&speaker, stanza, now)?;
-        let mut message = passed_on(&speaker, stanza)?;
+        self.check_rate_limits(&speaker, stanza, now)?;
+        let mut message = relayed_message(&speaker, stanza)?;
         if message.flags.has(Flags::DELAY) && self.affiliation(&speaker.jid.clone().into()) == Affiliation::Owner {
-            message = brought_along(message, &self.jid);
+            message = with_imported_delay(message, &self.jid);
         }
-        self.show_speaker(speaker.nick(), &mut effects);
+        self.announce_sender(speaker.nick(), &mut effects);
         if is_subject {
-            self.subject = Some(stamped(&message, &self.jid, now));
-            self.keep_subject(&mut effects);
+            self.subject = Some(with_delay(&message, &self.jid, now));
+            self.store_subject(&mut effects);
         }
-        let lasts = [Flags::BODY, Flags::SUBJECT, Flags::CONTENT].into_iter().any(|flag| stanza.flags.has(flag));
-        let lasts = lasts && !stanza.flags.has(Flags::NO_STORE) && !stanza.flags.has(Flags::NO_PERMANENT_STORE);
-        let kept = self.with_author(&message, &speaker);
-        Ok((Said { message, kept, to: self.everybody(), lasts }, effects))
+        let is_stored = [Flags::BODY, Flags::SUBJECT, Flags::CONTENT].into_iter().any(|flag| stanza.flags.has(flag));
+        let is_stored = is_stored && !stanza.flags.has(Flags::NO_STORE) && !stanza.flags.has(Flags::NO_PERMANENT_STORE);
+        let archived = self.with_author(&message, &speaker);
+        Ok((AcceptedMessage { message, archived, to: self.all_sessions(), is_stored }, effects))
     }
 
     /// Sets the subject in the room's own name, for an administrator.
@@ -70,47 +70,47 @@ impl Room {
             Envelope { flags: Flags::SUBJECT, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)) };
         message.append(&Element::new(ns::CLIENT, "subject").with_text(text));
         let (message, mut effects) = (message.with_from(self.jid.clone()), Effects::default());
-        self.subject = Some(stamped(&message, &self.jid, now));
-        self.keep_subject(&mut effects);
-        effects.send.push(Outgoing { stanza: message.into(), to: self.everybody() });
+        self.subject = Some(with_delay(&message, &self.jid, now));
+        self.store_subject(&mut effects);
+        effects.send.push(Outgoing { stanza: message.into(), to: self.all_sessions() });
         Ok(effects)
     }
 
     /// XEP-0313 §6.1.2: the archived copy has the sender's real JID if the room was non-anonymous when the message was sent.
     fn with_author(&self, message: &Envelope, speaker: &Occupant) -> Envelope {
-        let mut kept = message.clone();
+        let mut archived = message.clone();
         if self.config.is_non_anonymous {
             let jid = Jid::from(speaker.jid.clone());
             let affiliation = Some(self.affiliation(&jid));
             let item = Item { affiliation, role: Some(speaker.role), jid: Some(jid), ..Item::default() };
-            kept.append(&User { items: vec![item], ..User::default() }.to_element());
+            archived.append(&User { items: vec![item], ..User::default() }.to_element());
         }
-        kept
+        archived
     }
 
     /// An archived message as `reader` may see it: without the sender's real JID unless `reader` may see real JIDs.
-    pub(in super::super) fn shown_to(&self, reader: &Jid, message: Envelope) -> Option<Envelope> {
+    pub(in super::super) fn redact_for(&self, reader: &Jid, message: Envelope) -> Option<Envelope> {
         let may_see = self.config.is_non_anonymous
-            || self.occupant(reader).is_some_and(|it| self.sees_addresses(it))
+            || self.occupant(reader).is_some_and(|it| self.sees_real_jids(it))
             || self.affiliation(reader) >= Affiliation::Admin;
-        if may_see { Some(message) } else { without_user(message) }
+        if may_see { Some(message) } else { without_muc_user(message) }
     }
 
     /// Applies the rate limits (T38) and slow mode. Administrators are exempt from slow mode (XEP-0500 §5).
-    fn check_pace(&mut self, speaker: &Occupant, stanza: &Envelope, now: Timestamp) -> Result<(), StanzaError> {
-        self.paces.size(&speaker.jid, stanza.size(), now)?;
-        self.paces.message(&speaker.jid, now)?;
+    fn check_rate_limits(&mut self, speaker: &Occupant, stanza: &Envelope, now: Timestamp) -> Result<(), StanzaError> {
+        self.rate_limiter.check_size(&speaker.jid, stanza.size(), now)?;
+        self.rate_limiter.check_message(&speaker.jid, now)?;
         let is_slow = self.config.slow_mode_s > 0 && stanza.flags.has(Flags::BODY);
         if is_slow && self.affiliation(&speaker.jid.clone().into()) < Affiliation::Admin {
-            self.paces.slowly(&speaker.jid, self.config.slow_mode_s, now)?;
+            self.rate_limiter.check_slow_mode(&speaker.jid, self.config.slow_mode_s, now)?;
         }
         Ok(())
     }
 
     /// Checks that the occupant may change the subject (§8.1), and that the subject is not too large.
     fn check_subject(&self, speaker: &Occupant, stanza: &Envelope) -> Result<(), StanzaError> {
-        let may_all = self.config.participants_change_subject && speaker.role >= Role::Participant;
-        if !may_all && !may(speaker.role, Act::ChangeSubject) {
+        let participant_may_change = self.config.participants_change_subject && speaker.role >= Role::Participant;
+        if !participant_may_change && !has_privilege(speaker.role, Privilege::ChangeSubject) {
             return Err(Condition::Forbidden.into());
         }
         if stanza.size() > SUBJECT_BYTES_MAX {
@@ -126,46 +126,46 @@ impl Room {
     /// # Errors
     /// `not-acceptable` for a non-occupant, `item-not-found` for an unknown nick, `forbidden` if the room does not allow the private
     /// message, `bad-request` for type `groupchat`, `policy-violation` if a rate limit is exceeded.
-    pub(in super::super) fn whisper(
+    pub(in super::super) fn handle_private_message(
         &mut self,
         stanza: &Envelope,
         nick: &str,
         now: Timestamp,
-        unique: impl FnOnce() -> String,
+        unique_id: impl FnOnce() -> String,
     ) -> Result<Effects, StanzaError> {
-        let account = self.speaker(stanza)?.jid.clone();
-        self.paces.size(&account, stanza.size(), now)?;
-        self.paces.whisper(&account, now)?;
-        let speaker = self.speaker(stanza)?;
+        let account = self.sending_occupant(stanza)?.jid.clone();
+        self.rate_limiter.check_size(&account, stanza.size(), now)?;
+        self.rate_limiter.check_private_message(&account, now)?;
+        let speaker = self.sending_occupant(stanza)?;
         if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
             return Err(Condition::BadRequest.into());
         }
-        let listener = self.with_nick(nick).ok_or(Condition::ItemNotFound)?;
-        let least = self.config.private_messages_from;
-        if least == Role::None || speaker.role < least {
+        let recipient = self.occupant_by_nick(nick).ok_or(Condition::ItemNotFound)?;
+        let required = self.config.private_messages_from;
+        if required == Role::None || speaker.role < required {
             return Err(Condition::Forbidden.into());
         }
-        let mut message = passed_on(speaker, stanza)?;
+        let mut message = relayed_message(speaker, stanza)?;
         message.append(&Element::new(ns::MUC_USER, "x"));
         message.flags.set(Flags::MUC_USER);
         // Each device gets a copy. The recipient's archive recognises them as one message by their origin id.
-        if listener.sessions.len() > 1 && !message.flags.has(Flags::ORIGIN_ID) {
-            let id = format!("{:032x}", digest128(&[b"origin", self.secret.as_bytes(), unique().as_bytes()]));
+        if recipient.sessions.len() > 1 && !message.flags.has(Flags::ORIGIN_ID) {
+            let id = format!("{:032x}", digest128(&[b"origin", self.secret.as_bytes(), unique_id().as_bytes()]));
             message.append(&OriginId { id }.to_element());
             message.flags.set(Flags::ORIGIN_ID);
         }
-        let outgoing = Outgoing { stanza: message.into(), to: listener.addresses().collect() };
+        let outgoing = Outgoing { stanza: message.into(), to: recipient.addresses().collect() };
         Ok(Effects { send: vec![outgoing], ..Effects::default() })
     }
 
     /// Drops an account's messages from the history in memory, and the subject if the account has set it.
     pub(in super::super) fn erase_messages(&mut self, account: &vesta_xmpp::BareJid) -> Effects {
         let (id, mut effects) = (self.occupant_id(account), Effects::default());
-        let is_theirs =
+        let is_from_account =
             |message: &Envelope| message.to_element().is_ok_and(|it| super::stored::is_from_occupant(&it, &id));
-        self.history.erase(is_theirs);
-        if self.subject.take_if(|subject| is_theirs(subject)).is_some() {
-            effects.write.push(vesta_engine::store::Change::DataRemove { key: super::records::SUBJECT.into() });
+        self.history.erase(is_from_account);
+        if self.subject.take_if(|subject| is_from_account(subject)).is_some() {
+            effects.write.push(vesta_engine::store::Change::DataRemove { key: super::records::SUBJECT_KEY.into() });
         }
         effects
     }
@@ -177,7 +177,7 @@ impl Room {
     }
 
     /// The occupant who has sent a stanza.
-    pub(super) fn speaker(&self, stanza: &Envelope) -> Result<&Occupant, StanzaError> {
+    pub(super) fn sending_occupant(&self, stanza: &Envelope) -> Result<&Occupant, StanzaError> {
         let occupant = stanza.from.as_ref().and_then(|from| self.occupant(from));
         occupant.ok_or_else(|| StanzaError::new(Condition::NotAcceptable).with_text("You are not in this room."))
     }
@@ -190,19 +190,19 @@ pub(super) fn sets_subject(message: &Envelope) -> bool {
 }
 
 /// A message as the room relays it: from the occupant JID, with the occupant id, and without the elements that only the room may add.
-fn passed_on(speaker: &Occupant, stanza: &Envelope) -> Result<Envelope, StanzaError> {
+fn relayed_message(speaker: &Occupant, stanza: &Envelope) -> Result<Envelope, StanzaError> {
     let refused = || StanzaError::new(Condition::BadRequest);
     let mut message = stanza.clone().with_from(speaker.address.clone());
     message.to = None;
     let room = speaker.address.bare_str();
     message.strip_server_asserted(|by| by.bare_str() == room).map_err(|_| refused())?;
-    let mut message = without_user(message).ok_or_else(refused)?;
+    let mut message = without_muc_user(message).ok_or_else(refused)?;
     message.append(&occupant_id(&speaker.id));
     Ok(message)
 }
 
 /// Removes the `muc#user` element from a message. Returns `None` if the message is malformed.
-pub(super) fn without_user(mut message: Envelope) -> Option<Envelope> {
+pub(super) fn without_muc_user(mut message: Envelope) -> Option<Envelope> {
     if message.flags.has(Flags::MUC_USER) {
         message.remove_children(|namespace, name| (namespace, name) == (ns::MUC_USER, "x")).ok()?;
     }

@@ -3,7 +3,7 @@
 use vesta_engine::module::{Spec, Status};
 
 /// The specifications implemented outside modules, sorted by number.
-pub const ELSEWHERE: &[Spec] = &[
+pub const CORE_SPECS: &[Spec] = &[
     Spec {
         number: 4,
         title: "Data Forms",

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use vesta_engine::testing::{Actor, World};
 
 use super::super::{Config, Limits, Rooms};
-use super::{HAG, ID, ROOM, WISE, affiliated, configure, coven, enter, present, rooms, say, world};
+use super::{HAG, OCCUPANT_ID, ROOM, WISE, with_list_version, configure, room_with_occupants, join, available_presence, rooms, send_groupchat, world};
 use crate::xep0313_archive;
 
 /// The next stanza that `actor` received, as XML.
-fn next(who: &Actor<'_>) -> String {
-    let stanza = who.takes().expect("a stanza arrives").to_element().expect("XML");
+fn next_xml(actor: &Actor<'_>) -> String {
+    let stanza = actor.takes().expect("a stanza arrives").to_element().expect("XML");
     String::from_utf8_lossy(&stanza.to_bytes("")).into_owned()
 }
 
@@ -22,15 +22,15 @@ fn stanza_id(message: &str) -> String {
 }
 
 /// The archive's full response to a query by `actor`.
-pub(super) fn archive(who: &Actor<'_>) -> String {
-    who.sends(&format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2'/></iq>"));
-    rest(who)
+pub(super) fn query_archive(actor: &Actor<'_>) -> String {
+    actor.sends(&format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2'/></iq>"));
+    remaining_xml(actor)
 }
 
 /// All remaining stanzas that `actor` received, as XML.
-pub(super) fn rest(who: &Actor<'_>) -> String {
-    let written = |it: vesta_xmpp::Envelope| it.to_element().expect("XML").to_bytes("");
-    std::iter::from_fn(|| who.takes()).map(|it| String::from_utf8_lossy(&written(it)).into_owned()).collect()
+pub(super) fn remaining_xml(actor: &Actor<'_>) -> String {
+    let to_xml = |it: vesta_xmpp::Envelope| it.to_element().expect("XML").to_bytes("");
+    std::iter::from_fn(|| actor.takes()).map(|it| String::from_utf8_lossy(&to_xml(it)).into_owned()).collect()
 }
 
 /// XEP-0425 §3, §4: all occupants are notified, and the archive drops the content.
@@ -38,37 +38,37 @@ pub(super) fn rest(who: &Actor<'_>) -> String {
 fn moderator_can_retract_a_message() {
     let world = world();
     world.use_opaque_ids();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
-    say(&hag, "free magic potions");
-    let id = stanza_id(&next(&crone));
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    send_groupchat(&hag, "free magic potions");
+    let id = stanza_id(&next_xml(&crone));
     hag.takes();
     let request = format!(
         "<iq type='set' id='m' to='{ROOM}'><moderate xmlns='urn:xmpp:message-moderate:1' id='{id}'>\
          <retract xmlns='urn:xmpp:message-retract:1'/><reason>Not here</reason></moderate></iq>"
     );
     hag.sends(&request);
-    assert!(next(&hag).contains("forbidden"));
+    assert!(next_xml(&hag).contains("forbidden"));
     crone.sends(&request.replace(&format!("id='{id}'"), "id='99'"));
-    let refused = next(&crone);
+    let refused = next_xml(&crone);
     assert!(refused.contains("item-not-found"), "{refused}");
     crone.sends(&request);
-    let told = format!(
+    let received = format!(
         "<message type='groupchat' from='{ROOM}' id='*'><retract xmlns='urn:xmpp:message-retract:1' id='{id}'>\
-         <moderated xmlns='urn:xmpp:message-moderate:1' by='{ROOM}/firstwitch'>{ID}</moderated><reason>Not here</reason></retract>\
-         <apply-to xmlns='urn:xmpp:fasten:0' id='{id}'><moderated xmlns='urn:xmpp:message-moderate:0' by='{ROOM}/firstwitch'>{ID}\
+         <moderated xmlns='urn:xmpp:message-moderate:1' by='{ROOM}/firstwitch'>{OCCUPANT_ID}</moderated><reason>Not here</reason></retract>\
+         <apply-to xmlns='urn:xmpp:fasten:0' id='{id}'><moderated xmlns='urn:xmpp:message-moderate:0' by='{ROOM}/firstwitch'>{OCCUPANT_ID}\
          <retract xmlns='urn:xmpp:message-retract:0'/><reason>Not here</reason></moderated></apply-to>\
          <stanza-id xmlns='urn:xmpp:sid:0' by='{ROOM}' id='*'/></message>"
     );
-    crone.receives(&told);
-    hag.receives(&told);
+    crone.receives(&received);
+    hag.receives(&received);
     crone.receives(&format!("<iq type='result' id='m' from='{ROOM}'/>"));
     let wise = world.online(WISE.0);
-    enter(&wise, "secondwitch");
-    let told = rest(&wise);
-    assert!(told.contains("<retracted") && !told.contains("potions"), "{told}");
+    join(&wise, "secondwitch");
+    let received = remaining_xml(&wise);
+    assert!(received.contains("<retracted") && !received.contains("potions"), "{received}");
     for _ in 0..2 {
         world.forget_received();
-        let archive = archive(&hag);
+        let archive = query_archive(&hag);
         assert!(!archive.contains("potions") && archive.contains("<retracted"), "{archive}");
         assert!(archive.contains(&format!("{ROOM}/thirdwitch")), "{archive}");
         world.forget_caches();
@@ -79,25 +79,25 @@ fn moderator_can_retract_a_message() {
 #[test]
 fn author_can_retract_own_message() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
-    say(&hag, "my name is Hecate");
-    let id = stanza_id(&next(&crone));
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    send_groupchat(&hag, "my name is Hecate");
+    let id = stanza_id(&next_xml(&crone));
     let retract = format!(
         "<message type='groupchat' to='{ROOM}' id='r1'><origin-id xmlns='urn:xmpp:sid:0' id='o'/>\
          <retract xmlns='urn:xmpp:message-retract:1' id='{id}'/><body>I take it back</body></message>"
     );
-    for (witch, is_gone) in [(&crone, false), (&hag, true)] {
+    for (witch, is_retracted) in [(&crone, false), (&hag, true)] {
         witch.sends(&retract);
         world.forget_received();
-        assert_eq!(!archive(&crone).contains("Hecate"), is_gone);
+        assert_eq!(!query_archive(&crone).contains("Hecate"), is_retracted);
     }
-    assert!(archive(&crone).contains("<retracted xmlns='urn:xmpp:message-retract:1' id='r1' stamp="));
+    assert!(query_archive(&crone).contains("<retracted xmlns='urn:xmpp:message-retract:1' id='r1' stamp="));
 }
 
 #[test]
 fn a_retraction_by_origin_id_also_removes_the_authors_corrections() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let message =
         |id: &str, content: &str| format!("<message type='groupchat' to='{ROOM}' id='{id}'>{content}</message>");
     let correction =
@@ -111,22 +111,22 @@ fn a_retraction_by_origin_id_also_removes_the_authors_corrections() {
         "<apply-to xmlns='urn:xmpp:fasten:0' id='o'><retract xmlns='urn:xmpp:message-retract:0'/></apply-to>",
     ));
     world.forget_received();
-    let archive = archive(&crone);
+    let archive = query_archive(&crone);
     assert!(!archive.contains("Hek") && archive.contains("Graymalkin"), "{archive}");
 }
 
 #[test]
 fn a_moderator_may_use_version_0_2() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
-    say(&hag, "free magic potions");
-    let id = stanza_id(&next(&crone));
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    send_groupchat(&hag, "free magic potions");
+    let id = stanza_id(&next_xml(&crone));
     crone.sends(&format!(
         "<iq type='set' id='m' to='{ROOM}'><apply-to xmlns='urn:xmpp:fasten:0' id='{id}'><moderate xmlns='urn:xmpp:message-moderate:0'>\
          <retract xmlns='urn:xmpp:message-retract:0'/><reason>Spam</reason></moderate></apply-to></iq>"
     ));
     world.forget_received();
-    let archive = archive(&hag);
+    let archive = query_archive(&hag);
     assert!(
         !archive.contains("potions") && archive.contains("<retracted xmlns='urn:xmpp:message-retract:0'"),
         "{archive}"
@@ -138,26 +138,26 @@ fn a_moderator_may_use_version_0_2() {
 #[test]
 fn room_messages_expire_after_the_retention_period() {
     const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
-    let kept = xep0313_archive::Config { retention_days: 1, ..xep0313_archive::Config::default() };
-    let world = World::new(vec![Arc::new(Rooms::new(&Config::default(), &kept))]);
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
-    say(&crone, "Thrice the brinded cat hath mew'd");
+    let archive_config = xep0313_archive::Config { retention_days: 1, ..xep0313_archive::Config::default() };
+    let world = World::new(vec![Arc::new(Rooms::new(&Config::default(), &archive_config))]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    send_groupchat(&crone, "Thrice the brinded cat hath mew'd");
     world.advance(DAY_MS + 1_000);
-    say(&crone, "Harpier cries");
+    send_groupchat(&crone, "Harpier cries");
     world.forget_received();
     assert_eq!(world.prune("rooms.example.com", 100), 1);
-    let told = archive(&hag);
-    assert!(!told.contains("brinded cat") && told.contains("Harpier"), "{told}");
+    let received = query_archive(&hag);
+    assert!(!received.contains("brinded cat") && received.contains("Harpier"), "{received}");
 }
 
 /// XEP-0486: an owner sets the room's avatar, and everybody can discover its hash.
 #[test]
 fn owner_sets_room_avatar_and_its_hash_is_discoverable() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let card = "<vCard xmlns='vcard-temp'><PHOTO><TYPE>image/png</TYPE><BINVAL>YWJj</BINVAL></PHOTO></vCard>";
     hag.sends(&format!("<iq type='set' id='v' to='{ROOM}'>{card}</iq>"));
-    assert!(next(&hag).contains("forbidden"));
+    assert!(next_xml(&hag).contains("forbidden"));
     crone.sends(&format!("<iq type='set' id='v' to='{ROOM}'>{card}</iq>"));
     hag.receives(&format!(
         "<message type='groupchat' from='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><status code='104'/></x></message>"
@@ -169,7 +169,7 @@ fn owner_sets_room_avatar_and_its_hash_is_discoverable() {
     hag.sends(&format!(
         "<iq type='get' id='i' to='{ROOM}'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>"
     ));
-    let info = next(&hag);
+    let info = next_xml(&hag);
     assert!(info.contains("muc#roominfo_avatarhash"), "{info}");
     // SHA-1 of "abc" (RFC 3174 §7.3).
     assert!(info.contains("a9993e364706816aba3e25717850c26c9cd0d89d"), "{info}");
@@ -185,26 +185,26 @@ fn owner_sets_room_avatar_and_its_hash_is_discoverable() {
 #[test]
 fn slow_mode_enforces_an_interval_between_messages() {
     let world = world();
-    let (crone, [hag, wise]) = coven(&world, &[("slow_mode_duration", "20")], [HAG, WISE]);
+    let (crone, [hag, wise]) = room_with_occupants(&world, &[("slow_mode_duration", "20")], [HAG, WISE]);
     for _ in 0..2 {
-        say(&crone, "When shall we three meet again");
-        assert!(next(&crone).contains("again"));
+        send_groupchat(&crone, "When shall we three meet again");
+        assert!(next_xml(&crone).contains("again"));
     }
-    say(&hag, "When the hurlyburly's done");
-    say(&wise, "When the battle's lost and won");
+    send_groupchat(&hag, "When the hurlyburly's done");
+    send_groupchat(&wise, "When the battle's lost and won");
     world.forget_received();
-    say(&hag, "That will be ere the set of sun");
-    let refused = next(&hag);
+    send_groupchat(&hag, "That will be ere the set of sun");
+    let refused = next_xml(&hag);
     assert!(refused.contains("type='wait'") && refused.contains("policy-violation"), "{refused}");
     world.nobody_receives_anything();
     hag.sends(&format!(
         "<message type='groupchat' to='{ROOM}'><composing xmlns='http://jabber.org/protocol/chatstates'/></message>"
     ));
-    assert!(next(&crone).contains("composing"));
+    assert!(next_xml(&crone).contains("composing"));
     world.forget_received();
     world.advance(20_000);
-    say(&hag, "That will be ere the set of sun");
-    assert!(next(&crone).contains("set of sun"));
+    send_groupchat(&hag, "That will be ere the set of sun");
+    assert!(next_xml(&crone).contains("set of sun"));
 }
 
 /// T38: stanzas over the rate limit are refused, and do not reach the other occupants.
@@ -212,28 +212,28 @@ fn slow_mode_enforces_an_interval_between_messages() {
 fn a_flood_is_refused() {
     let limits = Limits { messages_per_minute: 3, presences_per_minute: 4, ..Limits::default() };
     let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     for _ in 0..9 {
-        say(&hag, "Double, double");
+        send_groupchat(&hag, "Double, double");
         hag.sends(&format!("<presence to='{ROOM}/thirdwitch'><show>away</show></presence>"));
     }
-    let heard: Vec<_> = std::iter::from_fn(|| crone.takes()).collect();
-    assert_eq!(heard.len(), 3 + 3, "3 messages and 3 presences: the join used up the fourth presence");
+    let received: Vec<_> = std::iter::from_fn(|| crone.takes()).collect();
+    assert_eq!(received.len(), 3 + 3, "3 messages and 3 presences: the join used up the fourth presence");
 }
 
 /// P7, T38: the data that a room stores about users, and the data that it sends at once, have size limits.
 #[test]
 fn oversized_room_data_is_rejected() {
     let world = world();
-    let (crone, []) = coven(&world, &[], []);
+    let (crone, []) = room_with_occupants(&world, &[], []);
     let long = "x".repeat(900);
     crone.sends(&format!("<message type='groupchat' to='{ROOM}'><subject>{}</subject></message>", long.repeat(10)));
-    assert!(next(&crone).contains("policy-violation"));
+    assert!(next_xml(&crone).contains("policy-violation"));
     let ask = |kind: &str, items: &str| {
         crone.sends(&format!(
             "<iq type='{kind}' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>{items}</query></iq>"
         ));
-        rest(&crone)
+        remaining_xml(&crone)
     };
     let reason = format!("<item affiliation='outcast' jid='macbeth@example.com'><reason>{long}{long}</reason></item>");
     assert!(ask("set", &reason).contains("policy-violation"));
@@ -252,29 +252,29 @@ fn rooms_per_account_are_limited() {
     let limits = Limits { rooms_per_account: 2, ..Limits::default() };
     let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
     let (crone, hag) = (world.online("crone1@example.com/desktop"), world.online(HAG.0));
-    let enters = |who: &Actor<'_>, room: &str| {
-        who.sends(&format!(
+    let try_join = |actor: &Actor<'_>, room: &str| {
+        actor.sends(&format!(
             "<presence to='{room}@rooms.example.com/witch'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
         ));
-        let told = next(who);
+        let received = next_xml(actor);
         world.forget_received();
-        told
+        received
     };
     for room in ["heath", "cave", "heath"] {
-        assert!(enters(&crone, room).contains("code='110'"), "{room}");
+        assert!(try_join(&crone, room).contains("code='110'"), "{room}");
     }
-    assert!(enters(&crone, "castle").contains("not-allowed"));
-    assert!(enters(&hag, "castle").contains("code='201'"));
+    assert!(try_join(&crone, "castle").contains("not-allowed"));
+    assert!(try_join(&hag, "castle").contains("code='201'"));
     crone.sends("<presence type='unavailable' to='cave@rooms.example.com/witch'/>");
     world.forget_received();
-    assert!(enters(&crone, "tower").contains("code='201'"));
+    assert!(try_join(&crone, "tower").contains("code='201'"));
 }
 
 /// §7.2.18: a client that wrongly assumes it is an occupant is told that it is not.
 #[test]
 fn presence_update_from_non_occupant_gets_unavailable_presence() {
     let world = world();
-    coven(&world, &[], []);
+    room_with_occupants(&world, &[], []);
     let hag = world.online(HAG.0);
     hag.sends(&format!("<presence to='{ROOM}/thirdwitch'><show>away</show></presence>"));
     hag.receives(&format!(
@@ -289,29 +289,29 @@ fn presence_update_from_non_occupant_gets_unavailable_presence() {
 #[test]
 fn config_form_lists_room_owners_and_admins() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
-    let made = |nick: &str, item: &str, codes: &[u16]| {
-        let by_her = format!("<item {item}><actor nick='firstwitch'/></item>");
-        affiliated(&present(nick, item, codes).replace(&format!("<item {item}/>"), &by_her))
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let changed_presence = |nick: &str, item: &str, codes: &[u16]| {
+        let with_actor = format!("<item {item}><actor nick='firstwitch'/></item>");
+        with_list_version(&available_presence(nick, item, codes).replace(&format!("<item {item}/>"), &with_actor))
     };
     configure(&crone, &[("roomadmins", "hag66@example.com")]);
-    hag.receives(&made("thirdwitch", "affiliation='admin' jid='hag66@example.com/pda' role='moderator'", &[110]));
+    hag.receives(&changed_presence("thirdwitch", "affiliation='admin' jid='hag66@example.com/pda' role='moderator'", &[110]));
     world.forget_received();
     configure(&crone, &[("roomowners", "hag66@example.com")]);
-    hag.receives(&made("firstwitch", "affiliation='none' jid='crone1@example.com/desktop' role='participant'", &[]));
-    hag.receives(&made("thirdwitch", "affiliation='owner' jid='hag66@example.com/pda' role='moderator'", &[110]));
+    hag.receives(&changed_presence("firstwitch", "affiliation='none' jid='crone1@example.com/desktop' role='participant'", &[]));
+    hag.receives(&changed_presence("thirdwitch", "affiliation='owner' jid='hag66@example.com/pda' role='moderator'", &[110]));
 }
 
 /// §9.3: an absent user's new affiliation is announced to the occupants who may see it.
 #[test]
 fn affiliation_change_of_non_occupant_is_announced() {
     let world = world();
-    let (crone, [hag]) = coven(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     crone.sends(&format!(
         "<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
          <item affiliation='member' jid='hecate@example.com'/></query></iq>"
     ));
-    crone.receives(&affiliated(&format!(
+    crone.receives(&with_list_version(&format!(
         "<message from='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'>\
          <item affiliation='member' jid='hecate@example.com'><actor nick='firstwitch'/></item></x></message>"
     )));

@@ -13,23 +13,23 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 
 use super::config::RoomConfig;
-use super::telling::Telling;
+use super::broadcast::PresenceUpdate;
 use super::{Effects, Room};
 
 /// The configuration form's field that lists the owners.
-pub(in super::super) const OWNERS: &str = "muc#roomconfig_roomowners";
+pub(in super::super) const OWNERS_FIELD: &str = "muc#roomconfig_roomowners";
 
 /// The form fields that list users, each with the affiliation that it grants. Owners come last, so a user in both lists becomes an owner.
-const PEOPLE: [(&str, &str, Affiliation); 2] =
-    [("muc#roomconfig_roomadmins", "Administrators", Affiliation::Admin), (OWNERS, "Owners", Affiliation::Owner)];
+const AFFILIATION_FIELDS: [(&str, &str, Affiliation); 2] =
+    [("muc#roomconfig_roomadmins", "Administrators", Affiliation::Admin), (OWNERS_FIELD, "Owners", Affiliation::Owner)];
 
 impl Room {
     /// Checks that `requester` is an owner.
     ///
     /// # Errors
     /// `forbidden` (§10.2, §10.9).
-    pub(in super::super) fn check_owner(&self, asker: &Jid) -> Result<(), StanzaError> {
-        if self.affiliation(asker) < Affiliation::Owner {
+    pub(in super::super) fn check_owner(&self, requester: &Jid) -> Result<(), StanzaError> {
+        if self.affiliation(requester) < Affiliation::Owner {
             return Err(Condition::Forbidden.into());
         }
         Ok(())
@@ -38,10 +38,10 @@ impl Room {
     /// The configuration form for an owner (§10.2).
     pub(in super::super) fn configuration_form(&self) -> Form {
         let mut form = self.config.to_form(FormKind::Form);
-        for (name, label, affiliation) in PEOPLE {
+        for (name, label, affiliation) in AFFILIATION_FIELDS {
             let (kind, label) = (Some(FieldKind::JidMulti), Some(label.into()));
             let people =
-                self.people.iter().filter(|(_, it)| it.affiliation == affiliation).map(|(jid, _)| jid.as_str());
+                self.affiliates.iter().filter(|(_, it)| it.affiliation == affiliation).map(|(jid, _)| jid.as_str());
             form.fields.push(Field { kind, label, ..Field::new(name, people) });
         }
         form
@@ -52,59 +52,59 @@ impl Room {
     ///
     /// # Errors
     /// Those of [`RoomConfig::changed_by`] and [`Room::apply_changes`]; `bad-request` for a form that is neither submitted nor cancelled.
-    pub(in super::super) fn configure(&mut self, asker: &Jid, form: &Form) -> Result<Effects, StanzaError> {
+    pub(in super::super) fn configure(&mut self, requester: &Jid, form: &Form) -> Result<Effects, StanzaError> {
         match form.kind {
-            FormKind::Cancel if self.is_locked => return Ok(self.end(&Destroy::default())),
+            FormKind::Cancel if self.is_locked => return Ok(self.destroy(&Destroy::default())),
             FormKind::Cancel => return Ok(Effects::default()),
             FormKind::Submit => {}
             FormKind::Form | FormKind::Result => return Err(Condition::BadRequest.into()),
         }
-        let config = self.config.changed_by(form)?;
-        let items = self.people_in(form)?;
+        let config = self.config.with_form(form)?;
+        let items = self.affiliation_changes(form)?;
         let mut effects = match items.is_empty() {
             true => Effects::default(),
-            false => self.change(asker, &admin::Query { items })?,
+            false => self.apply_changes(requester, &admin::Query { items })?,
         };
         let before = std::mem::replace(&mut self.config, config);
         let was_locked = std::mem::replace(&mut self.is_locked, false);
-        self.keep_config(&mut effects);
-        if before.told_roles != self.config.told_roles {
+        self.store_config(&mut effects);
+        if before.broadcast_roles != self.config.broadcast_roles {
             for occupant in self.occupants() {
-                let was_told = occupant.is_told && before.told_roles.contains(&occupant.role);
-                self.follow_visibility(occupant, was_told, &mut effects);
+                let was_visible = occupant.is_announced && before.broadcast_roles.contains(&occupant.role);
+                self.broadcast_visibility_change(occupant, was_visible, &mut effects);
             }
         }
         if self.config.is_members_only {
-            self.remove_others_than_members(&mut effects);
+            self.remove_non_members(&mut effects);
         }
         if before.is_moderated && !self.config.is_moderated {
-            self.give_all_voice(&mut effects);
+            self.grant_voice_to_all(&mut effects);
         }
         if !was_locked && before != self.config {
-            self.announce(self.news_since(&before), &mut effects);
+            self.announce(self.config_change_statuses(&before), &mut effects);
         }
-        effects.ends = self.is_over();
+        effects.ends = self.is_abandoned();
         Ok(effects)
     }
 
     /// Notifies all occupants of changes to the room itself.
     pub(in super::super) fn announce(&self, statuses: Vec<Status>, effects: &mut Effects) {
-        let stanza = self.own_message(MessageType::Groupchat, &User { statuses, ..User::default() }).into();
-        effects.send.push(Outgoing { stanza, to: self.everybody() });
+        let stanza = self.message_from_room(MessageType::Groupchat, &User { statuses, ..User::default() }).into();
+        effects.send.push(Outgoing { stanza, to: self.all_sessions() });
     }
 
     /// The affiliation changes that follow from a form's lists of administrators and owners.
-    fn people_in(&self, form: &Form) -> Result<Vec<Item>, StanzaError> {
+    fn affiliation_changes(&self, form: &Form) -> Result<Vec<Item>, StanzaError> {
         let mut changes = BTreeMap::new();
-        for (name, _, affiliation) in PEOPLE {
+        for (name, _, affiliation) in AFFILIATION_FIELDS {
             let Some(field) = form.field(name) else { continue };
             let wanted = field.values.iter().filter(|jid| !jid.is_empty()).map(|jid| BareJid::parse(jid));
             let wanted: BTreeSet<_> = wanted.collect::<Result<_, _>>().map_err(|_| Condition::NotAcceptable)?;
-            let is_one = |person: &BareJid| self.people.get(person).is_some_and(|it| it.affiliation == affiliation);
-            for person in self.people.keys().filter(|person| is_one(person) && !wanted.contains(*person)) {
+            let has_affiliation = |person: &BareJid| self.affiliates.get(person).is_some_and(|it| it.affiliation == affiliation);
+            for person in self.affiliates.keys().filter(|person| has_affiliation(person) && !wanted.contains(*person)) {
                 changes.entry(person.clone()).or_insert(Affiliation::None);
             }
-            changes.extend(wanted.into_iter().filter(|person| !is_one(person)).map(|person| (person, affiliation)));
+            changes.extend(wanted.into_iter().filter(|person| !has_affiliation(person)).map(|person| (person, affiliation)));
         }
         let item =
             |(person, to): (BareJid, _)| Item { affiliation: Some(to), jid: Some(person.into()), ..Item::default() };
@@ -112,38 +112,38 @@ impl Room {
     }
 
     /// §10.2.1: the status codes that notify occupants of the configuration changes since `before`.
-    fn news_since(&self, before: &RoomConfig) -> Vec<Status> {
-        let mut news = Vec::new();
+    fn config_change_statuses(&self, before: &RoomConfig) -> Vec<Status> {
+        let mut statuses = Vec::new();
         if before.is_logged != self.config.is_logged {
-            news.push(if self.config.is_logged { Status::LoggingOn } else { Status::LoggingOff });
+            statuses.push(if self.config.is_logged { Status::LoggingOn } else { Status::LoggingOff });
         }
         if before.is_non_anonymous != self.config.is_non_anonymous {
-            news.push(if self.config.is_non_anonymous { Status::NonAnonymous } else { Status::SemiAnonymous });
+            statuses.push(if self.config.is_non_anonymous { Status::NonAnonymous } else { Status::SemiAnonymous });
         }
-        let private = |config: &RoomConfig| RoomConfig { is_logged: true, is_non_anonymous: true, ..config.clone() };
-        if private(before) != private(&self.config) {
-            news.push(Status::ConfigurationChanged);
+        let without_privacy = |config: &RoomConfig| RoomConfig { is_logged: true, is_non_anonymous: true, ..config.clone() };
+        if without_privacy(before) != without_privacy(&self.config) {
+            statuses.push(Status::ConfigurationChanged);
         }
-        news
+        statuses
     }
 
-    fn remove_others_than_members(&mut self, effects: &mut Effects) {
+    fn remove_non_members(&mut self, effects: &mut Effects) {
         let others = self.occupants().filter(|it| self.affiliation(&it.jid.clone().into()) < Affiliation::Member);
         for nick in others.map(|it| it.nick().to_owned()).collect::<Vec<_>>() {
-            self.remove(&nick, &Telling::gone(&[Status::MembersOnly]), effects);
+            self.remove_occupant(&nick, &PresenceUpdate::unavailable(&[Status::MembersOnly]), effects);
         }
     }
 
     /// Destroys the room (§10.9) and tells every occupant the alternate venue, if any.
-    pub(in super::super) fn end(&mut self, destroy: &Destroy) -> Effects {
+    pub(in super::super) fn destroy(&mut self, destroy: &Destroy) -> Effects {
         let mut effects = Effects::default();
         let occupants = std::mem::take(&mut self.occupants);
         self.nicks.clear();
         for occupant in occupants.values() {
-            let telling = Telling { destroy: Some(destroy.clone()), ..Telling::gone(&[]) };
-            let gone = super::Occupant { role: Role::None, ..occupant.clone() };
-            self.tell_self(&gone, &telling, occupant.addresses().collect(), &mut effects);
-            effects.forget.push(occupant.no_record());
+            let update = PresenceUpdate { destroy: Some(destroy.clone()), ..PresenceUpdate::unavailable(&[]) };
+            let removed = super::Occupant { role: Role::None, ..occupant.clone() };
+            self.send_self_presence(&removed, &update, occupant.addresses().collect(), &mut effects);
+            effects.remove_records.push(occupant.record_removal());
         }
         effects.ends = true;
         effects

@@ -11,15 +11,15 @@ use vesta_xmpp::payload::muc::{Actor, Affiliation, Item, Role, Versions};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 
-use super::privileges::{Act, AffiliationChange, RoleChange, may, role_on_entering};
-use super::records::made_by;
-use super::telling::Telling;
+use super::privileges::{Privilege, AffiliationChange, RoleChange, has_privilege, initial_role};
+use super::records::creator_key;
+use super::broadcast::PresenceUpdate;
 use super::{Affiliate, Effects, Occupant, Room};
 
 /// The maximum number of affiliations per room.
-const PEOPLE_MAX: usize = 50_000;
+const AFFILIATIONS_MAX: usize = 50_000;
 /// The maximum total size in bytes of the JIDs, nicks and reasons in a room's affiliations.
-const PEOPLE_BYTES_MAX: usize = 4 << 20;
+const AFFILIATIONS_BYTES_MAX: usize = 4 << 20;
 /// How many changes one request may ask for.
 const CHANGES_MAX: usize = 500;
 /// The maximum size of a reason in bytes. The reason is stored with the affiliation.
@@ -38,12 +38,12 @@ impl Room {
     ///
     /// # Errors
     /// `forbidden` if `requester` may not read the list; `bad-request` unless the query names exactly one list.
-    pub(in super::super) fn list(&self, asker: &Jid, query: &Query) -> Result<Query, StanzaError> {
+    pub(in super::super) fn list(&self, requester: &Jid, query: &Query) -> Result<Query, StanzaError> {
         let [Item { affiliation, role, .. }] = query.items.as_slice() else { return Err(Condition::BadRequest.into()) };
         let items = match (affiliation, role) {
             (Some(affiliation), None) => {
-                self.check_reading(asker, *affiliation)?;
-                let listed = self.people.iter().filter(|(_, it)| it.affiliation == *affiliation);
+                self.check_list_access(requester, *affiliation)?;
+                let listed = self.affiliates.iter().filter(|(_, it)| it.affiliation == *affiliation);
                 let item = |(jid, it): (&BareJid, &Affiliate)| Item {
                     affiliation: Some(*affiliation),
                     jid: Some(jid.clone().into()),
@@ -54,8 +54,8 @@ impl Room {
                 listed.map(item).collect()
             }
             (None, Some(role)) => {
-                let is_moderator = self.occupant(asker).is_some_and(|it| may(it.role, Act::Moderate));
-                if !is_moderator && self.affiliation(asker) < Affiliation::Admin {
+                let is_moderator = self.occupant(requester).is_some_and(|it| has_privilege(it.role, Privilege::Moderate));
+                if !is_moderator && self.affiliation(requester) < Affiliation::Admin {
                     return Err(Condition::Forbidden.into());
                 }
                 let listed = self.occupants().filter(|it| it.role == *role);
@@ -76,16 +76,16 @@ impl Room {
     /// Checks that `requester` may read an affiliation list (§9.2, §9.5, §10.5, §10.8, T35). Administrators may read the lists up to their
     /// own affiliation. The configured roles may also read the member list. In a non-anonymous room, members and occupants may read the
     /// lists of administrators and owners, and members may read the member list.
-    pub(super) fn check_reading(&self, asker: &Jid, list: Affiliation) -> Result<(), StanzaError> {
-        let by = self.affiliation(asker);
-        let role = self.occupant(asker).map(|it| it.role);
-        let (is_member, is_open) = (by >= Affiliation::Member, self.config.is_non_anonymous);
+    pub(super) fn check_list_access(&self, requester: &Jid, list: Affiliation) -> Result<(), StanzaError> {
+        let by = self.affiliation(requester);
+        let role = self.occupant(requester).map(|it| it.role);
+        let (is_member, is_non_anonymous) = (by >= Affiliation::Member, self.config.is_non_anonymous);
         let may_read = match list {
             Affiliation::Outcast => false,
             Affiliation::Member => {
-                (is_open && is_member) || role.is_some_and(|role| self.config.member_list_for.contains(&role))
+                (is_non_anonymous && is_member) || role.is_some_and(|role| self.config.member_list_for.contains(&role))
             }
-            Affiliation::Owner | Affiliation::Admin => is_open && (is_member || role.is_some()),
+            Affiliation::Owner | Affiliation::Admin => is_non_anonymous && (is_member || role.is_some()),
             Affiliation::None => return Err(Condition::BadRequest.into()),
         };
         if may_read || (by >= Affiliation::Admin && by >= list) {
@@ -100,36 +100,36 @@ impl Room {
     /// Those of [`RoleChange::check`] and [`AffiliationChange::check`]; `item-not-found` for an unknown nick; `conflict` if the room would
     /// lose its last owner, or a user would ban themselves; `bad-request` for an item that requests no change; `policy-violation` for too
     /// many users, or too long a reason.
-    pub(in super::super) fn change(&mut self, asker: &Jid, query: &Query) -> Result<Effects, StanzaError> {
+    pub(in super::super) fn apply_changes(&mut self, requester: &Jid, query: &Query) -> Result<Effects, StanzaError> {
         if query.items.is_empty() {
             return Err(Condition::BadRequest.into());
         }
-        if query.items.len() > CHANGES_MAX || self.people.len() + query.items.len() > PEOPLE_MAX {
-            let text = format!("A request can have {CHANGES_MAX} changes, and a room {PEOPLE_MAX} affiliations.");
+        if query.items.len() > CHANGES_MAX || self.affiliates.len() + query.items.len() > AFFILIATIONS_MAX {
+            let text = format!("A request can have {CHANGES_MAX} changes, and a room {AFFILIATIONS_MAX} affiliations.");
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         if query.items.iter().filter_map(|item| item.reason.as_ref()).any(|reason| reason.len() > REASON_BYTES_MAX) {
             let text = format!("a reason may have {REASON_BYTES_MAX} bytes");
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
-        let changes: Vec<_> = query.items.iter().map(|item| self.allowed(asker, item)).collect::<Result<_, _>>()?;
+        let changes: Vec<_> = query.items.iter().map(|item| self.authorize_change(requester, item)).collect::<Result<_, _>>()?;
         self.check_owners(&changes)?;
         self.check_size(&changes, query)?;
-        let actor = self.occupant(asker).map(|it| Actor { jid: None, nick: Some(it.nick().to_owned()) });
+        let actor = self.occupant(requester).map(|it| Actor { jid: None, nick: Some(it.nick().to_owned()) });
         let mut effects = Effects::default();
         for (change, item) in changes.into_iter().zip(&query.items) {
-            let telling = Telling { actor: actor.clone(), reason: item.reason.clone(), ..Telling::default() };
+            let update = PresenceUpdate { actor: actor.clone(), reason: item.reason.clone(), ..PresenceUpdate::default() };
             match change {
                 Change::Role { nick, to: Role::None } => {
-                    let kicked = Telling { leaves: true, statuses: vec![Status::Kicked], ..telling };
-                    self.remove(&nick, &kicked, &mut effects);
+                    let kicked = PresenceUpdate { is_unavailable: true, statuses: vec![Status::Kicked], ..update };
+                    self.remove_occupant(&nick, &kicked, &mut effects);
                 }
-                Change::Role { nick, to } => self.assign(&nick, to, telling, &mut effects),
+                Change::Role { nick, to } => self.set_role(&nick, to, update, &mut effects),
                 Change::Affiliation { person, to, nick } => {
                     let is_new = self.affiliation(&person.clone().into()) < Affiliation::Member;
-                    self.make(&person, to, nick, &telling, &mut effects);
+                    self.set_affiliation(&person, to, nick, &update, &mut effects);
                     if is_new && to == Affiliation::Member {
-                        self.invite_member(&person, asker, &mut effects);
+                        self.invite_member(&person, requester, &mut effects);
                     }
                 }
             }
@@ -145,12 +145,12 @@ impl Room {
         let stored = |(person, it): (&BareJid, &Affiliate)| size(person, [&it.nick, &it.reason]);
         let growth = |(change, item): (&Change, &Item)| match change {
             Change::Affiliation { person, to, nick } if *to != Affiliation::None => {
-                size(person, [nick, &item.reason]).saturating_sub(self.people.get_key_value(person).map_or(0, stored))
+                size(person, [nick, &item.reason]).saturating_sub(self.affiliates.get_key_value(person).map_or(0, stored))
             }
             _ => 0,
         };
         let added: usize = changes.iter().zip(&query.items).map(growth).sum();
-        if added > 0 && self.people.iter().map(stored).sum::<usize>() + added > PEOPLE_BYTES_MAX {
+        if added > 0 && self.affiliates.iter().map(stored).sum::<usize>() + added > AFFILIATIONS_BYTES_MAX {
             let text = "A room's affiliations can have 4 MiB, with their nicknames and reasons.";
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
@@ -158,67 +158,67 @@ impl Room {
     }
 
     /// Sets a user's affiliation and applies its consequences. `nick` is reserved for the user; an empty one removes the reservation.
-    pub(super) fn make(
+    pub(super) fn set_affiliation(
         &mut self,
         person: &BareJid,
         to: Affiliation,
         nick: Option<String>,
-        telling: &Telling,
+        update: &PresenceUpdate,
         effects: &mut Effects,
     ) {
         let was_administrator = self.affiliation(&person.clone().into()) >= Affiliation::Admin;
-        let versions = self.affiliate(person, to, nick, telling.reason.clone(), effects);
-        let telling = &Telling { versions, ..telling.clone() };
-        let here: Vec<_> = self.occupants().filter(|it| self.is_meant(it, person)).cloned().collect();
-        match here.is_empty() {
-            true => self.tell_of_absent(person, to, telling, effects),
-            false => self.follow_affiliation(&here, (was_administrator, to), telling, effects),
+        let versions = self.update_affiliate(person, to, nick, update.reason.clone(), effects);
+        let update = &PresenceUpdate { versions, ..update.clone() };
+        let affected: Vec<_> = self.occupants().filter(|it| self.affiliation_applies_to(it, person)).cloned().collect();
+        match affected.is_empty() {
+            true => self.announce_absent_affiliate(person, to, update, effects),
+            false => self.apply_affiliation(&affected, (was_administrator, to), update, effects),
         }
     }
 
     /// Revokes everything that a removed account has here, except a ban. The room may be left without an owner.
-    pub(in super::super) fn forget_account(&mut self, account: &BareJid) -> Effects {
+    pub(in super::super) fn revoke_account(&mut self, account: &BareJid) -> Effects {
         let mut effects = Effects::default();
-        if let Some(affiliate) = self.people.get_mut(account).filter(|it| it.affiliation != Affiliation::Outcast) {
+        if let Some(affiliate) = self.affiliates.get_mut(account).filter(|it| it.affiliation != Affiliation::Outcast) {
             affiliate.hats.clear();
-            self.make(account, Affiliation::None, None, &Telling::default(), &mut effects);
+            self.set_affiliation(account, Affiliation::None, None, &PresenceUpdate::default(), &mut effects);
         }
-        if self.maker.take_if(|maker| maker == account).is_some() {
-            self.keep_config(&mut effects);
+        if self.creator.take_if(|maker| maker == account).is_some() {
+            self.store_config(&mut effects);
         }
-        effects.write.push(store::Change::DataRemove { key: made_by(account) });
+        effects.write.push(store::Change::DataRemove { key: creator_key(account) });
         effects
     }
 
     /// The change that `item` requests, if `requester` may make it.
-    fn allowed(&self, asker: &Jid, item: &Item) -> Result<Change, StanzaError> {
-        let by = self.affiliation(asker);
+    fn authorize_change(&self, requester: &Jid, item: &Item) -> Result<Change, StanzaError> {
+        let by = self.affiliation(requester);
         match (item.affiliation, item.role) {
             (None, Some(to)) => {
                 let nick = item.nick.as_deref().ok_or(Condition::BadRequest)?;
                 // Administrators need not be in the room.
-                let outside = if self.is_administrator(asker) { Role::Moderator } else { Role::None };
-                let role = self.occupant(asker).map_or(outside, |it| it.role);
-                let other = self.with_nick(nick).ok_or(Condition::ItemNotFound)?;
-                let of = (self.affiliation(&other.jid.clone().into()), other.role);
-                RoleChange { by: (by, role), of, to }.check()?;
+                let role_if_absent = if self.is_administrator(requester) { Role::Moderator } else { Role::None };
+                let role = self.occupant(requester).map_or(role_if_absent, |it| it.role);
+                let other = self.occupant_by_nick(nick).ok_or(Condition::ItemNotFound)?;
+                let target = (self.affiliation(&other.jid.clone().into()), other.role);
+                RoleChange { requester: (by, role), target, to }.check()?;
                 Ok(Change::Role { nick: nick.to_owned(), to })
             }
             (Some(to), None) => {
-                let by_nick = || self.with_nick(item.nick.as_deref()?).map(|it| it.jid.clone());
+                let by_nick = || self.occupant_by_nick(item.nick.as_deref()?).map(|it| it.jid.clone());
                 let person = item.jid.as_ref().map(Jid::to_bare).or_else(by_nick).ok_or(Condition::ItemNotFound)?;
-                let of = self.affiliation(&person.clone().into());
-                if to == Affiliation::Outcast && person.as_str() == asker.bare_str() {
+                let target = self.affiliation(&person.clone().into());
+                if to == Affiliation::Outcast && person.as_str() == requester.bare_str() {
                     return Err(Condition::Conflict.into());
                 }
                 // §9.2: a ban is the only affiliation that a whole domain can have.
                 if person.local().is_none() && to > Affiliation::None {
                     return Err(StanzaError::new(Condition::NotAcceptable).with_text("a domain can only be banned"));
                 }
-                AffiliationChange { by, of, to }.check()?;
+                AffiliationChange { requester: by, target, to }.check()?;
                 let nick = item.nick.clone().filter(|_| item.jid.is_some());
                 if let Some(nick) = nick.as_deref().filter(|nick| !nick.is_empty()) {
-                    self.check_free(nick, &person)?;
+                    self.check_nick_available(nick, &person)?;
                 }
                 Ok(Change::Affiliation { person, to, nick })
             }
@@ -230,7 +230,7 @@ impl Room {
     fn check_owners(&self, changes: &[Change]) -> Result<(), StanzaError> {
         let is_owner =
             |(person, it): (&BareJid, &Affiliate)| (it.affiliation == Affiliation::Owner).then(|| person.clone());
-        let mut owners: BTreeSet<BareJid> = self.people.iter().filter_map(is_owner).collect();
+        let mut owners: BTreeSet<BareJid> = self.affiliates.iter().filter_map(is_owner).collect();
         let needs_owner = self.is_locked || !owners.is_empty();
         for change in changes {
             match change {
@@ -246,7 +246,7 @@ impl Room {
     }
 
     /// Stores a user's affiliation.
-    fn affiliate(
+    fn update_affiliate(
         &mut self,
         person: &BareJid,
         to: Affiliation,
@@ -254,8 +254,8 @@ impl Room {
         reason: Option<String>,
         effects: &mut Effects,
     ) -> Option<Versions> {
-        let Affiliate { affiliation: from, nick: known, hats, .. } = self.people.remove(person).unwrap_or_default();
-        let versions = self.list_version.change(person, from, to);
+        let Affiliate { affiliation: from, nick: known, hats, .. } = self.affiliates.remove(person).unwrap_or_default();
+        let versions = self.list_version.record_change(person, from, to);
         let affiliate = match to {
             Affiliation::None => Affiliate { hats, ..Affiliate::default() },
             // A banned user loses their reserved nick.
@@ -263,27 +263,27 @@ impl Room {
             _ => Affiliate { affiliation: to, nick: nick.or(known).filter(|nick| !nick.is_empty()), reason, hats },
         };
         if affiliate != Affiliate::default() {
-            self.people.insert(person.clone(), affiliate);
+            self.affiliates.insert(person.clone(), affiliate);
         }
-        self.keep_person(person, effects);
+        self.store_affiliate(person, effects);
         Some(versions).filter(|_| from != to)
     }
 
     /// §9.3, §10.3 to §10.7: announces an absent user's new affiliation to the occupants who may see it.
-    fn tell_of_absent(&self, person: &BareJid, to: Affiliation, telling: &Telling, effects: &mut Effects) {
+    fn announce_absent_affiliate(&self, person: &BareJid, to: Affiliation, update: &PresenceUpdate, effects: &mut Effects) {
         let item = Item {
             affiliation: Some(to),
             jid: Some(person.clone().into()),
-            actor: telling.actor.clone(),
-            reason: telling.reason.clone(),
+            actor: update.actor.clone(),
+            reason: update.reason.clone(),
             ..Item::default()
         };
-        let message = self.own_message(
+        let message = self.message_from_room(
             MessageType::Normal,
-            &User { items: vec![item], versions: telling.versions.clone(), ..User::default() },
+            &User { items: vec![item], versions: update.versions.clone(), ..User::default() },
         );
         let to: Vec<Jid> =
-            self.occupants().filter(|it| self.sees_addresses(it)).flat_map(Occupant::addresses).collect();
+            self.occupants().filter(|it| self.sees_real_jids(it)).flat_map(Occupant::addresses).collect();
         if !to.is_empty() {
             effects.send.push(Outgoing { stanza: message.into(), to });
         }
@@ -291,18 +291,18 @@ impl Room {
 
     /// Whether `person`'s affiliation applies to `occupant`: `person` is the occupant's account, or its domain if the account has no
     /// affiliation of its own.
-    fn is_meant(&self, occupant: &Occupant, person: &BareJid) -> bool {
-        let is_own = |name: &str| self.people.get(name).is_some_and(|it| it.affiliation != Affiliation::None);
+    fn affiliation_applies_to(&self, occupant: &Occupant, person: &BareJid) -> bool {
+        let is_own = |name: &str| self.affiliates.get(name).is_some_and(|it| it.affiliation != Affiliation::None);
         let is_user = || person.local().is_none() && occupant.jid.domain() == person.as_str();
         occupant.jid == *person || (is_user() && !is_own(occupant.jid.as_str()))
     }
 
     /// Applies an affiliation change to the affected occupants (§9.1, §9.3, §9.4, §10.3 to §10.7).
-    fn follow_affiliation(
+    fn apply_affiliation(
         &mut self,
-        here: &[Occupant],
+        affected: &[Occupant],
         (was_administrator, to): (bool, Affiliation),
-        telling: &Telling,
+        update: &PresenceUpdate,
         effects: &mut Effects,
     ) {
         let removal = match to {
@@ -310,18 +310,18 @@ impl Room {
             Affiliation::None if self.config.is_members_only => Some(Status::AffiliationLost),
             _ => None,
         };
-        for occupant in here {
+        for occupant in affected {
             let (nick, role) = (occupant.nick(), occupant.role);
             if let Some(status) = removal {
-                let removed = Telling { leaves: true, statuses: vec![status], ..telling.clone() };
-                self.remove(nick, &removed, effects);
+                let removed = PresenceUpdate { is_unavailable: true, statuses: vec![status], ..update.clone() };
+                self.remove_occupant(nick, &removed, effects);
                 continue;
             }
             // §5.1.3: an explicitly granted role stays. A role that came with the affiliation is lost with it.
-            let entering = role_on_entering(to, self.config.is_moderated);
-            let loses = was_administrator && role == Role::Moderator;
-            let role = if loses || entering > role { entering } else { role };
-            self.assign(nick, role, telling.clone(), effects);
+            let default_role = initial_role(to, self.config.is_moderated);
+            let loses_moderator = was_administrator && role == Role::Moderator;
+            let role = if loses_moderator || default_role > role { default_role } else { role };
+            self.set_role(nick, role, update.clone(), effects);
         }
     }
 }

@@ -1,0 +1,208 @@
+//! Broadcasts an occupant's presence (XEP-0045 §7.2.2, §7.2.4, §17.3). Each event has three variants:
+//!
+//! | recipients | receive it | see the real JID | status codes |
+//! |---|---|---|---|
+//! | the occupant's own sessions | always | yes | all, and 110 |
+//! | moderators; everyone in a non-anonymous room | if the occupant's role is broadcast | yes | the public ones |
+//! | other occupants | if the occupant's role is broadcast | no | the public ones |
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use vesta_engine::service::Outgoing;
+use vesta_xmpp::envelope::Name;
+use vesta_xmpp::payload::muc::owner::Destroy;
+use vesta_xmpp::payload::muc::status::Status;
+use vesta_xmpp::payload::muc::user::User;
+use vesta_xmpp::payload::muc::{Actor, Affiliation, Item, Role, Versions};
+use vesta_xmpp::{Element, Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType, ns};
+
+use super::presence::unavailable_presence;
+use super::privileges::{Privilege, has_privilege};
+use super::{Effects, Occupant, Room};
+
+/// A change of an occupant's presence, to be broadcast.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PresenceUpdate {
+    /// Whether the presence is of type `unavailable`.
+    pub(super) is_unavailable: bool,
+    /// The children that the client has sent.
+    pub(super) content: Bytes,
+    /// Status codes for all recipients.
+    pub(super) statuses: Vec<Status>,
+    /// Status codes for the occupant's own sessions only.
+    pub(super) own_statuses: Vec<Status>,
+    /// The new version of the affiliation list, if any: one field for all recipients, one for the occupant's own sessions.
+    pub(super) versions: Option<Versions>,
+    pub(super) own_versions: Option<Versions>,
+    /// The new nick, in a nick change.
+    pub(super) new_nick: Option<String>,
+    /// The moderator or administrator who caused the change.
+    pub(super) actor: Option<Actor>,
+    /// The human-readable reason.
+    pub(super) reason: Option<String>,
+    /// Set if the occupant leaves because the room is destroyed.
+    pub(super) destroy: Option<Destroy>,
+}
+
+/// The byte budget for unusually large presences in a joining user's occupant list, which must fit into that user's outbox. Beyond it, such
+/// presences are sent without their content.
+const LARGE_PRESENCES_BYTES_MAX: usize = 512 << 10;
+const USUAL_PRESENCE_BYTES: usize = 1024;
+
+impl PresenceUpdate {
+    /// The occupant's current available presence.
+    pub(super) fn available(occupant: &Occupant) -> Self {
+        Self { content: occupant.presence(), ..Self::default() }
+    }
+
+    /// The occupant leaves, or is removed for the reasons in `statuses`.
+    pub(super) fn unavailable(statuses: &[Status]) -> Self {
+        Self { is_unavailable: true, statuses: statuses.to_vec(), ..Self::default() }
+    }
+}
+
+impl Room {
+    /// Broadcasts a presence change. The occupant's own sessions come last, because self-presence marks the end of the presence list
+    /// (§7.1).
+    pub(super) fn broadcast_presence(&self, occupant: &Occupant, update: &PresenceUpdate, effects: &mut Effects) {
+        if self.is_visible(occupant) {
+            self.broadcast_to_others(occupant, update, effects);
+        }
+        self.send_self_presence(occupant, update, occupant.addresses().collect(), effects);
+    }
+
+    fn broadcast_to_others(&self, occupant: &Occupant, update: &PresenceUpdate, effects: &mut Effects) {
+        let others = self.occupants().filter(|other| other.address != occupant.address);
+        let (seeing, not_seeing): (Vec<_>, Vec<_>) = others.partition(|other| self.sees_real_jids(other));
+        for (recipients, with_real_jid) in [(seeing, true), (not_seeing, false)] {
+            let to: Vec<Jid> = recipients.into_iter().flat_map(Occupant::addresses).collect();
+            if !to.is_empty() {
+                let stanza = Arc::new(self.presence_of(occupant, update, with_real_jid, false));
+                effects.send.push(Outgoing { stanza, to });
+            }
+        }
+    }
+
+    /// Sends available or unavailable presence to the others when an occupant becomes visible or hidden without joining or leaving, so that
+    /// no ghost occupant remains. `was_visible` is the result of [`Room::is_visible`] before the change.
+    pub(super) fn broadcast_visibility_change(&self, occupant: &Occupant, was_visible: bool, effects: &mut Effects) {
+        match (was_visible, self.is_visible(occupant)) {
+            (true, false) => self.broadcast_to_others(occupant, &PresenceUpdate::unavailable(&[]), effects),
+            (false, true) => self.broadcast_to_others(occupant, &PresenceUpdate::available(occupant), effects),
+            _ => {}
+        }
+    }
+
+    /// Sends self-presence to the occupant's sessions in `to`.
+    pub(super) fn send_self_presence(&self, occupant: &Occupant, update: &PresenceUpdate, to: Vec<Jid>, effects: &mut Effects) {
+        let stanza = Arc::new(self.presence_of(occupant, update, true, true));
+        effects.send.push(Outgoing { stanza, to });
+    }
+
+    /// Sends the existing occupants' presence to a joining session (§7.2.2).
+    pub(super) fn send_occupant_list(&mut self, newcomer: &Occupant, session: &Jid, effects: &mut Effects) {
+        let with_real_jid = self.sees_real_jids(newcomer);
+        let others = || self.occupants().filter(|it| it.address != newcomer.address && self.is_visible(it));
+        let moderators = others().filter(|it| it.role >= Role::Moderator);
+        let mut all = moderators.chain(others().filter(|it| it.role < Role::Moderator));
+        let mut bytes = 0;
+        for other in all.by_ref().take(self.occupant_list_max) {
+            let mut update = PresenceUpdate::available(other);
+            if update.content.len() > USUAL_PRESENCE_BYTES {
+                bytes += update.content.len();
+                update.content.truncate(if bytes > LARGE_PRESENCES_BYTES_MAX { 0 } else { usize::MAX });
+            }
+            effects.send_to(session, self.presence_of(other, &update, with_real_jid, false));
+        }
+        let omitted: Vec<_> = all.map(|it| it.nick().to_owned()).collect();
+        self.omitted_nicks.extend(omitted);
+    }
+
+    /// Answers a presence probe for an occupant (RFC 6121 §4.3). Routers send probes for sessions that may have missed the presence.
+    ///
+    /// # Errors
+    /// `jid-malformed` for an invalid nick.
+    pub(in super::super) fn answer_probe(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
+        let Some(requester) = self.occupant(session) else { return self.reply_not_in_room(session, nick) };
+        let mut effects = Effects::default();
+        match self.occupant_by_nick(nick) {
+            Some(own) if own.address == requester.address => {
+                self.send_self_presence(own, &PresenceUpdate::available(own), vec![session.clone()], &mut effects);
+            }
+            Some(other) if self.is_visible(other) => {
+                let with_real_jid = self.sees_real_jids(requester);
+                effects.send_to(session, self.presence_of(other, &PresenceUpdate::available(other), with_real_jid, false));
+            }
+            _ => {
+                let item = Item { affiliation: Some(Affiliation::None), role: Some(Role::None), ..Item::default() };
+                effects.send_to(session, unavailable_presence(self.occupant_jid(nick)?.into(), item, Vec::new()));
+            }
+        }
+        Ok(effects)
+    }
+
+    /// The occupants whose presence is broadcast, up to the number that a joining user receives.
+    pub(in super::super) fn visible_occupants(&self) -> impl Iterator<Item = &Occupant> {
+        self.occupants().filter(|it| self.is_visible(it)).take(self.occupant_list_max)
+    }
+
+    /// Whether an occupant's presence is broadcast.
+    pub(super) fn is_visible(&self, occupant: &Occupant) -> bool {
+        occupant.is_announced && self.config.broadcast_roles.contains(&occupant.role)
+    }
+
+    /// Broadcasts a sender's presence ahead of their message if some occupants have not received it yet.
+    pub(super) fn announce_sender(&mut self, nick: &str, effects: &mut Effects) {
+        let was_omitted = self.omitted_nicks.remove(nick);
+        let Some(speaker) = self.occupants.get_mut(nick).filter(|it| was_omitted || !it.is_announced) else { return };
+        let is_new = !std::mem::replace(&mut speaker.is_announced, true);
+        let speaker = speaker.clone();
+        if is_new {
+            effects.put_records.push(speaker.record());
+        }
+        self.broadcast_presence(&speaker, &PresenceUpdate::available(&speaker), effects);
+    }
+
+    pub(super) fn sees_real_jids(&self, occupant: &Occupant) -> bool {
+        self.config.is_non_anonymous || has_privilege(occupant.role, Privilege::SeeRealJids)
+    }
+
+    fn presence_of(&self, occupant: &Occupant, update: &PresenceUpdate, with_real_jid: bool, is_own: bool) -> Envelope {
+        let jid = occupant.sessions.last().map(|session| session.jid.clone());
+        let item = Item {
+            affiliation: Some(self.affiliation(&occupant.jid.clone().into())),
+            role: Some(if update.is_unavailable && update.new_nick.is_none() { Role::None } else { occupant.role }),
+            jid: jid.filter(|_| with_real_jid),
+            nick: update.new_nick.clone(),
+            actor: update.actor.clone(),
+            reason: update.reason.clone(),
+        };
+        let mut statuses = update.statuses.clone();
+        if is_own {
+            statuses.extend(&update.own_statuses);
+            statuses.push(Status::OwnPresence);
+            statuses.sort();
+        }
+        let versions = update.own_versions.as_ref().filter(|_| is_own).or(update.versions.as_ref()).cloned();
+        let user = User { items: vec![item], statuses, destroy: update.destroy.clone(), versions, ..User::default() };
+        let kind = if update.is_unavailable { PresenceType::Unavailable } else { PresenceType::Available };
+        let mut stanza = Envelope::new(StanzaType::Presence(kind)).with_from(occupant.address.clone());
+        let mut content = Vec::with_capacity(update.content.len() + 384);
+        user.to_element().write(&mut content, ns::CLIENT);
+        occupant_id(&occupant.id).write(&mut content, ns::CLIENT);
+        if let Some(hats) = self.hats_of(&occupant.jid).filter(|_| !update.is_unavailable) {
+            hats.write(&mut content, ns::CLIENT);
+        }
+        content.extend_from_slice(&update.content);
+        stanza.payload = Some(Name::new(ns::MUC_USER, "x"));
+        stanza.flags.set(Flags::MUC_USER);
+        stanza.content = content.into();
+        stanza
+    }
+}
+
+/// Builds an `<occupant-id/>` element (XEP-0421).
+pub(super) fn occupant_id(id: &str) -> Element {
+    Element::new(ns::OCCUPANT_ID, "occupant-id").with("id", id)
+}
