@@ -154,7 +154,7 @@ mod tests {
     async fn told<T>(says: &str, ask: impl AsyncFnOnce(&mut Stream) -> Result<T, Error>) -> (Result<T, Error>, String) {
         let config = vesta_client::Config::new("juliet@localhost", "").expect("a JID");
         let (client, mut server) = tokio::io::duplex(4096);
-        let mut stream = Stream::over(client, &config);
+        let mut stream = Stream::from_transport(client, &config);
         let header =
             "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>";
         server.write_all([header, says].concat().as_bytes()).await.expect("there is room");

@@ -117,7 +117,7 @@ impl Target {
         }
         let connection = socket.connect(server).await.map_err(Error::system("a connection to the server"))?;
         connection.set_nodelay(true).map_err(Error::system("an option of the socket"))?;
-        let mut stream = Stream::over(connection, &self.config);
+        let mut stream = Stream::from_transport(connection, &self.config);
         if self.security() == Security::Direct {
             stream.secure(&self.config, true).await?;
         }

@@ -3,11 +3,11 @@
 use std::fmt::Write;
 
 /// The localpart of the bridge's own JID. No escaped name equals it.
-pub(crate) const OWN: &str = "bridge";
+pub(crate) const BRIDGE_LOCALPART: &str = "bridge";
 
 /// Keeps `a-z0-9._-`, writes `/` as `+`, and any other byte as `=` and two hexadecimal digits.
 pub(crate) fn escape(name: &str) -> String {
-    if name == OWN {
+    if name == BRIDGE_LOCALPART {
         return "=62ridge".into();
     }
     name.bytes().fold(String::new(), |mut local, byte| {
@@ -29,10 +29,10 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn names_come_back_and_are_valid_localparts() {
+fn names_round_trip_and_are_valid_localparts() {
     for name in ["bridge", "Home/+kitchen/°C", "a=2b b@c", "100%"] {
         let local = escape(name);
         assert_eq!(vesta_xmpp::jid::prepare_local(&local).unwrap(), local);
-        assert!(local != OWN && unescape(&local) == name, "{local}");
+        assert!(local != BRIDGE_LOCALPART && unescape(&local) == name, "{local}");
     }
 }

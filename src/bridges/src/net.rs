@@ -24,7 +24,7 @@ pub(crate) struct Endpoint {
 impl Endpoint {
     /// Parses `SCHEME://host[:port]`. `schemes` are those without and with TLS, each with its default port.
     pub(crate) fn parse(url: &str, schemes: [(&str, u16); 2], ca: Option<&Path>) -> Result<Self, String> {
-        let wrong = || {
+        let invalid_url = || {
             format!(
                 "the URL must be {}://HOST[:PORT] or {}://HOST[:PORT], without credentials",
                 schemes[1].0, schemes[0].0
@@ -33,11 +33,11 @@ impl Endpoint {
         let url = url::Url::parse(url.trim())
             .ok()
             .filter(|it| it.username().is_empty() && it.password().is_none())
-            .ok_or_else(wrong)?;
-        let at = schemes.iter().position(|(scheme, _)| *scheme == url.scheme()).ok_or_else(wrong)?;
+            .ok_or_else(invalid_url)?;
+        let at = schemes.iter().position(|(scheme, _)| *scheme == url.scheme()).ok_or_else(invalid_url)?;
         let tls = (at == 1).then(|| vesta_common::tls::client_config(ca).map(Arc::new)).transpose()?;
         Ok(Self {
-            host: url.host_str().ok_or_else(wrong)?.trim_matches(['[', ']']).into(),
+            host: url.host_str().ok_or_else(invalid_url)?.trim_matches(['[', ']']).into(),
             port: url.port().unwrap_or(schemes[at].1),
             tls,
         })

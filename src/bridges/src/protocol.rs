@@ -14,7 +14,7 @@ use crate::{Bridge, Status};
 pub(crate) const BACKOFF: Backoff =
     Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(30), attempts_max: None };
 /// A connection that has lasted this long resets the backoff.
-const STABLE: Duration = Duration::from_secs(60);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(60);
 
 /// The other network's side of a bridge. One instance lives across reconnects, and holds the state that must survive them.
 pub(crate) trait Protocol: Sized + Send + 'static {
@@ -38,10 +38,10 @@ pub(crate) trait Protocol: Sized + Send + 'static {
 pub(crate) fn prepare<P: Protocol>(configs: &[P::Config], only: Option<&str>) -> Result<Vec<Bridge>, String> {
     let prepare = |config: &P::Config| {
         let (component, url) = P::endpoints(config);
-        let named = |reason: String| format!("the {} bridge {:?}: {reason}", P::NAME, component.domain);
-        let (protocol, rooms) = P::new(config).map_err(named)?;
+        let with_bridge_name = |reason: String| format!("the {} bridge {:?}: {reason}", P::NAME, component.domain);
+        let (protocol, rooms) = P::new(config).map_err(with_bridge_name)?;
         let (xmpp, events, connection) =
-            xmpp::prepare(component, rooms, Status::new(&component.domain, P::NAME, url)).map_err(named)?;
+            xmpp::prepare(component, rooms, Status::new(&component.domain, P::NAME, url)).map_err(with_bridge_name)?;
         let domain = component.domain.clone();
         Ok(Box::pin(async move {
             tokio::select! {
@@ -59,7 +59,7 @@ async fn reconnect<P: Protocol>(mut protocol: P, xmpp: &Arc<Xmpp>, mut events: E
         let started = Instant::now();
         let Err(reason) = protocol.session(xmpp, &mut events).await;
         xmpp.status.disconnected(reason);
-        if started.elapsed() > STABLE {
+        if started.elapsed() > BACKOFF_RESET_AFTER {
             attempt = 0;
         }
         tokio::time::sleep(BACKOFF.pause(attempt, fastrand::u64(..)).unwrap_or(BACKOFF.longest)).await;

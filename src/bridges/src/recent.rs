@@ -6,18 +6,18 @@ use std::hash::Hash;
 
 const ENTRIES_MAX: usize = 20_000;
 
-pub(crate) struct Recent<K, V> {
+pub(crate) struct BoundedMap<K, V> {
     entries: HashMap<K, V>,
     order: VecDeque<K>,
 }
 
-impl<K, V> Default for Recent<K, V> {
+impl<K, V> Default for BoundedMap<K, V> {
     fn default() -> Self {
         Self { entries: HashMap::new(), order: VecDeque::new() }
     }
 }
 
-impl<K: Clone + Eq + Hash, V> Recent<K, V> {
+impl<K: Clone + Eq + Hash, V> BoundedMap<K, V> {
     /// Returns whether the key is new.
     pub(crate) fn insert(&mut self, key: K, value: V) -> bool {
         let is_new = self.entries.insert(key.clone(), value).is_none();

@@ -7,7 +7,7 @@ use vesta_xmpp::{Element, Envelope, IqType, StanzaType, StreamError, framing, ns
 use crate::{Client, Config, Error, Stream, random, stanza};
 
 /// Reads the next element or stanza. Fails if the stream ends.
-async fn next(stream: &mut Stream) -> Result<Item, Error> {
+async fn next_item(stream: &mut Stream) -> Result<Item, Error> {
     loop {
         match stream.next().await? {
             Item::Open(_) => {}
@@ -21,16 +21,16 @@ async fn next(stream: &mut Stream) -> Result<Item, Error> {
 }
 
 /// Opens a stream, with TLS if the server offers it.
-async fn open(config: &Config) -> Result<Stream, Error> {
+async fn open_stream(config: &Config) -> Result<Stream, Error> {
     let (mut stream, mut header) = (Stream::dial(config).await?, Vec::new());
     framing::write_stream_start([("to", config.account.domain()), ("version", "1.0")], &mut header);
     loop {
         stream.send_raw(&header).await?;
-        let offers_tls = matches!(next(&mut stream).await?, Item::Element(features) if features.child(ns::TLS, "starttls").is_some());
+        let offers_tls = matches!(next_item(&mut stream).await?, Item::Element(features) if features.child(ns::TLS, "starttls").is_some());
         match (stream.tls(), offers_tls) {
             (None, true) => {
                 stream.send_element(&Element::new(ns::TLS, "starttls")).await?;
-                next(&mut stream).await?;
+                next_item(&mut stream).await?;
                 stream.secure(config, false).await?;
             }
             (None, false) if config.require_tls => return Err(Error::Tls("the server offers no TLS".into())),
@@ -50,9 +50,9 @@ pub async fn register(config: &Config) -> Result<(), Error> {
         ..Register::default()
     };
     let exchange = Box::pin(async {
-        let mut stream = open(config).await?;
+        let mut stream = open_stream(config).await?;
         stream.send(&Envelope::iq(IqType::Set, &random::id(), Some(&request.to_element()))).await?;
-        let answer = next(&mut stream).await?;
+        let answer = next_item(&mut stream).await?;
         stream.close(config).await;
         match answer {
             Item::Stanza(answer) if answer.kind == StanzaType::Iq(IqType::Result) => Ok(()),

@@ -11,9 +11,9 @@ use vesta_xmpp::{Envelope, IqType, Jid};
 use crate::{Client, Error, random};
 
 /// The default page size, in messages. [`Archive::page_size`] overrides it.
-const PAGE: u32 = 100;
+const DEFAULT_PAGE_SIZE: u32 = 100;
 /// The maximum page size. It bounds memory use, because a whole page is held at once.
-const PAGE_MAX: u32 = 1000;
+const PAGE_SIZE_MAX: u32 = 1000;
 
 /// A message in an archive.
 #[derive(Clone, Debug, PartialEq)]
@@ -30,9 +30,9 @@ pub struct Archived {
 #[derive(Clone)]
 pub struct Archive {
     client: Client,
-    place: Option<Jid>,
+    owner: Option<Jid>,
     query: Query,
-    page: u32,
+    page_size: u32,
 }
 
 impl Client {
@@ -47,15 +47,15 @@ impl Client {
     /// # Ok(()) }
     /// ```
     pub fn archive(&self) -> Archive {
-        Archive { client: self.clone(), place: None, query: Query::default(), page: PAGE }
+        Archive { client: self.clone(), owner: None, query: Query::default(), page_size: DEFAULT_PAGE_SIZE }
     }
 }
 
 impl Archive {
     /// Queries the archive of another entity, such as a room.
     #[must_use]
-    pub fn of(mut self, place: impl Into<Jid>) -> Self {
-        self.place = Some(place.into());
+    pub fn of(mut self, owner: impl Into<Jid>) -> Self {
+        self.owner = Some(owner.into());
         self
     }
 
@@ -82,8 +82,8 @@ impl Archive {
 
     /// Sets the page size, from 1 to 1,000 messages. The server may return fewer. Default: 100.
     #[must_use]
-    pub fn pages_of(mut self, messages: u32) -> Self {
-        self.page = messages.clamp(1, PAGE_MAX);
+    pub fn page_size(mut self, messages: u32) -> Self {
+        self.page_size = messages.clamp(1, PAGE_SIZE_MAX);
         self
     }
 
@@ -97,14 +97,14 @@ impl Archive {
         History::new(self, Direction::Backwards, before)
     }
 
-    async fn page(&self, position: Position) -> Result<(Vec<ArchiveResult>, Fin), Error> {
+    async fn fetch_page(&self, position: Position) -> Result<(Vec<ArchiveResult>, Fin), Error> {
         // The IQ and the query share one id, so that both the response and the results can be matched to this request.
         let id = random::id();
-        let page = Request { max: Some(self.page), position };
+        let page = Request { max: Some(self.page_size), position };
         let query = Query { query_id: Some(id.clone()), page: Some(page), ..self.query.clone() };
         let mut iq = Envelope::iq(IqType::Set, &id, Some(&query.to_element()));
-        iq.to = self.place.clone();
-        let answer = self.client.query(iq, self.page as usize).await?;
+        iq.to = self.owner.clone();
+        let answer = self.client.query(iq, self.page_size as usize).await?;
         let fin = answer.iq.payload_element()?.ok_or_else(|| malformed("there is nothing in it"))?;
         Ok((answer.results, Fin::parse(&fin)?))
     }
@@ -121,15 +121,15 @@ pub struct History {
     archive: Archive,
     direction: Direction,
     /// The id of the message that the next page starts after or ends before.
-    at: Option<String>,
+    cursor: Option<String>,
     /// The unread messages of the current page.
     page: VecDeque<Archived>,
     is_complete: bool,
 }
 
 impl History {
-    fn new(archive: Archive, direction: Direction, at: Option<&str>) -> Self {
-        Self { archive, direction, at: at.map(Into::into), page: VecDeque::new(), is_complete: false }
+    fn new(archive: Archive, direction: Direction, cursor: Option<&str>) -> Self {
+        Self { archive, direction, cursor: cursor.map(Into::into), page: VecDeque::new(), is_complete: false }
     }
 
     /// Returns the next message, or `None` at the end. Calling it again after an error retries the request. Cancel safe.
@@ -139,7 +139,7 @@ impl History {
     /// that case, continue from its time with [`Archive::start`].
     pub async fn next(&mut self) -> Result<Option<Archived>, Error> {
         while self.page.is_empty() && !self.is_complete {
-            self.turn().await?;
+            self.load_next_page().await?;
         }
         Ok(self.page.pop_front())
     }
@@ -149,19 +149,19 @@ impl History {
         stream::try_unfold(self, async |mut history| Ok(history.next().await?.map(|message| (message, history))))
     }
 
-    async fn turn(&mut self) -> Result<(), Error> {
-        let position = match (self.direction, &self.at) {
+    async fn load_next_page(&mut self) -> Result<(), Error> {
+        let position = match (self.direction, &self.cursor) {
             (Direction::Forwards, None) => Position::First,
             (Direction::Forwards, Some(id)) => Position::After(id.clone()),
             (Direction::Backwards, None) => Position::Last,
             (Direction::Backwards, Some(id)) => Position::Before(id.clone()),
         };
-        let (results, fin) = self.archive.page(position).await?;
-        let edge = match self.direction {
+        let (results, fin) = self.archive.fetch_page(position).await?;
+        let boundary_id = match self.direction {
             Direction::Forwards => fin.page.last,
             Direction::Backwards => fin.page.first,
         };
-        if !fin.complete && (edge.is_none() || edge == self.at) {
+        if !fin.complete && (boundary_id.is_none() || boundary_id == self.cursor) {
             return Err(malformed("it says that there is more, and not where"));
         }
         self.page.extend(results.into_iter().map(Archived::new));
@@ -169,7 +169,7 @@ impl History {
             self.page.make_contiguous().reverse();
         }
         self.is_complete = fin.complete;
-        self.at = edge.or(self.at.take());
+        self.cursor = boundary_id.or(self.cursor.take());
         Ok(())
     }
 }

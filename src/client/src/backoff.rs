@@ -22,11 +22,11 @@ impl Default for Backoff {
 impl Backoff {
     /// Returns the pause before attempt number `attempt`, counted from 0, or `None` if no attempts are left. `random` is any random number.
     pub fn pause(&self, attempt: u32, random: u64) -> Option<Duration> {
-        if self.attempts_max.is_some_and(|most| attempt >= most) {
+        if self.attempts_max.is_some_and(|max| attempt >= max) {
             return None;
         }
-        let whole = self.first.saturating_mul(1 << attempt.min(30)).min(self.longest);
-        let half = whole / 2;
+        let upper_bound = self.first.saturating_mul(1 << attempt.min(30)).min(self.longest);
+        let half = upper_bound / 2;
         // The upper half of the random number, as a fraction of 2³².
         Some(half + half.mul_f64((random >> 32) as f64 / f64::from(u32::MAX)))
     }

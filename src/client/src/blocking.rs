@@ -32,7 +32,7 @@ impl Client {
     /// Subscribes to changes of the block list. The server sends them only after the session has fetched the list.
     pub fn block_list_changes(&self) -> Subscription<Change> {
         let own = self.jid();
-        Subscription::taking(self, move |request, feed| {
+        Subscription::intercepting(self, move |request, feed| {
             let is_own = request
                 .stanza()
                 .from

@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use vesta_xmpp::payload::muc::join::Join;
 use vesta_xmpp::{BareJid, Element};
 
-use crate::extension::found;
+use crate::extension::not_found_as_none;
 use crate::pubsub::Item;
 use crate::{Client, Error, Room};
 
@@ -66,7 +66,7 @@ impl Client {
     /// # Errors
     /// As [`Client::get`].
     pub async fn bookmarks(&self) -> Result<Vec<Bookmark>, Error> {
-        Ok(found(self.personal_node(NODE).items(None).await)?.iter().flatten().filter_map(Bookmark::parse).collect())
+        Ok(not_found_as_none(self.personal_node(NODE).items(None).await)?.iter().flatten().filter_map(Bookmark::parse).collect())
     }
 
     /// Adds or replaces a bookmark.
@@ -84,7 +84,7 @@ impl Client {
         match node.publish_with(id, conference.clone(), &OPTIONS).await {
             // The node is configured differently, or the server supports only some of these publish options.
             Err(Error::Refused(_)) => {
-                if found(node.configure(&OPTIONS).await)?.is_none() {
+                if not_found_as_none(node.configure(&OPTIONS).await)?.is_none() {
                     node.create(&OPTIONS).await?;
                 }
                 node.publish_with(id, conference, &[("access_model", "whitelist")]).await.map(drop)

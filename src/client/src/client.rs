@@ -16,10 +16,10 @@ use crate::config::{Config, Timeouts};
 use crate::connection::{COMMANDS_MAX, Command, Connection, EVENTS_MAX, Request, UNANSWERED_MAX};
 use crate::event::Events;
 use crate::extension::Registry;
-use crate::management::Management;
-use crate::pending::{Answer, Pending};
+use crate::management::StreamManagement;
+use crate::pending::{IqResponse, PendingRequests};
 use crate::rooms::Rooms;
-use crate::stream::{Beginning, Established, Stream};
+use crate::stream::{SessionStart, Established, Stream};
 use crate::tls::TlsInfo;
 use crate::{Error, random, stanza};
 
@@ -63,45 +63,45 @@ impl Client {
     /// only after it has succeeded.
     pub async fn connect(config: Config) -> Result<(Self, Events), Error> {
         let (stream, established) = Box::pin(Stream::connect(&config)).await?;
-        Ok(Self::over(stream, established, config))
+        Ok(Self::from_stream(stream, established, config))
     }
 
     /// Creates a client from an established stream.
-    pub fn over(stream: Stream, established: Established, config: Config) -> (Self, Events) {
+    pub fn from_stream(stream: Stream, established: Established, config: Config) -> (Self, Events) {
         // The items are boxed, because even an empty channel allocates space for 32 of them.
-        let (commands, obeyed) = mpsc::channel(COMMANDS_MAX);
-        let (answers, answered) = mpsc::channel(UNANSWERED_MAX);
-        let (events, told) = mpsc::channel(EVENTS_MAX);
+        let (commands, commands_rx) = mpsc::channel(COMMANDS_MAX);
+        let (answers_tx, answers_rx) = mpsc::channel(UNANSWERED_MAX);
+        let (events, events_rx) = mpsc::channel(EVENTS_MAX);
         let (jid, features) = (established.jid.clone(), established.features.clone());
         let info = SessionInfo { jid: jid.clone(), features, tls: stream.tls().cloned() };
-        let (session, known) = watch::channel(Some(Arc::new(info)));
+        let (session, session_rx) = watch::channel(Some(Arc::new(info)));
         let (closing, tasks) = (CancellationToken::new(), TaskTracker::new());
         let (timeouts, forged) = (config.timeouts, Arc::new(AtomicU64::new(0)));
         let registry = Arc::<Registry>::default();
         #[cfg(feature = "files")]
-        let network = Arc::new(crate::transport::Network::of(&config));
+        let network = Arc::new(crate::transport::Network::from_config(&config));
         let connection = Connection {
             registry: registry.clone(),
-            management: Management::new(config.management.clone()),
-            pending: Pending::default(),
+            management: StreamManagement::new(config.management.clone()),
+            pending: PendingRequests::default(),
             presence: None,
             rooms: Rooms::default(),
             forged: forged.clone(),
-            is_first: true,
+            is_first_session: true,
             config,
-            commands: obeyed,
-            answers,
-            answered,
+            commands: commands_rx,
+            answers_tx,
+            answers_rx,
             events,
             undelivered: VecDeque::new(),
             session,
             closing: closing.clone(),
         };
-        tasks.spawn(connection.run(stream, Beginning::Bound(established, None), jid));
+        tasks.spawn(connection.run(stream, SessionStart::Bound(established, None), jid));
         tasks.close();
         let client = Self {
             commands,
-            session: known,
+            session: session_rx,
             forged,
             registry,
             #[cfg(feature = "files")]
@@ -110,7 +110,7 @@ impl Client {
             closing,
             tasks,
         };
-        (client, Events(told))
+        (client, Events(events_rx))
     }
 
     /// Returns the current session, or `None` if there is none. A disconnected session counts as current while it can be resumed.
@@ -133,7 +133,7 @@ impl Client {
     /// # Errors
     /// There is currently no session, or the client is closed.
     pub async fn send(&self, stanza: Envelope) -> Result<(), Error> {
-        self.command(Command::Send(stanza::identified(stanza))).await
+        self.send_command(Command::Send(stanza::with_origin_id(stanza))).await
     }
 
     /// Sends a chat message with a random id.
@@ -149,25 +149,25 @@ impl Client {
     ///
     /// # Errors
     /// The response is an error ([`Error::Refused`]) or times out, there is currently no session, or the session is lost.
-    pub async fn request(&self, iq: Envelope, limit: Duration) -> Result<Envelope, Error> {
-        Ok(self.exchange(iq, 0, limit).await?.iq)
+    pub async fn request(&self, iq: Envelope, time_limit: Duration) -> Result<Envelope, Error> {
+        Ok(self.round_trip(iq, 0, time_limit).await?.iq)
     }
 
     /// Like [`Client::request`], but also collects up to `results_max` archive results whose query id is the IQ's id.
-    pub(crate) async fn query(&self, iq: Envelope, results_max: usize) -> Result<Answer, Error> {
-        self.exchange(iq, results_max, self.timeouts.request).await
+    pub(crate) async fn query(&self, iq: Envelope, results_max: usize) -> Result<IqResponse, Error> {
+        self.round_trip(iq, results_max, self.timeouts.request).await
     }
 
-    async fn exchange(&self, mut iq: Envelope, results_max: usize, limit: Duration) -> Result<Answer, Error> {
+    async fn round_trip(&self, mut iq: Envelope, results_max: usize, time_limit: Duration) -> Result<IqResponse, Error> {
         if iq.id.is_none() {
             iq.id = Some(random::id().into());
         }
         let (reply, answer) = oneshot::channel();
         let exchange = async {
-            self.command(Command::Request(Request { iq, results_max, reply })).await?;
+            self.send_command(Command::Request(Request { iq, results_max, reply })).await?;
             answer.await.map_err(|_| Error::NotConnected)?
         };
-        let answer = timeout(limit, exchange).await.map_err(|_| Error::TimedOut("the answer to a request"))??;
+        let answer = timeout(time_limit, exchange).await.map_err(|_| Error::TimedOut("the answer to a request"))??;
         match answer.iq.kind {
             StanzaType::Iq(IqType::Error) => Err(stanza::error(&answer.iq)
                 .map_or_else(|| Error::Malformed("an error without cause".into()), Error::Refused)),
@@ -180,7 +180,7 @@ impl Client {
     /// # Errors
     /// As [`Client::request`], with the timeout [`Timeouts::request`].
     pub async fn get(&self, to: Option<Jid>, payload: &Element) -> Result<Option<Element>, Error> {
-        self.ask(IqType::Get, to, payload).await
+        self.send_iq(IqType::Get, to, payload).await
     }
 
     /// As [`Client::get`], with an IQ of type `set`.
@@ -188,10 +188,10 @@ impl Client {
     /// # Errors
     /// As [`Client::get`].
     pub async fn set(&self, to: Option<Jid>, payload: &Element) -> Result<Option<Element>, Error> {
-        self.ask(IqType::Set, to, payload).await
+        self.send_iq(IqType::Set, to, payload).await
     }
 
-    pub(crate) async fn ask(&self, kind: IqType, to: Option<Jid>, payload: &Element) -> Result<Option<Element>, Error> {
+    pub(crate) async fn send_iq(&self, kind: IqType, to: Option<Jid>, payload: &Element) -> Result<Option<Element>, Error> {
         let mut iq = Envelope::iq(kind, &random::id(), Some(payload));
         iq.to = to;
         Ok(self.request(iq, self.timeouts.request).await?.payload_element()?)
@@ -228,13 +228,13 @@ impl Client {
         &self.timeouts
     }
 
-    pub(crate) async fn command(&self, command: Command) -> Result<(), Error> {
+    pub(crate) async fn send_command(&self, send_command: Command) -> Result<(), Error> {
         if self.commands.is_closed() {
             return Err(Error::Closed);
         }
         if self.session.borrow().is_none() {
             return Err(Error::NotConnected);
         }
-        self.commands.send(Box::new(command)).await.map_err(|_| Error::Closed)
+        self.commands.send(Box::new(send_command)).await.map_err(|_| Error::Closed)
     }
 }

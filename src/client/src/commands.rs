@@ -42,7 +42,7 @@ pub struct Stage {
     /// The notes for the user.
     pub notes: Vec<String>,
     client: Client,
-    at: Jid,
+    responder: Jid,
 }
 
 impl Client {
@@ -50,26 +50,26 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::get`].
-    pub async fn commands(&self, at: impl Into<Jid>) -> Result<Vec<Item>, Error> {
-        self.items(at, Some(ns::COMMANDS)).await
+    pub async fn commands(&self, responder: impl Into<Jid>) -> Result<Vec<Item>, Error> {
+        self.items(responder, Some(ns::COMMANDS)).await
     }
 
     /// Starts a command.
     ///
     /// # Errors
     /// As [`Client::set`].
-    pub async fn execute(&self, at: impl Into<Jid>, node: &str) -> Result<Stage, Error> {
-        self.run_stage(at.into(), Command { node: node.into(), action: Some(Action::Execute), ..Command::default() })
+    pub async fn execute(&self, responder: impl Into<Jid>, node: &str) -> Result<Stage, Error> {
+        self.run_stage(responder.into(), Command { node: node.into(), action: Some(Action::Execute), ..Command::default() })
             .await
     }
 
-    async fn run_stage(&self, at: Jid, command: Command) -> Result<Stage, Error> {
+    async fn run_stage(&self, responder: Jid, command: Command) -> Result<Stage, Error> {
         let answer = self
-            .set(Some(at.clone()), &command.to_element())
+            .set(Some(responder.clone()), &command.to_element())
             .await?
             .ok_or_else(|| Error::Malformed("the result is empty".into()))?;
         let notes = answer.children().filter(|it| it.is(ns::COMMANDS, "note")).map(Element::text).collect();
-        Ok(Stage { command: Command::parse(&answer)?, notes, client: self.clone(), at })
+        Ok(Stage { command: Command::parse(&answer)?, notes, client: self.clone(), responder })
     }
 }
 
@@ -88,7 +88,7 @@ impl Stage {
     /// As [`Client::set`].
     pub async fn act(&self, action: Action, form: Option<Form>) -> Result<Stage, Error> {
         self.client
-            .run_stage(self.at.clone(), Command { action: Some(action), status: None, form, ..self.command.clone() })
+            .run_stage(self.responder.clone(), Command { action: Some(action), status: None, form, ..self.command.clone() })
             .await
     }
 }

@@ -9,7 +9,7 @@ use vesta_xmpp::sasl::Mechanism;
 use vesta_xmpp::{BareJid, JidError, Secret};
 
 use crate::backoff::Backoff;
-use crate::known::Known;
+use crate::login_cache::LoginCache;
 
 /// Configuration of a [`Client`](crate::Client) or a [`Stream`](crate::Stream). [`Config::new`] gives safe defaults, which can be changed
 /// through the public fields.
@@ -42,7 +42,7 @@ pub struct Config {
     /// offers it. `None` disables it.
     pub management: Option<Management>,
     /// State cached from earlier logins. Clones of a configuration share it.
-    pub known: Known,
+    pub known: LoginCache,
     /// Whether to send delivery receipts (XEP-0184) on request. A receipt reveals that the client is online, even to senders who cannot
     /// see its presence (§8). Default: no.
     pub answer_receipts: bool,
@@ -67,7 +67,7 @@ impl Config {
             keepalive: Keepalive::Ping(Duration::from_secs(60)),
             reconnect: Some(Backoff::default()),
             management: Some(Management::default()),
-            known: Known::default(),
+            known: LoginCache::default(),
             answer_receipts: false,
         })
     }

@@ -13,11 +13,11 @@ use vesta_xmpp::{Envelope, FullJid};
 use crate::client::SessionInfo;
 use crate::config::{Config, Endpoint};
 use crate::event::Event;
-use crate::management::{Input, Management};
-use crate::pending::{Pending, Reply};
+use crate::management::{Input, StreamManagement};
+use crate::pending::{PendingRequests, ResponseSender};
 use crate::rooms::Rooms;
-use crate::session::{End, Session};
-use crate::stream::{Beginning, Stream};
+use crate::session::{ConnectionEnd, Session};
+use crate::stream::{SessionStart, Stream};
 use crate::{Error, random};
 
 /// A command from a client handle to the connection task.
@@ -27,11 +27,11 @@ pub(crate) enum Command {
     /// Send an IQ and return its response.
     Request(Request),
     /// Join a room.
-    Enter(Entering),
+    Join(JoinRequest),
 }
 
 /// A request to join a room.
-pub(crate) struct Entering {
+pub(crate) struct JoinRequest {
     /// The requested occupant JID.
     pub address: FullJid,
     /// The join element to send to the room.
@@ -47,7 +47,7 @@ pub(crate) struct Request {
     /// The maximum number of archive results that may precede the response.
     pub results_max: usize,
     /// Receives the response.
-    pub reply: Reply,
+    pub reply: ResponseSender,
 }
 
 /// Capacity of the command queue. Senders wait while it is full.
@@ -63,16 +63,16 @@ pub(crate) struct Connection {
     pub registry: Arc<crate::extension::Registry>,
     pub commands: mpsc::Receiver<Box<Command>>,
     /// The channel for responses to incoming requests.
-    pub answers: mpsc::Sender<Box<Envelope>>,
-    pub answered: mpsc::Receiver<Box<Envelope>>,
+    pub answers_tx: mpsc::Sender<Box<Envelope>>,
+    pub answers_rx: mpsc::Receiver<Box<Envelope>>,
     pub events: mpsc::Sender<Box<Event>>,
     /// Events that do not fit into the channel yet.
     pub undelivered: VecDeque<Event>,
     pub session: watch::Sender<Option<Arc<SessionInfo>>>,
     /// Stream management state, including the unacknowledged stanzas.
-    pub management: Management,
+    pub management: StreamManagement,
     /// The session's outgoing requests that await a response.
-    pub pending: Pending,
+    pub pending: PendingRequests,
     /// The last available presence that was broadcast. A new session gets it too.
     pub presence: Option<Box<Envelope>>,
     /// The joined rooms.
@@ -80,45 +80,45 @@ pub(crate) struct Connection {
     /// The number of messages dropped as forgeries.
     pub forged: Arc<AtomicU64>,
     /// Whether this is the client's first session.
-    pub is_first: bool,
+    pub is_first_session: bool,
     pub closing: CancellationToken,
 }
 
 impl Connection {
     /// Runs until the client is closed or gives up reconnecting.
-    pub(crate) async fn run(mut self, mut stream: Stream, mut beginning: Beginning, mut own: FullJid) {
+    pub(crate) async fn run(mut self, mut stream: Stream, mut beginning: SessionStart, mut own: FullJid) {
         let end = loop {
-            if let Beginning::Bound(established, _) = &beginning {
+            if let SessionStart::Bound(established, _) = &beginning {
                 own = established.jid.clone();
             }
             let endpoint = stream.endpoint().cloned();
             let error = match Session::new(&mut self, stream, own.clone()).run(beginning).await {
-                End::Asked => break End::Asked,
-                End::Lost(error) => error,
+                ConnectionEnd::ClosedByApplication => break ConnectionEnd::ClosedByApplication,
+                ConnectionEnd::Lost(error) => error,
             };
             tracing::info!(account = %self.config.account, reason = %error, "the connection is lost");
             self.management.handle(Input::Lost);
             if self.management.resumption().is_none() {
                 self.end_session();
             }
-            let silent = endpoint.filter(|_| matches!(error, Error::TimedOut(_)));
-            match self.reconnect(error, silent).await {
-                Ok(renewed) => (stream, beginning) = renewed,
+            let unresponsive = endpoint.filter(|_| matches!(error, Error::TimedOut(_)));
+            match self.reconnect(error, unresponsive).await {
+                Ok(reconnected) => (stream, beginning) = reconnected,
                 Err(end) => break end,
             }
         };
         self.end_session();
         self.registry.end();
-        self.end(end).await;
+        self.report_end(end).await;
     }
 
     fn end_session(&mut self) {
         self.session.send_replace(None);
-        self.pending = Pending::default();
+        self.pending = PendingRequests::default();
     }
 
     /// Retries until a connection succeeds. The `unresponsive` endpoint, which just timed out, is used only if all others fail.
-    async fn reconnect(&mut self, mut error: Error, silent: Option<Endpoint>) -> Result<(Stream, Beginning), End> {
+    async fn reconnect(&mut self, mut error: Error, unresponsive: Option<Endpoint>) -> Result<(Stream, SessionStart), ConnectionEnd> {
         if self.config.reconnect.is_some() && error.is_transient() {
             self.undelivered.push_back(Event::Disconnected(error.clone()));
         }
@@ -126,33 +126,33 @@ impl Connection {
         loop {
             let backoff = self.config.reconnect.as_ref().filter(|_| error.is_transient());
             let Some(pause) = backoff.and_then(|backoff| backoff.pause(attempt, random::number())) else {
-                return Err(End::Lost(error));
+                return Err(ConnectionEnd::Lost(error));
             };
-            let (config, silent) = (self.config.clone(), silent.clone());
+            let (config, unresponsive) = (self.config.clone(), unresponsive.clone());
             let (resumption, location) = (self.management.resumption(), self.management.location().map(str::to_owned));
             let connecting = async move {
                 sleep(pause).await;
-                Box::pin(Stream::resume(&config, resumption, location.as_deref(), silent)).await
+                Box::pin(Stream::resume(&config, resumption, location.as_deref(), unresponsive)).await
             };
-            match self.while_away(connecting).await {
-                Some(Ok(renewed)) => return Ok(renewed),
+            match self.wait_while_disconnected(connecting).await {
+                Some(Ok(reconnected)) => return Ok(reconnected),
                 Some(Err(failure)) => {
                     tracing::debug!(account = %self.config.account, attempt, reason = %failure, "no connection yet");
                     error = failure;
                     attempt += 1;
                 }
-                None => return Err(End::Asked),
+                None => return Err(ConnectionEnd::ClosedByApplication),
             }
         }
     }
 
     /// Waits for `connecting` and leaves commands queued meanwhile. Returns `None` if the client was closed.
-    async fn while_away<T>(&mut self, connecting: impl Future<Output = T>) -> Option<T> {
+    async fn wait_while_disconnected<T>(&mut self, connecting: impl Future<Output = T>) -> Option<T> {
         tokio::pin!(connecting);
         loop {
             tokio::select! {
                 outcome = &mut connecting => return Some(outcome),
-                () = Self::room(&self.events), if !self.undelivered.is_empty() => self.deliver(),
+                () = Self::wait_for_capacity(&self.events), if !self.undelivered.is_empty() => self.flush_events(),
                 () = self.events.closed() => return None,
                 () = self.closing.cancelled() => return None,
             }
@@ -160,12 +160,12 @@ impl Connection {
     }
 
     /// Waits until the event channel has capacity or is closed.
-    pub(crate) async fn room(events: &mpsc::Sender<Box<Event>>) {
+    pub(crate) async fn wait_for_capacity(events: &mpsc::Sender<Box<Event>>) {
         let _ = events.reserve().await;
     }
 
     /// Moves buffered events into the channel until it is full.
-    pub(crate) fn deliver(&mut self) {
+    pub(crate) fn flush_events(&mut self) {
         while let Ok(permit) = self.events.try_reserve() {
             match self.undelivered.pop_front() {
                 Some(event) => permit.send(Box::new(event)),
@@ -175,20 +175,20 @@ impl Connection {
     }
 
     /// Reports the reason for ending and the unacknowledged stanzas, unless the application has dropped its events.
-    async fn end(mut self, end: End) {
+    async fn report_end(mut self, report_end: ConnectionEnd) {
         self.commands.close();
-        let mut unacknowledged = self.management.give_up();
+        let mut unacknowledged = self.management.take_unacked();
         while let Ok(command) = self.commands.try_recv() {
             if let Command::Send(stanza) = *command {
                 unacknowledged.push(stanza);
             }
         }
-        match end {
-            End::Lost(reason) => self.undelivered.push_back(Event::Ended { reason, unacknowledged }),
-            End::Asked if unacknowledged.is_empty() => {}
-            End::Asked => self.undelivered.push_back(Event::Ended { reason: Error::Closed, unacknowledged }),
+        match report_end {
+            ConnectionEnd::Lost(reason) => self.undelivered.push_back(Event::Ended { reason, unacknowledged }),
+            ConnectionEnd::ClosedByApplication if unacknowledged.is_empty() => {}
+            ConnectionEnd::ClosedByApplication => self.undelivered.push_back(Event::Ended { reason: Error::Closed, unacknowledged }),
         }
-        self.deliver();
+        self.flush_events();
         while let Some(event) = self.undelivered.pop_front() {
             tokio::select! {
                 outcome = self.events.send(Box::new(event)) => if outcome.is_err() { return },

@@ -43,13 +43,13 @@ impl State {
         }
     }
 
-    fn change(&mut self, change: impl FnOnce(&mut Info)) {
+    fn update_own_info(&mut self, update_own_info: impl FnOnce(&mut Info)) {
         let features = [ns::DISCO_INFO, ns::CAPS, ns::PING].map(str::to_owned).into();
         let mut info = self.own.take().map_or_else(
             || Info { identities: vec![Identity::new("client", "bot")], features, ..Info::default() },
             |it| it.0,
         );
-        change(&mut info);
+        update_own_info(&mut info);
         info.features.sort();
         info.features.dedup();
         let hash = verification_hash(&info);
@@ -59,7 +59,7 @@ impl State {
 
 /// The SHA-1 verification string of XEP-0115 §5.1.
 pub fn verification_hash(info: &Info) -> String {
-    fn joined<T: Ord + AsRef<str>>(mut parts: Vec<T>) -> String {
+    fn join_sorted<T: Ord + AsRef<str>>(mut parts: Vec<T>) -> String {
         parts.sort();
         parts.iter().map(|it| format!("{}<", it.as_ref().replace('<', "&lt;"))).collect()
     }
@@ -72,7 +72,7 @@ pub fn verification_hash(info: &Info) -> String {
             it.name.as_deref().unwrap_or_default()
         )
     };
-    let mut text = joined(info.identities.iter().map(identity).collect()) + &joined(info.features.iter().collect());
+    let mut text = join_sorted(info.identities.iter().map(identity).collect()) + &join_sorted(info.features.iter().collect());
     let mut forms: Vec<_> = info.forms.iter().filter_map(|it| Some((it.form_type()?, it))).collect();
     forms.sort_by_key(|(form_type, _)| *form_type);
     for (form_type, form) in forms {
@@ -82,8 +82,8 @@ pub fn verification_hash(info: &Info) -> String {
             .filter_map(|it| Some((it.name.as_deref().filter(|name| *name != "FORM_TYPE")?, &it.values)))
             .collect();
         fields.sort();
-        text += &joined(vec![form_type]);
-        text.extend(fields.into_iter().map(|(name, values)| joined(vec![name]) + &joined(values.iter().collect())));
+        text += &join_sorted(vec![form_type]);
+        text.extend(fields.into_iter().map(|(name, values)| join_sorted(vec![name]) + &join_sorted(values.iter().collect())));
     }
     encode_base64(&Hash::Sha1.of(text.as_bytes()))
 }
@@ -92,21 +92,21 @@ impl Client {
     /// Adds features to the client's disco info. From the first call on, the library answers discovery requests and adds capabilities to
     /// presence. Call it before [`Client::set_presence`], or send presence again. The feature `NODE+notify` subscribes to a PEP node.
     pub fn advertise<T: Into<String>>(&self, features: impl IntoIterator<Item = T>) {
-        lock(&self.registry.discovery).change(|info| info.features.extend(features.into_iter().map(Into::into)));
+        lock(&self.registry.discovery).update_own_info(|info| info.features.extend(features.into_iter().map(Into::into)));
     }
 
     /// Sets the identity in the client's disco info. Default: `client/bot`.
     pub fn set_identity(&self, identity: Identity) {
-        lock(&self.registry.discovery).change(|info| info.identities = vec![identity]);
+        lock(&self.registry.discovery).update_own_info(|info| info.identities = vec![identity]);
     }
 
     /// An entity's identities and features.
     ///
     /// # Errors
     /// As [`Client::get`].
-    pub async fn info(&self, of: impl Into<Jid>, node: Option<&str>) -> Result<Info, Error> {
+    pub async fn info(&self, entity: impl Into<Jid>, node: Option<&str>) -> Result<Info, Error> {
         Ok(Info::parse(
-            &self.fetch(Some(of.into()), &Element::new(ns::DISCO_INFO, "query").with_optional("node", node)).await?,
+            &self.fetch(Some(entity.into()), &Element::new(ns::DISCO_INFO, "query").with_optional("node", node)).await?,
         )?)
     }
 
@@ -114,9 +114,9 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::get`].
-    pub async fn items(&self, of: impl Into<Jid>, node: Option<&str>) -> Result<Vec<Item>, Error> {
+    pub async fn items(&self, entity: impl Into<Jid>, node: Option<&str>) -> Result<Vec<Item>, Error> {
         Ok(Items::parse(
-            &self.fetch(Some(of.into()), &Element::new(ns::DISCO_ITEMS, "query").with_optional("node", node)).await?,
+            &self.fetch(Some(entity.into()), &Element::new(ns::DISCO_ITEMS, "query").with_optional("node", node)).await?,
         )?
         .items)
     }
@@ -134,10 +134,10 @@ impl Client {
             .filter(|it| it.node.is_none())
             .map(|it| it.jid)
             .take(SERVICES_MAX);
-        let asked = services
+        let queries = services
             .chain([server])
             .map(async |jid| Some((jid.clone(), self.info(jid, None).await.ok().filter(|it| it.has(feature))?)));
-        Ok(join_all(asked).await.into_iter().flatten().collect())
+        Ok(join_all(queries).await.into_iter().flatten().collect())
     }
 
     /// Returns the disco info of a presence's sender. A response that matches the presence's capabilities hash is cached under that hash.

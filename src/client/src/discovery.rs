@@ -51,11 +51,11 @@ pub(crate) async fn endpoints(config: &Config) -> Result<Vec<Endpoint>, Error> {
     if records.is_empty() {
         return Err(failed("the domain says that it has no XMPP service for clients".into()));
     }
-    Ok(in_order(records, &mut random::number).into_iter().take(ENDPOINTS_MAX).collect())
+    Ok(order_records(records, &mut random::number).into_iter().take(ENDPOINTS_MAX).collect())
 }
 
 /// Parses a server's resumption location (XEP-0198 §5): `host:port`, `[address]:port` or `host`.
-pub(crate) fn named(location: &str, security: Security) -> Option<Endpoint> {
+pub(crate) fn parse_location(location: &str, security: Security) -> Option<Endpoint> {
     let (host, port) = match location.rsplit_once(':') {
         // An IPv6 address without a port.
         Some((before, _)) if before.contains(':') && !before.ends_with(']') => (location, None),
@@ -102,28 +102,28 @@ async fn look_up(resolver: &TokioResolver, domain: &str, service: &str, security
 }
 
 /// Orders records as in RFC 2782: by priority, then randomly by weight. Records with weight 0 come last within their priority.
-fn in_order(mut records: Vec<Record>, random: &mut dyn FnMut() -> u64) -> Vec<Endpoint> {
+fn order_records(mut records: Vec<Record>, random: &mut dyn FnMut() -> u64) -> Vec<Endpoint> {
     let mut endpoints = Vec::with_capacity(records.len());
     while let Some(priority) = records.iter().map(|record| record.priority).min() {
         let (mut equal, rest): (Vec<_>, Vec<_>) = records.into_iter().partition(|it| it.priority == priority);
         records = rest;
         while !equal.is_empty() {
-            let at = draw(&equal, random());
+            let at = pick_by_weight(&equal, random());
             endpoints.push(equal.swap_remove(at).endpoint);
         }
     }
     endpoints
 }
 
-fn draw(records: &[Record], random: u64) -> usize {
-    let whole: u64 = records.iter().map(|record| u64::from(record.weight)).sum();
-    if whole == 0 {
+fn pick_by_weight(records: &[Record], random: u64) -> usize {
+    let total_weight: u64 = records.iter().map(|record| u64::from(record.weight)).sum();
+    if total_weight == 0 {
         return 0;
     }
-    let mut left = random % whole;
+    let mut left = random % total_weight;
     for (at, record) in records.iter().enumerate() {
         match left.checked_sub(record.weight.into()) {
-            Some(less) => left = less,
+            Some(remaining) => left = remaining,
             None => return at,
         }
     }
@@ -139,7 +139,7 @@ mod tests {
     }
 
     fn hosts(records: Vec<Record>, random: u64) -> Vec<String> {
-        in_order(records, &mut || random).into_iter().map(|endpoint| endpoint.host).collect()
+        order_records(records, &mut || random).into_iter().map(|endpoint| endpoint.host).collect()
     }
 
     #[test]
@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn xep_0198_location_is_parsed_into_host_and_port() {
-        let named = |location| named(location, Security::StartTls).map(|it| (it.host, it.port));
+        let named = |location| parse_location(location, Security::StartTls).map(|it| (it.host, it.port));
         assert_eq!(named("b.example.org:5269"), Some(("b.example.org".into(), 5269)));
         assert_eq!(named("b.example.org"), Some(("b.example.org".into(), 5222)));
         assert_eq!(named("[2001:41D0:1:A49b::1]:9222"), Some(("2001:41D0:1:A49b::1".into(), 9222)));

@@ -46,7 +46,7 @@ pub(crate) const QUEUED_MAX: usize = 1_024;
 /// the one that reads the subscription, so the lower limit could deadlock.
 pub(crate) const QUEUED_AWAITING_MAX: usize = 16 * 1024;
 /// The maximum number of requests that one handler processes concurrently.
-const HANDLED_MAX: usize = 64;
+const CONCURRENT_REQUESTS_MAX: usize = 64;
 
 /// A child element of a stanza.
 pub trait Payload: Sized + Send + 'static {
@@ -72,9 +72,9 @@ enum Callback {
     /// Receives each message and presence, and whether it is the echo of a stanza that this client sent.
     Observe(Arc<Observer>),
     /// Returns the number of unread items in a subscription.
-    Unread(Arc<dyn Fn() -> usize + Send + Sync>),
+    CountUnread(Arc<dyn Fn() -> usize + Send + Sync>),
     /// Consumes an IQ request, or returns it for the next callback.
-    Take(Arc<dyn Fn(IqRequest) -> Option<IqRequest> + Send + Sync>),
+    Intercept(Arc<dyn Fn(IqRequest) -> Option<IqRequest> + Send + Sync>),
 }
 
 /// State shared between a client's handles and its connection task. Callbacks run on that task, in stanza order.
@@ -122,18 +122,18 @@ impl Registry {
     }
 
     /// The highest number of unread items in any subscription.
-    pub(crate) fn unread(&self) -> usize {
+    pub(crate) fn max_unread(&self) -> usize {
         let unread =
-            |(_, callback): &(u64, Callback)| if let Callback::Unread(unread) = callback { unread() } else { 0 };
+            |(_, callback): &(u64, Callback)| if let Callback::CountUnread(unread) = callback { unread() } else { 0 };
         self.callbacks().iter().flat_map(|all| all.iter()).map(unread).max().unwrap_or(0)
     }
 
     /// Offers the request to the callbacks, newest first. Returns it if none of them consumes it.
-    pub(crate) fn offer(&self, request: IqRequest) -> Option<IqRequest> {
+    pub(crate) fn dispatch_request(&self, request: IqRequest) -> Option<IqRequest> {
         self.callbacks().iter().flat_map(|all| all.iter().rev()).try_fold(request, |request, (_, callback)| {
             match callback {
-                Callback::Take(take) => take(request),
-                Callback::Observe(_) | Callback::Unread(_) => Some(request),
+                Callback::Intercept(take) => take(request),
+                Callback::Observe(_) | Callback::CountUnread(_) => Some(request),
             }
         })
     }
@@ -172,9 +172,9 @@ pub struct Subscription<T> {
 }
 
 /// The sending end of a [`Subscription`].
-pub(crate) struct Feed<T>(mpsc::Sender<T>, Arc<AtomicU64>);
+pub(crate) struct SubscriptionSender<T>(mpsc::Sender<T>, Arc<AtomicU64>);
 
-impl<T> Feed<T> {
+impl<T> SubscriptionSender<T> {
     pub(crate) fn push(&self, item: T) {
         if self.0.try_send(item).is_err() {
             self.1.fetch_add(1, Ordering::Relaxed);
@@ -186,29 +186,29 @@ impl<T: Send + 'static> Subscription<T> {
     /// Creates a subscription. `observe` receives messages and presence, and `take` may consume IQ requests.
     pub(crate) fn new(
         client: &Client,
-        observe: Option<impl Fn(&Envelope, &Feed<T>) + Send + Sync + 'static>,
-        take: Option<impl Fn(IqRequest, &Feed<T>) -> Option<IqRequest> + Send + Sync + 'static>,
+        observe: Option<impl Fn(&Envelope, &SubscriptionSender<T>) + Send + Sync + 'static>,
+        take: Option<impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static>,
     ) -> Self {
-        Self::with_origin(
+        Self::with_echo_flag(
             client,
-            observe.map(|observe| move |stanza: &Envelope, _: bool, feed: &Feed<T>| observe(stanza, feed)),
+            observe.map(|observe| move |stanza: &Envelope, _: bool, feed: &SubscriptionSender<T>| observe(stanza, feed)),
             take,
         )
     }
 
     /// As [`Subscription::new`], but `observe` also learns whether a stanza is the echo of one that this client sent.
-    pub(crate) fn with_origin(
+    pub(crate) fn with_echo_flag(
         client: &Client,
-        observe: Option<impl Fn(&Envelope, bool, &Feed<T>) + Send + Sync + 'static>,
-        take: Option<impl Fn(IqRequest, &Feed<T>) -> Option<IqRequest> + Send + Sync + 'static>,
+        observe: Option<impl Fn(&Envelope, bool, &SubscriptionSender<T>) + Send + Sync + 'static>,
+        take: Option<impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static>,
     ) -> Self {
         // The channel has spare capacity, because one stanza can yield several items.
         let ((sender, items), missed) = (mpsc::channel(2 * QUEUED_AWAITING_MAX), Arc::<AtomicU64>::default());
-        let [first, second] = [(); 2].map(|()| Feed(sender.clone(), missed.clone()));
+        let [first, second] = [(); 2].map(|()| SubscriptionSender(sender.clone(), missed.clone()));
         let observe =
             observe.map(|observe| Callback::Observe(Arc::new(move |stanza, is_own| observe(stanza, is_own, &first))));
-        let take = take.map(|take| Callback::Take(Arc::new(move |request| take(request, &second))));
-        let unread = Callback::Unread(Arc::new(move || sender.max_capacity() - sender.capacity()));
+        let take = take.map(|take| Callback::Intercept(Arc::new(move |request| take(request, &second))));
+        let unread = Callback::CountUnread(Arc::new(move || sender.max_capacity() - sender.capacity()));
         let callbacks = observe.into_iter().chain(take).chain([unread]);
         Self {
             items,
@@ -218,15 +218,15 @@ impl<T: Send + 'static> Subscription<T> {
         }
     }
 
-    pub(crate) fn observing(client: &Client, observe: impl Fn(&Envelope, &Feed<T>) + Send + Sync + 'static) -> Self {
-        Self::new(client, Some(observe), None::<fn(IqRequest, &Feed<T>) -> Option<IqRequest>>)
+    pub(crate) fn observing(client: &Client, observe: impl Fn(&Envelope, &SubscriptionSender<T>) + Send + Sync + 'static) -> Self {
+        Self::new(client, Some(observe), None::<fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest>>)
     }
 
-    pub(crate) fn taking(
+    pub(crate) fn intercepting(
         client: &Client,
-        take: impl Fn(IqRequest, &Feed<T>) -> Option<IqRequest> + Send + Sync + 'static,
+        take: impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static,
     ) -> Self {
-        Self::new(client, None::<fn(&Envelope, &Feed<T>)>, Some(take))
+        Self::new(client, None::<fn(&Envelope, &SubscriptionSender<T>)>, Some(take))
     }
 }
 
@@ -280,7 +280,7 @@ impl Client {
     /// Subscribes to the IQ requests that `filter` selects. They are no longer reported as [`Event::Request`](crate::Event::Request). If
     /// several subscriptions match, the newest gets the request.
     pub fn requests(&self, filter: impl Fn(&IqRequest) -> bool + Send + Sync + 'static) -> Subscription<IqRequest> {
-        Subscription::taking(self, move |request, feed| {
+        Subscription::intercepting(self, move |request, feed| {
             if !filter(&request) {
                 return Some(request);
             }
@@ -296,7 +296,7 @@ impl Client {
         H: Fn(Envelope, P) -> F,
         F: Future<Output = Result<Option<R>, StanzaError>>,
     {
-        self.requests(|request| request.is(P::NAMESPACE, P::NAME)).for_each_concurrent(HANDLED_MAX, move |request| {
+        self.requests(|request| request.is(P::NAMESPACE, P::NAME)).for_each_concurrent(CONCURRENT_REQUESTS_MAX, move |request| {
             let payload = request.payload().ok_or(PayloadError::Unexpected(P::NAME)).and_then(|it| P::parse(&it));
             let answer = payload.map(|payload| handler(request.stanza().clone(), payload));
             async move {
@@ -318,7 +318,7 @@ impl Client {
         to: impl Into<Jid>,
         payload: &impl Payload,
     ) -> Result<Option<R>, Error> {
-        match self.ask(kind, Some(to.into()), &payload.to_element()).await? {
+        match self.send_iq(kind, Some(to.into()), &payload.to_element()).await? {
             Some(result) if !result.is(R::NAMESPACE, R::NAME) => Err(PayloadError::Unexpected(R::NAME).into()),
             result => Ok(result.as_ref().map(R::parse).transpose()?),
         }
@@ -340,7 +340,7 @@ pub(crate) fn message_element(stanza: &Envelope, namespace: &str) -> Option<Elem
 }
 
 /// Turns `item-not-found` into `None`.
-pub(crate) fn found<T>(outcome: Result<T, Error>) -> Result<Option<T>, Error> {
+pub(crate) fn not_found_as_none<T>(outcome: Result<T, Error>) -> Result<Option<T>, Error> {
     match outcome {
         Err(Error::Refused(error)) if error.condition == Condition::ItemNotFound => Ok(None),
         outcome => outcome.map(Some),

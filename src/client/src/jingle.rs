@@ -36,7 +36,7 @@ pub(crate) fn contents(jingle: &Element) -> impl Iterator<Item = &Element> {
 }
 
 /// Returns the request's `<jingle/>` element if it is a `session-initiate` whose first content has the namespace `application`.
-pub(crate) fn initiation(request: &IqRequest, application: &str) -> Option<Element> {
+pub(crate) fn parse_session_initiate(request: &IqRequest, application: &str) -> Option<Element> {
     let jingle = request.is(JINGLE, "jingle").then(|| request.payload())??;
     let is_wanted = action_of(&jingle) == "session-initiate"
         && contents(&jingle).next()?.child(application, "description").is_some();
@@ -47,7 +47,7 @@ impl Session {
     /// Starts receiving the Jingle actions of session `sid`. Only actions from `peer` are accepted (threat T23).
     pub(crate) fn new(client: &Client, peer: Jid, sid: &str) -> Self {
         let (from, id) = (peer.clone(), sid.to_owned());
-        let actions = Subscription::taking(client, move |request, feed| {
+        let actions = Subscription::intercepting(client, move |request, feed| {
             let is_candidate = request.is(JINGLE, "jingle") && request.stanza().from.as_ref() == Some(&from);
             let Some(jingle) =
                 is_candidate.then(|| request.payload()).flatten().filter(|it| it.attribute("sid") == Some(&id))
@@ -62,7 +62,7 @@ impl Session {
     }
 
     /// Creates the responder's session from a `session-initiate`, and acknowledges that request.
-    pub(crate) fn incoming(client: &Client, request: IqRequest, jingle: &Element) -> Option<Self> {
+    pub(crate) fn from_initiate(client: &Client, request: IqRequest, jingle: &Element) -> Option<Self> {
         let mut session = Self::new(client, request.stanza().from.clone()?, jingle.attribute("sid")?);
         request.answer(None);
         session.drop_reason = Some("decline");
@@ -97,7 +97,7 @@ impl Session {
         Ok(jingle)
     }
 
-    fn termination(&self, reason: &str) -> Envelope {
+    fn terminate_iq(&self, reason: &str) -> Envelope {
         let jingle = self
             .element("session-terminate", [Element::new(JINGLE, "reason").with_child(Element::new(JINGLE, reason))]);
         Envelope::iq(IqType::Set, &random::id(), Some(&jingle)).with_to(self.peer.clone())
@@ -106,7 +106,7 @@ impl Session {
     /// Sends `session-terminate` unless the session has already ended. Does not wait for the peer's response.
     pub(crate) async fn terminate(&mut self, reason: &str) -> Result<(), Error> {
         match self.drop_reason.take() {
-            Some(_) => self.client.send(self.termination(reason)).await,
+            Some(_) => self.client.send(self.terminate_iq(reason)).await,
             None => Ok(()),
         }
     }
@@ -115,7 +115,7 @@ impl Session {
 impl Drop for Session {
     fn drop(&mut self) {
         if let Some(reason) = self.drop_reason {
-            self.client.try_send(self.termination(reason));
+            self.client.try_send(self.terminate_iq(reason));
         }
     }
 }

@@ -105,7 +105,7 @@ pub mod extension;
 #[cfg(feature = "files")]
 pub mod files;
 mod jingle;
-mod known;
+mod login_cache;
 pub mod login;
 mod management;
 pub mod message;
@@ -132,7 +132,7 @@ pub use client::{Client, SessionInfo};
 pub use config::{Config, Endpoint, Keepalive, Management, Security, Server, Timeouts, Trust};
 pub use error::Error;
 pub use event::{Event, Events, IqRequest};
-pub use known::Known;
+pub use login_cache::LoginCache;
 pub use pending::PENDING_MAX;
 pub use rooms::{Departure, Occupant, Room, RoomEvent};
 pub use stream::{Established, Stream, Transport};

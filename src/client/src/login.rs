@@ -39,30 +39,30 @@ impl TokenStore for Mutex<Option<SavedToken>> {
     }
 }
 
-type AccessTokens = dyn Fn() -> BoxFuture<'static, Result<Secret, Error>> + Send + Sync;
+type AccessTokenSource = dyn Fn() -> BoxFuture<'static, Result<Secret, Error>> + Send + Sync;
 
 /// The login settings of a configuration, other than the password.
 #[derive(Clone, Default)]
-pub(crate) struct Login {
+pub(crate) struct LoginSettings {
     options: Options,
-    tokens: Option<Arc<dyn TokenStore>>,
-    access_tokens: Option<Arc<AccessTokens>>,
+    token_store: Option<Arc<dyn TokenStore>>,
+    access_token_source: Option<Arc<AccessTokenSource>>,
 }
 
-impl std::fmt::Debug for Login {
+impl std::fmt::Debug for LoginSettings {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         self.options.fmt(formatter)
     }
 }
 
-impl Login {
+impl LoginSettings {
     /// Returns the options for the next login attempt. The FAST token's counter is incremented and saved first, because the server may
     /// process the attempt even if its response is lost.
     pub(crate) async fn next_attempt(&self) -> Result<Options, Error> {
         let mut options = self.options.clone();
-        options.token = self.tokens.as_ref().and_then(|store| store.load());
+        options.token = self.token_store.as_ref().and_then(|store| store.load());
         self.save_token(options.token.clone().map(|token| SavedToken { count: token.count + 1, ..token }));
-        if let Some(source) = &self.access_tokens {
+        if let Some(source) = &self.access_token_source {
             match source().await {
                 Ok(token) => options.bearer = Some(token),
                 Err(error) if options.token.is_none() => return Err(error),
@@ -73,14 +73,14 @@ impl Login {
     }
 
     /// Saves the token that a login attempt ended with, if it differs from the token that the attempt `sent`.
-    pub(crate) fn finish_attempt(&self, sent: Option<&SavedToken>, left: Option<&SavedToken>) {
-        if !sent.zip(left).is_some_and(|(sent, left)| sent.token.secret.matches(left.token.secret.expose())) {
-            self.save_token(left.cloned());
+    pub(crate) fn finish_attempt(&self, sent: Option<&SavedToken>, latest: Option<&SavedToken>) {
+        if !sent.zip(latest).is_some_and(|(sent, latest)| sent.token.secret.matches(latest.token.secret.expose())) {
+            self.save_token(latest.cloned());
         }
     }
 
     fn save_token(&self, token: Option<SavedToken>) {
-        if let Some(store) = &self.tokens {
+        if let Some(store) = &self.token_store {
             store.save(token);
         }
     }
@@ -92,14 +92,14 @@ impl Config {
     #[must_use]
     pub fn with_device(mut self, agent: UserAgent) -> Self {
         self.known.login.options.agent = Some(agent);
-        self.known.login.tokens.get_or_insert_with(|| Arc::new(Mutex::new(None)));
+        self.known.login.token_store.get_or_insert_with(|| Arc::new(Mutex::new(None)));
         self
     }
 
     /// Keeps the device's FAST token in `store` instead of in memory, so that a later run needs no password.
     #[must_use]
     pub fn with_token_store(mut self, store: Arc<dyn TokenStore>) -> Self {
-        self.known.login.tokens = Some(store);
+        self.known.login.token_store = Some(store);
         self
     }
 
@@ -109,7 +109,7 @@ impl Config {
     where
         F: Future<Output = Result<Secret, Error>> + Send + 'static,
     {
-        self.known.login.access_tokens = Some(Arc::new(move || Box::pin(source())));
+        self.known.login.access_token_source = Some(Arc::new(move || Box::pin(source())));
         self
     }
 

@@ -36,11 +36,11 @@ pub(crate) enum Input {
     /// A stanza arrived.
     Received,
     /// A stream management element arrived from the server.
-    Heard(Notice),
+    ServerNotice(Notice),
     /// The send queue is empty, so the client requests an ack before it waits.
-    Paused,
+    SendQueueEmpty,
     /// Nothing has arrived for a while, so the client requests an ack to check that the server is alive.
-    Silence,
+    KeepaliveDue,
     /// The client is about to end the stream.
     Closing,
     /// The stream is lost.
@@ -68,11 +68,11 @@ pub(crate) enum Output {
 }
 
 /// The client requests an ack after this many stanzas, even if it has more to send.
-const ASK_AFTER: u64 = 32;
+const ACK_REQUEST_INTERVAL: u64 = 32;
 
 /// The stream management state machine.
 #[derive(Debug)]
-pub(crate) struct Management {
+pub(crate) struct StreamManagement {
     /// `None` disables stream management, even if the server offers it.
     policy: Option<config::Management>,
     state: State,
@@ -86,9 +86,9 @@ pub(crate) struct Management {
     /// The total size of `unacknowledged`.
     unacknowledged_bytes: usize,
     /// Whether an `<r/>` is not answered yet.
-    awaits: bool,
+    is_ack_pending: bool,
     /// The value of `sent` at the last ack request.
-    asked: u64,
+    sent_at_last_request: u64,
     /// The server's preferred address for resumption.
     location: Option<String>,
 }
@@ -106,7 +106,7 @@ enum State {
     },
 }
 
-impl Management {
+impl StreamManagement {
     /// Creates an unmanaged state machine that waits for [`Input::Bound`].
     pub(crate) fn new(policy: Option<config::Management>) -> Self {
         Self {
@@ -117,8 +117,8 @@ impl Management {
             sent: 0,
             unacknowledged: VecDeque::new(),
             unacknowledged_bytes: 0,
-            awaits: false,
-            asked: 0,
+            is_ack_pending: false,
+            sent_at_last_request: 0,
             location: None,
         }
     }
@@ -126,21 +126,21 @@ impl Management {
     /// Processes one input and returns the resulting actions.
     pub(crate) fn handle(&mut self, input: Input) -> Vec<Output> {
         match input {
-            Input::Bound { offered } => self.begin(offered),
-            Input::Resumed(handled) => self.resumed(handled),
-            Input::NotResumed(failed) => self.not_resumed(&failed),
+            Input::Bound { offered } => self.on_bound(offered),
+            Input::Resumed(handled) => self.on_resumed(handled),
+            Input::NotResumed(failed) => self.on_resume_failed(&failed),
             Input::Send(stanza) => self.send(stanza),
             Input::Received => {
                 self.received += u64::from(self.is_managed());
                 Vec::new()
             }
-            Input::Heard(notice) => self.heard(notice),
-            Input::Paused => Vec::from_iter(self.ask()),
-            Input::Silence if self.is_managed() => vec![self.request()],
-            Input::Closing if self.is_managed() => vec![self.answer()],
-            Input::Silence | Input::Closing => Vec::new(),
+            Input::ServerNotice(notice) => self.on_notice(notice),
+            Input::SendQueueEmpty => Vec::from_iter(self.request_ack_if_due()),
+            Input::KeepaliveDue if self.is_managed() => vec![self.request_ack()],
+            Input::Closing if self.is_managed() => vec![self.ack()],
+            Input::KeepaliveDue | Input::Closing => Vec::new(),
             Input::Lost => {
-                self.awaits = false;
+                self.is_ack_pending = false;
                 if self.state == State::Enabling {
                     self.state = State::Unmanaged;
                 }
@@ -165,7 +165,7 @@ impl Management {
     }
 
     /// Whether the limits on unacknowledged stanzas allow sending another one.
-    pub(crate) fn has_room(&self) -> bool {
+    pub(crate) fn has_capacity(&self) -> bool {
         self.policy.as_ref().is_none_or(|policy| {
             self.unacknowledged.len() < policy.unacknowledged_max
                 && self.unacknowledged_bytes < policy.unacknowledged_bytes_max
@@ -174,15 +174,15 @@ impl Management {
 
     /// Whether more stanzas are unacknowledged than a well-behaved server would leave. Responses to the server's requests can cause this,
     /// because they bypass [`StreamManagement::has_capacity`].
-    pub(crate) fn is_overrun(&self) -> bool {
+    pub(crate) fn exceeds_hard_limit(&self) -> bool {
         /// The allowance for responses above the configured limit.
-        const ANSWERS_MAX: usize = 4096;
+        const EXTRA_RESPONSES_MAX: usize = 4096;
         let bound = self.policy.as_ref().map_or(0, |policy| policy.unacknowledged_max);
-        self.unacknowledged.len() > bound + ANSWERS_MAX
+        self.unacknowledged.len() > bound + EXTRA_RESPONSES_MAX
     }
 
     /// Whether no sent stanza is waiting for an acknowledgement.
-    pub(crate) fn is_settled(&self) -> bool {
+    pub(crate) fn is_fully_acked(&self) -> bool {
         self.unacknowledged.is_empty()
     }
 
@@ -192,20 +192,20 @@ impl Management {
     }
 
     /// Stops managing the stream. Returns the unacknowledged messages and presence, which may or may not have arrived.
-    pub(crate) fn give_up(&mut self) -> Vec<Envelope> {
+    pub(crate) fn take_unacked(&mut self) -> Vec<Envelope> {
         self.state = State::Unmanaged;
         self.unacknowledged_bytes = 0;
         let unacknowledged = std::mem::take(&mut self.unacknowledged).into_iter();
         unacknowledged.filter(|stanza| !matches!(stanza.kind, StanzaType::Iq(_))).collect()
     }
 
-    fn begin(&mut self, offered: bool) -> Vec<Output> {
-        let earlier = self.give_up();
+    fn on_bound(&mut self, offered: bool) -> Vec<Output> {
+        let previous_unacked = self.take_unacked();
         let policy = self.policy.take();
         *self = Self::new(policy);
         let resends = self.policy.as_ref().is_some_and(|policy| policy.resend);
         let is_resent = |stanza: &Envelope| resends && matches!(stanza.kind, StanzaType::Message(_));
-        let (resent, unacknowledged): (Vec<_>, _) = earlier.into_iter().partition(is_resent);
+        let (resent, unacknowledged): (Vec<_>, _) = previous_unacked.into_iter().partition(is_resent);
         let mut outputs = Vec::new();
         if let Some(policy) = self.policy.as_ref().filter(|_| offered) {
             self.state = State::Enabling;
@@ -216,18 +216,18 @@ impl Management {
         outputs
     }
 
-    fn resumed(&mut self, handled: u32) -> Vec<Output> {
+    fn on_resumed(&mut self, handled: u32) -> Vec<Output> {
         let mut outputs = self.acknowledge(handled);
         if self.is_managed() {
             // No ack has been requested on this stream for the retransmitted stanzas.
-            self.asked = self.counters.acknowledged();
+            self.sent_at_last_request = self.counters.acknowledged();
             outputs.extend(self.unacknowledged.iter().cloned().map(Output::Send));
         }
         outputs
     }
 
     /// Applies the previous session's final count, and ignores it if it is invalid.
-    fn not_resumed(&mut self, failed: &Failed) -> Vec<Output> {
+    fn on_resume_failed(&mut self, failed: &Failed) -> Vec<Output> {
         let mut outputs = failed.handled.map(|handled| self.acknowledge(handled)).unwrap_or_default();
         outputs.retain(|output| !matches!(output, Output::Fail(_)));
         self.state = State::Unmanaged;
@@ -242,13 +242,13 @@ impl Management {
         self.unacknowledged_bytes += stanza.weight();
         self.unacknowledged.push_back(stanza.clone());
         let mut outputs = vec![Output::Send(stanza)];
-        if self.sent - self.asked >= ASK_AFTER {
-            outputs.extend(self.ask());
+        if self.sent - self.sent_at_last_request >= ACK_REQUEST_INTERVAL {
+            outputs.extend(self.request_ack_if_due());
         }
         outputs
     }
 
-    fn heard(&mut self, notice: Notice) -> Vec<Output> {
+    fn on_notice(&mut self, notice: Notice) -> Vec<Output> {
         match notice {
             Notice::Enabled { id, location, .. } if self.state == State::Enabling => {
                 self.state = State::Managed { id };
@@ -257,12 +257,12 @@ impl Management {
             }
             Notice::Failed(_) if self.state == State::Enabling => {
                 // The server will acknowledge nothing, so continue without stream management.
-                self.give_up();
+                self.take_unacked();
                 Vec::new()
             }
-            Notice::Request if self.is_managed() => vec![self.answer()],
+            Notice::Request if self.is_managed() => vec![self.ack()],
             Notice::Answer { handled } if self.is_managed() => {
-                self.awaits = false;
+                self.is_ack_pending = false;
                 self.acknowledge(handled)
             }
             notice => {
@@ -278,9 +278,9 @@ impl Management {
             self.state = State::Unmanaged;
             return vec![Output::Fail(error)];
         }
-        let open = self.sent - self.counters.acknowledged();
+        let unacked_count = self.sent - self.counters.acknowledged();
         let mut outputs = Vec::new();
-        while self.unacknowledged.len() as u64 > open {
+        while self.unacknowledged.len() as u64 > unacked_count {
             let Some(stanza) = self.unacknowledged.pop_front() else { break };
             self.unacknowledged_bytes -= stanza.weight();
             outputs.push(Output::Acknowledged(stanza));
@@ -289,18 +289,18 @@ impl Management {
     }
 
     /// Requests an ack, unless a request is outstanding or nothing was sent since the last one.
-    fn ask(&mut self) -> Option<Output> {
-        let is_due = self.is_managed() && !self.awaits && self.sent > self.asked;
-        is_due.then(|| self.request())
+    fn request_ack_if_due(&mut self) -> Option<Output> {
+        let is_due = self.is_managed() && !self.is_ack_pending && self.sent > self.sent_at_last_request;
+        is_due.then(|| self.request_ack())
     }
 
-    fn request(&mut self) -> Output {
-        self.awaits = true;
-        self.asked = self.sent;
+    fn request_ack(&mut self) -> Output {
+        self.is_ack_pending = true;
+        self.sent_at_last_request = self.sent;
         Output::Write(Command::Request.to_element())
     }
 
-    fn answer(&self) -> Output {
+    fn ack(&self) -> Output {
         Output::Write(Command::Answer { handled: self.counters.handled(self.received) }.to_element())
     }
 }

@@ -14,7 +14,7 @@
 
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
-use crate::extension::{Feed, Subscription, message_element};
+use crate::extension::{SubscriptionSender, Subscription, message_element};
 use crate::{Client, IqRequest, random, stanza};
 
 const REPLY: &str = "urn:xmpp:reply:0";
@@ -79,7 +79,7 @@ pub struct Message {
     pub attachment: Option<String>,
 }
 
-fn build(kind: MessageType, to: Jid, body: Option<&str>, children: impl IntoIterator<Item = Element>) -> Envelope {
+fn build_message(kind: MessageType, to: Jid, body: Option<&str>, children: impl IntoIterator<Item = Element>) -> Envelope {
     let empty =
         || Envelope { id: Some(random::id().into()), ..Envelope::new(StanzaType::Message(kind)).with_to(to.clone()) };
     let mut message = body.map_or_else(empty, |body| stanza::message(kind, to.clone(), body));
@@ -87,13 +87,13 @@ fn build(kind: MessageType, to: Jid, body: Option<&str>, children: impl IntoIter
     message
 }
 
-fn store() -> Element {
+fn store_hint() -> Element {
     Element::new(ns::HINTS, "store")
 }
 
 /// Builds a message that contains only a chat state.
 pub fn chat_state(kind: MessageType, to: impl Into<Jid>, state: ChatState) -> Envelope {
-    build(
+    build_message(
         kind,
         to.into(),
         None,
@@ -103,7 +103,7 @@ pub fn chat_state(kind: MessageType, to: impl Into<Jid>, state: ChatState) -> En
 
 /// Builds a message that replaces the body of our earlier message `id`.
 pub fn correction(kind: MessageType, to: impl Into<Jid>, id: &str, body: &str) -> Envelope {
-    build(kind, to.into(), Some(body), [Element::new(ns::CORRECTION, "replace").with("id", id)])
+    build_message(kind, to.into(), Some(body), [Element::new(ns::CORRECTION, "replace").with("id", id)])
 }
 
 /// Builds a message that retracts our earlier message with this [reference](Message::reference).
@@ -111,14 +111,14 @@ pub fn retraction(kind: MessageType, to: impl Into<Jid>, reference: &str) -> Env
     let children = [
         Element::new(ns::RETRACTION, "retract").with("id", reference),
         Element::new(FALLBACK, "fallback").with("for", ns::RETRACTION),
-        store(),
+        store_hint(),
     ];
-    build(kind, to.into(), Some("/me has retracted a message."), children)
+    build_message(kind, to.into(), Some("/me has retracted a message."), children)
 }
 
 /// Builds a message that clients display as the file at `url`.
 pub fn attachment(kind: MessageType, to: impl Into<Jid>, url: &str) -> Envelope {
-    build(kind, to.into(), Some(url), [Element::new(OOB, "x").with_child(Element::new(OOB, "url").with_text(url))])
+    build_message(kind, to.into(), Some(url), [Element::new(OOB, "x").with_child(Element::new(OOB, "url").with_text(url))])
 }
 
 impl Message {
@@ -129,8 +129,8 @@ impl Message {
         let id_of = |namespace, name| element.child(namespace, name)?.attribute("id").map(str::to_owned);
         let (id, retracts) = (stanza.id.as_deref().map(str::to_owned), id_of(ns::RETRACTION, "retract"));
         let quotation = element.children().find(|it| it.is(FALLBACK, "fallback") && it.attribute("for") == Some(REPLY));
-        let bound = |name| quotation?.child(FALLBACK, "body")?.attribute(name)?.parse::<usize>().ok();
-        let quoted = bound("start").unwrap_or(0)..bound("end").unwrap_or(0);
+        let offset = |name| quotation?.child(FALLBACK, "body")?.attribute(name)?.parse::<usize>().ok();
+        let quoted = offset("start").unwrap_or(0)..offset("end").unwrap_or(0);
         let body = element.child(ns::CLIENT, "body").filter(|_| retracts.is_none());
         let reactions = element.child(ns::REACTIONS, "reactions").map(|it| it.children().map(Element::text).collect());
         Some(Self {
@@ -156,14 +156,14 @@ impl Message {
     }
 
     /// Builds a message to the sender or the room. It includes the `reference` element if this message has an id to refer to.
-    fn respond(&self, body: Option<&str>, reference: Element, more: Option<Element>) -> Envelope {
+    fn build_response(&self, body: Option<&str>, reference: Element, extra: Option<Element>) -> Envelope {
         let to = if self.kind == MessageType::Groupchat { self.from.to_bare().into() } else { self.from.clone() };
-        build(self.kind, to, body, self.reference.as_ref().map(|id| reference.with("id", id)).into_iter().chain(more))
+        build_message(self.kind, to, body, self.reference.as_ref().map(|id| reference.with("id", id)).into_iter().chain(extra))
     }
 
     /// A reply to this message.
     pub fn reply(&self, body: &str) -> Envelope {
-        self.respond(Some(body), Element::new(REPLY, "reply").with("to", self.from.as_str()), None)
+        self.build_response(Some(body), Element::new(REPLY, "reply").with("to", self.from.as_str()), None)
     }
 
     /// Builds a reply that is marked as automatic. [`Client::new_messages`] skips such replies, so that two bots cannot answer each other
@@ -177,12 +177,12 @@ impl Message {
     /// Builds a message that replaces all our reactions to this message. An empty list removes them.
     pub fn react<T: Into<String>>(&self, reactions: impl IntoIterator<Item = T>) -> Envelope {
         let reactions = reactions.into_iter().map(|it| Element::new(ns::REACTIONS, "reaction").with_text(it));
-        self.respond(None, Element::new(ns::REACTIONS, "reactions").with_children(reactions), Some(store()))
+        self.build_response(None, Element::new(ns::REACTIONS, "reactions").with_children(reactions), Some(store_hint()))
     }
 
     /// Builds a marker that says that the user has read up to this message.
     pub fn displayed(&self) -> Envelope {
-        self.respond(None, Element::new(ns::MARKERS, "displayed"), Some(store()))
+        self.build_response(None, Element::new(ns::MARKERS, "displayed"), Some(store_hint()))
     }
 }
 
@@ -190,14 +190,14 @@ impl Client {
     /// Subscribes to the messages that a bot should act on: all of [`Client::messages`] except room history, echoes of this client's own
     /// messages, and [automatic replies](Message::answer). Offline messages count as new.
     pub fn new_messages(&self) -> Subscription<Message> {
-        let observe = |stanza: &Envelope, is_own: bool, feed: &Feed<Message>| {
+        let observe = |stanza: &Envelope, is_own: bool, feed: &SubscriptionSender<Message>| {
             let is_history =
                 stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.flags.has(Flags::DELAY);
             if !is_own && !is_history && message_element(stanza, AUTOMATIC).is_none() {
                 Message::parse(stanza).into_iter().for_each(|it| feed.push(it));
             }
         };
-        Subscription::with_origin(self, Some(observe), None::<fn(IqRequest, &Feed<Message>) -> Option<IqRequest>>)
+        Subscription::with_echo_flag(self, Some(observe), None::<fn(IqRequest, &SubscriptionSender<Message>) -> Option<IqRequest>>)
     }
 
     /// Subscribes to all incoming messages, including room messages, room history and echoes of our own. Bots should use

@@ -13,7 +13,7 @@ pub const PENDING_MAX: usize = 1024;
 
 /// Outstanding requests by id. Only a response from the request's recipient is accepted (threat T23).
 #[derive(Default)]
-pub(crate) struct Pending {
+pub(crate) struct PendingRequests {
     requests: HashMap<Box<str>, Request>,
 }
 
@@ -22,12 +22,12 @@ struct Request {
     /// The archive results received before the response, at most `results_max`.
     results: Vec<ArchiveResult>,
     results_max: usize,
-    reply: Reply,
+    reply: ResponseSender,
 }
 
 /// A response with its archive results.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct IqResponse {
     /// The IQ response.
     pub iq: Envelope,
     /// The archive results that preceded the response.
@@ -35,13 +35,13 @@ pub(crate) struct Answer {
 }
 
 /// The channel that delivers a response to the waiting caller.
-pub(crate) type Reply = oneshot::Sender<Result<Answer, Error>>;
+pub(crate) type ResponseSender = oneshot::Sender<Result<IqResponse, Error>>;
 
-impl Pending {
+impl PendingRequests {
     /// Registers a request. If too many are outstanding, sends the caller an error and returns `false`.
-    pub(crate) fn add(&mut self, iq: &Envelope, results_max: usize, reply: Reply) -> bool {
+    pub(crate) fn add(&mut self, iq: &Envelope, results_max: usize, reply: ResponseSender) -> bool {
         if self.requests.len() >= PENDING_MAX {
-            self.forget_abandoned();
+            self.remove_cancelled();
         }
         if self.requests.len() >= PENDING_MAX {
             let _ = reply.send(Err(Error::TooManyRequests));
@@ -53,50 +53,50 @@ impl Pending {
     }
 
     /// Passes a response to the waiting caller. Drops a response that is unsolicited or from the wrong sender.
-    pub(crate) fn resolve(&mut self, answer: Envelope, own: &FullJid) {
+    pub(crate) fn resolve(&mut self, answer: Envelope, own_jid: &FullJid) {
         let Some(id) = answer.id.clone() else { return };
         let from = answer.from.as_ref();
-        let expected = self.requests.get(&id).is_some_and(|request| comes_from(request.to.as_ref(), from, own));
+        let expected = self.requests.get(&id).is_some_and(|request| is_from_recipient(request.to.as_ref(), from, own_jid));
         if !expected {
             tracing::debug!(id = &*id, "dropping an unsolicited IQ response");
             return;
         }
         if let Some(request) = self.requests.remove(&id) {
             // The caller may have stopped waiting.
-            let _ = request.reply.send(Ok(Answer { iq: answer, results: request.results }));
+            let _ = request.reply.send(Ok(IqResponse { iq: answer, results: request.results }));
         }
     }
 
     /// Adds an archive result to its request. Returns `false` if it is unsolicited, from the wrong sender, or over the request's limit.
-    pub(crate) fn collect(&mut self, from: Option<&Jid>, result: ArchiveResult, own: &FullJid) -> bool {
+    pub(crate) fn collect_archive_result(&mut self, from: Option<&Jid>, result: ArchiveResult, own_jid: &FullJid) -> bool {
         let request = result.query_id.as_deref().and_then(|id| self.requests.get_mut(id));
-        let Some(request) = request.filter(|request| comes_from(request.to.as_ref(), from, own)) else { return false };
-        let has_room = request.results.len() < request.results_max;
-        if has_room {
+        let Some(request) = request.filter(|request| is_from_recipient(request.to.as_ref(), from, own_jid)) else { return false };
+        let has_capacity = request.results.len() < request.results_max;
+        if has_capacity {
             request.results.push(result);
         }
-        has_room
+        has_capacity
     }
 
     /// Whether any caller is still waiting for a response.
-    pub(crate) fn is_awaited(&mut self) -> bool {
-        self.forget_abandoned();
+    pub(crate) fn has_waiters(&mut self) -> bool {
+        self.remove_cancelled();
         !self.requests.is_empty()
     }
 
-    fn forget_abandoned(&mut self) {
+    fn remove_cancelled(&mut self) {
         self.requests.retain(|_, request| !request.reply.is_closed());
     }
 }
 
 /// Whether a response comes from the request's recipient. A request without `to` goes to the client's own account (RFC 6120 §10.3.3). The
 /// server may answer that from the bare JID, the full JID or its domain, or without `from`.
-fn comes_from(to: Option<&Jid>, from: Option<&Jid>, own: &FullJid) -> bool {
-    let to_account = to.is_none_or(|to| to.as_str() == own.bare_str());
+fn is_from_recipient(to: Option<&Jid>, from: Option<&Jid>, own_jid: &FullJid) -> bool {
+    let to_account = to.is_none_or(|to| to.as_str() == own_jid.bare_str());
     match from {
         None => to_account,
         Some(from) if to_account => {
-            from == &**own || from.as_str() == own.bare_str() || (from.is_domain() && from.domain() == own.domain())
+            from == &**own_jid || from.as_str() == own_jid.bare_str() || (from.is_domain() && from.domain() == own_jid.domain())
         }
         Some(from) => Some(from) == to,
     }
@@ -108,7 +108,7 @@ mod tests {
 
     use super::*;
 
-    fn own() -> FullJid {
+    fn own_jid() -> FullJid {
         FullJid::parse("juliet@capulet.example/balcony").expect("a JID")
     }
 
@@ -119,13 +119,13 @@ mod tests {
     }
 
     /// Whether a response from `from` is accepted for a request to `to` (threat T23).
-    fn resolves(to: Option<&str>, from: Option<&str>) -> bool {
+    fn is_response_accepted(to: Option<&str>, from: Option<&str>) -> bool {
         let (reply, mut received) = oneshot::channel();
-        let mut pending = Pending::default();
+        let mut pending = PendingRequests::default();
         let mut request = Envelope::iq(IqType::Get, "1", None);
         request.to = to.map(|to| Jid::parse(to).expect("a JID"));
         assert!(pending.add(&request, 0, reply));
-        pending.resolve(answer(from), &own());
+        pending.resolve(answer(from), &own_jid());
         received.try_recv().is_ok()
     }
 
@@ -147,19 +147,19 @@ mod tests {
             (Some("romeo@montague.example"), None, false),
         ];
         for (to, from, expected) in cases {
-            assert_eq!(resolves(to, from), expected, "asked {to:?}, answered by {from:?}");
+            assert_eq!(is_response_accepted(to, from), expected, "asked {to:?}, answered by {from:?}");
         }
     }
 
     #[test]
     fn cancelled_requests_free_their_pending_slots() {
-        let mut pending = Pending::default();
+        let mut pending = PendingRequests::default();
         for number in 0..PENDING_MAX {
             let request = Envelope::iq(IqType::Get, &number.to_string(), None);
             assert!(pending.add(&request, 0, oneshot::channel().0));
         }
         let (reply, _received) = oneshot::channel();
         assert!(pending.add(&Envelope::iq(IqType::Get, "new", None), 0, reply));
-        assert!(pending.is_awaited());
+        assert!(pending.has_waiters());
     }
 }

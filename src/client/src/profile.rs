@@ -4,7 +4,7 @@ pub use vesta_xmpp::payload::vcard::VCard;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{BareJid, Element};
 
-use crate::extension::found;
+use crate::extension::not_found_as_none;
 use crate::stanza::{decode_base64, hex};
 use crate::{Client, Error};
 
@@ -47,16 +47,16 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::get`], or the image does not have its announced hash.
-    pub async fn avatar(&self, of: &BareJid) -> Result<Option<Avatar>, Error> {
+    pub async fn avatar(&self, account: &BareJid) -> Result<Option<Avatar>, Error> {
         let metadata =
-            found(self.node(of.clone(), AVATAR_NODE).items(Some(1)).await)?.and_then(|mut items| items.pop()?.payload);
+            not_found_as_none(self.node(account.clone(), AVATAR_NODE).items(Some(1)).await)?.and_then(|mut items| items.pop()?.payload);
         let Some(info) =
             metadata.iter().flat_map(Element::children).find(|it| it.name() == "info" && it.attribute("url").is_none())
         else {
             return Ok(None);
         };
         let id = info.attribute("id").unwrap_or_default();
-        let Some(data) = self.node(of.clone(), DATA).item(id).await?.and_then(|it| it.payload) else { return Ok(None) };
+        let Some(data) = self.node(account.clone(), DATA).item(id).await?.and_then(|it| it.payload) else { return Ok(None) };
         let bytes = decode_base64(&data.text()).filter(|it| hex(&Hash::Sha1.of(it)).eq_ignore_ascii_case(id));
         let bytes = bytes.ok_or_else(|| Error::Malformed("the avatar does not match its hash".into()))?;
         Ok(Some(Avatar { media_type: info.attribute("type").unwrap_or_default().into(), bytes }))
@@ -66,8 +66,8 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::get`]. Some servers return an error if another account has no vCard.
-    pub async fn vcard(&self, of: &BareJid) -> Result<VCard, Error> {
-        let card = found(self.get(Some(of.clone().into()), VCard::empty().as_element()).await)?.flatten();
+    pub async fn vcard(&self, account: &BareJid) -> Result<VCard, Error> {
+        let card = not_found_as_none(self.get(Some(account.clone().into()), VCard::empty().as_element()).await)?.flatten();
         Ok(card.map_or_else(|| Ok(VCard::empty()), VCard::parse)?)
     }
 

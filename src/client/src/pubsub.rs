@@ -40,7 +40,7 @@ pub struct Notification {
     pub change: Change,
 }
 
-fn item(element: &Element) -> Item {
+fn parse_item(element: &Element) -> Item {
     Item { id: element.attribute("id").unwrap_or_default().into(), payload: element.children().next().cloned() }
 }
 
@@ -50,9 +50,9 @@ impl Notification {
         let (Some(element), Some(service)) = (message_element(message, ns::PUBSUB_EVENT), &message.from) else {
             return Vec::new();
         };
-        let of_node = |it: &Element| {
+        let for_node = |it: &Element| {
             let change = |child: &Element| match child.name() {
-                "item" => Some(Change::Published(item(child))),
+                "item" => Some(Change::Published(parse_item(child))),
                 "retract" => Some(Change::Retracted(child.attribute("id")?.into())),
                 _ => None,
             };
@@ -67,7 +67,7 @@ impl Notification {
                 change,
             }))
         };
-        element.child(ns::PUBSUB_EVENT, "event").into_iter().flat_map(Element::children).flat_map(of_node).collect()
+        element.child(ns::PUBSUB_EVENT, "event").into_iter().flat_map(Element::children).flat_map(for_node).collect()
     }
 }
 
@@ -101,7 +101,7 @@ impl Client {
 }
 
 /// Builds a submitted form from `options`, whose names omit the prefix `pubsub#`.
-fn form(form_type: &str, options: &[(&str, &str)]) -> Element {
+fn options_form(form_type: &str, options: &[(&str, &str)]) -> Element {
     let form = Form::of_type(FormKind::Submit, &format!("{}#{form_type}", ns::PUBSUB));
     options
         .iter()
@@ -110,34 +110,34 @@ fn form(form_type: &str, options: &[(&str, &str)]) -> Element {
 }
 
 impl Node {
-    fn verb(&self, namespace: &str, name: &str) -> Element {
+    fn operation(&self, namespace: &str, name: &str) -> Element {
         Element::new(namespace, name).with("node", &self.name)
     }
 
     /// Sends a pubsub request, and returns the first child of the result's `<pubsub/>` that is not paging information.
-    async fn ask(&self, kind: IqType, verb: Element, more: Option<Element>) -> Result<Option<Element>, Error> {
-        let request = Element::new(verb.namespace(), "pubsub").with_child(verb).with_children(more);
+    async fn send_iq(&self, kind: IqType, operation_element: Element, extra: Option<Element>) -> Result<Option<Element>, Error> {
+        let request = Element::new(operation_element.namespace(), "pubsub").with_child(operation_element).with_children(extra);
         Ok(self
             .client
-            .ask(kind, self.service.clone(), &request)
+            .send_iq(kind, self.service.clone(), &request)
             .await?
             .and_then(|it| it.children().find(|it| it.namespace() != ns::RSM).cloned()))
     }
 
-    async fn change(&self, verb: Element) -> Result<(), Error> {
-        self.ask(IqType::Set, verb, None).await.map(drop)
+    async fn send_set(&self, operation_element: Element) -> Result<(), Error> {
+        self.send_iq(IqType::Set, operation_element, None).await.map(drop)
     }
 
     /// Creates the node, with options such as `("access_model", "open")`.
     pub async fn create(&self, options: &[(&str, &str)]) -> Result<(), Error> {
         let configure = (!options.is_empty())
-            .then(|| Element::new(ns::PUBSUB, "configure").with_child(form("node_config", options)));
-        self.ask(IqType::Set, self.verb(ns::PUBSUB, "create"), configure).await.map(drop)
+            .then(|| Element::new(ns::PUBSUB, "configure").with_child(options_form("node_config", options)));
+        self.send_iq(IqType::Set, self.operation(ns::PUBSUB, "create"), configure).await.map(drop)
     }
 
     /// The node's configuration form.
     pub async fn configuration(&self) -> Result<Form, Error> {
-        let configure = self.ask(IqType::Get, self.verb(ns::PUBSUB_OWNER, "configure"), None).await?;
+        let configure = self.send_iq(IqType::Get, self.operation(ns::PUBSUB_OWNER, "configure"), None).await?;
         Ok(Form::parse(
             configure
                 .as_ref()
@@ -148,7 +148,7 @@ impl Node {
 
     /// Changes options of the node's configuration.
     pub async fn configure(&self, options: &[(&str, &str)]) -> Result<(), Error> {
-        self.change(self.verb(ns::PUBSUB_OWNER, "configure").with_child(form("node_config", options))).await
+        self.send_set(self.operation(ns::PUBSUB_OWNER, "configure").with_child(options_form("node_config", options))).await
     }
 
     /// Publishes an item, and returns its id. It replaces an item with the same id.
@@ -164,35 +164,35 @@ impl Node {
         options: &[(&str, &str)],
     ) -> Result<String, Error> {
         let publish = self
-            .verb(ns::PUBSUB, "publish")
+            .operation(ns::PUBSUB, "publish")
             .with_child(Element::new(ns::PUBSUB, "item").with_optional("id", id).with_child(payload));
         let options = (!options.is_empty())
-            .then(|| Element::new(ns::PUBSUB, "publish-options").with_child(form("publish-options", options)));
-        let published = self.ask(IqType::Set, publish, options).await?;
+            .then(|| Element::new(ns::PUBSUB, "publish-options").with_child(options_form("publish-options", options)));
+        let published = self.send_iq(IqType::Set, publish, options).await?;
         Ok(published.as_ref().and_then(|it| it.children().next()?.attribute("id")).or(id).unwrap_or_default().into())
     }
 
-    async fn select(&self, items: Element) -> Result<Vec<Item>, Error> {
-        Ok(self.ask(IqType::Get, items, None).await?.iter().flat_map(Element::children).map(item).collect())
+    async fn fetch_items(&self, items: Element) -> Result<Vec<Item>, Error> {
+        Ok(self.send_iq(IqType::Get, items, None).await?.iter().flat_map(Element::children).map(parse_item).collect())
     }
 
     /// Fetches all items, or only the `newest` ones.
     pub async fn items(&self, newest: Option<u32>) -> Result<Vec<Item>, Error> {
-        self.select(self.verb(ns::PUBSUB, "items").with_optional("max_items", newest.map(|it| it.to_string()))).await
+        self.fetch_items(self.operation(ns::PUBSUB, "items").with_optional("max_items", newest.map(|it| it.to_string()))).await
     }
 
     /// Fetches the item with this id.
     pub async fn item(&self, id: &str) -> Result<Option<Item>, Error> {
         Ok(self
-            .select(self.verb(ns::PUBSUB, "items").with_child(Element::new(ns::PUBSUB, "item").with("id", id)))
+            .fetch_items(self.operation(ns::PUBSUB, "items").with_child(Element::new(ns::PUBSUB, "item").with("id", id)))
             .await?
             .pop())
     }
 
     /// Removes an item, and notifies the subscribers.
     pub async fn retract(&self, id: &str) -> Result<(), Error> {
-        self.change(
-            self.verb(ns::PUBSUB, "retract")
+        self.send_set(
+            self.operation(ns::PUBSUB, "retract")
                 .with("notify", "true")
                 .with_child(Element::new(ns::PUBSUB, "item").with("id", id)),
         )
@@ -202,14 +202,14 @@ impl Node {
     /// Subscribes the account to the node. Returns `false` if an owner must approve first. Items arrive through [`Client::notifications`].
     pub async fn subscribe(&self) -> Result<bool, Error> {
         let answer = self
-            .ask(IqType::Set, self.verb(ns::PUBSUB, "subscribe").with("jid", self.client.own_jid()?.bare_str()), None)
+            .send_iq(IqType::Set, self.operation(ns::PUBSUB, "subscribe").with("jid", self.client.own_jid()?.bare_str()), None)
             .await?;
         Ok(answer.is_none_or(|it| it.attribute("subscription") != Some("pending")))
     }
 
     /// Ends the account's subscription.
     pub async fn unsubscribe(&self) -> Result<(), Error> {
-        self.change(self.verb(ns::PUBSUB, "unsubscribe").with("jid", self.client.own_jid()?.bare_str())).await
+        self.send_set(self.operation(ns::PUBSUB, "unsubscribe").with("jid", self.client.own_jid()?.bare_str())).await
     }
 
     /// Makes an account an `owner`, `publisher`, `member` or `outcast`, or `none` of them.
@@ -217,16 +217,16 @@ impl Node {
         let entry = Element::new(ns::PUBSUB_OWNER, "affiliation")
             .with("jid", account.as_str())
             .with("affiliation", affiliation);
-        self.change(self.verb(ns::PUBSUB_OWNER, "affiliations").with_child(entry)).await
+        self.send_set(self.operation(ns::PUBSUB_OWNER, "affiliations").with_child(entry)).await
     }
 
     /// Removes all items.
     pub async fn purge(&self) -> Result<(), Error> {
-        self.change(self.verb(ns::PUBSUB_OWNER, "purge")).await
+        self.send_set(self.operation(ns::PUBSUB_OWNER, "purge")).await
     }
 
     /// Deletes the node.
     pub async fn delete(&self) -> Result<(), Error> {
-        self.change(self.verb(ns::PUBSUB_OWNER, "delete")).await
+        self.send_set(self.operation(ns::PUBSUB_OWNER, "delete")).await
     }
 }

@@ -69,7 +69,7 @@ pub fn receipt(message: &Envelope) -> Option<Envelope> {
 
 /// Gives a message an id and an equal origin-id (XEP-0359 §3.2), so that it can be deduplicated. An error is left unchanged, because its
 /// id refers to another message.
-pub(crate) fn identified(mut stanza: Envelope) -> Envelope {
+pub(crate) fn with_origin_id(mut stanza: Envelope) -> Envelope {
     let is_message = matches!(stanza.kind, StanzaType::Message(kind) if kind != MessageType::Error);
     if !is_message || origin_id(&stanza).is_some() {
         return stanza;
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_body_is_the_same_with_and_without_a_tree() {
+    fn body_fast_path_matches_full_parsing() {
         for content in [
             "<body>é\n</body><x xmlns='urn:x'/>",
             "<body></body>",
@@ -151,7 +151,7 @@ mod tests {
         }
     }
 
-    fn written(stanza: &Envelope) -> String {
+    fn to_xml(stanza: &Envelope) -> String {
         let mut out = Vec::new();
         stanza.write(&mut out, None);
         String::from_utf8(out).expect("stanzas are UTF-8")
@@ -159,9 +159,9 @@ mod tests {
 
     #[test]
     fn presence_omits_default_values() {
-        assert_eq!(written(&available(None, None, 0)), "<presence/>");
+        assert_eq!(to_xml(&available(None, None, 0)), "<presence/>");
         assert_eq!(
-            written(&available(Some(Show::DoNotDisturb), Some("<busy>"), -1)),
+            to_xml(&available(Some(Show::DoNotDisturb), Some("<busy>"), -1)),
             "<presence><show>dnd</show><status>&lt;busy&gt;</status><priority>-1</priority></presence>"
         );
     }

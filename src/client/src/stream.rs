@@ -61,13 +61,13 @@ pub struct Established {
 
 impl Established {
     /// Whether the server offers stream management (XEP-0198).
-    pub(crate) fn offers_management(&self) -> bool {
+    pub(crate) fn offers_stream_management(&self) -> bool {
         self.features.child(ns::STREAM_MANAGEMENT, "sm").is_some()
     }
 }
 
 /// Whether a stream has bound a new session or resumed one.
-pub(crate) enum Beginning {
+pub(crate) enum SessionStart {
     /// A resource is bound. Includes the server's refusal if resumption was attempted.
     Bound(Established, Option<Failed>),
     /// The previous session is resumed.
@@ -79,12 +79,12 @@ pub(crate) enum Beginning {
     },
 }
 
-impl Beginning {
+impl SessionStart {
     /// Returns the bound session, for a caller that did not request resumption.
-    fn established(self) -> Result<Established, Error> {
+    fn into_established(self) -> Result<Established, Error> {
         match self {
-            Beginning::Bound(established, _) => Ok(established),
-            Beginning::Resumed { .. } => Err(Failure::Protocol("a stream goes on that was not asked for").into()),
+            SessionStart::Bound(established, _) => Ok(established),
+            SessionStart::Resumed { .. } => Err(Failure::Protocol("a stream goes on that was not asked for").into()),
         }
     }
 }
@@ -103,8 +103,8 @@ impl Stream {
     /// (see [`Error::is_transient`]), no further endpoint is tried.
     pub async fn connect(config: &Config) -> Result<(Self, Established), Error> {
         let endpoints = discovery::endpoints(config).await?;
-        let (stream, beginning) = Self::begin(config, endpoints, None).await?;
-        Ok((stream, beginning.established()?))
+        let (stream, start) = Self::connect_to_any(config, endpoints, None).await?;
+        Ok((stream, start.into_established()?))
     }
 
     /// Like [`Stream::connect`], but resumes the previous session if the server allows it. `location` is tried first, and the endpoint
@@ -113,38 +113,38 @@ impl Stream {
         config: &Config,
         resumption: Option<Resumption>,
         location: Option<&str>,
-        silent: Option<Endpoint>,
-    ) -> Result<(Self, Beginning), Error> {
+        unresponsive: Option<Endpoint>,
+    ) -> Result<(Self, SessionStart), Error> {
         let mut endpoints = discovery::endpoints(config).await?;
         let security = endpoints.first().map_or(Security::StartTls, |first| first.security);
         let location = location.filter(|_| !config.known.transport.is_web());
-        if let Some(named) = location.and_then(|location| discovery::named(location, security)) {
-            endpoints.retain(|endpoint| *endpoint != named);
-            endpoints.insert(0, named);
+        if let Some(preferred) = location.and_then(|location| discovery::parse_location(location, security)) {
+            endpoints.retain(|endpoint| *endpoint != preferred);
+            endpoints.insert(0, preferred);
         }
-        endpoints.sort_by_key(|endpoint| silent.as_ref() == Some(endpoint));
-        Self::begin(config, endpoints, resumption).await
+        endpoints.sort_by_key(|endpoint| unresponsive.as_ref() == Some(endpoint));
+        Self::connect_to_any(config, endpoints, resumption).await
     }
 
-    async fn begin(
+    async fn connect_to_any(
         config: &Config,
         endpoints: Vec<Endpoint>,
         resumption: Option<Resumption>,
-    ) -> Result<(Self, Beginning), Error> {
-        let mut last = Error::NoEndpoint;
+    ) -> Result<(Self, SessionStart), Error> {
+        let mut last_error = Error::NoEndpoint;
         for endpoint in &endpoints {
-            let begun = async {
+            let attempt = async {
                 let mut stream = Self::dial_endpoint(config, endpoint).await?;
-                let beginning = stream.negotiate_within(config, resumption.clone()).await?;
-                Ok((stream, beginning))
+                let start = stream.negotiate_with_timeout(config, resumption.clone()).await?;
+                Ok((stream, start))
             };
-            match begun.await {
-                Ok(begun) => return Ok(begun),
+            match attempt.await {
+                Ok(connected) => return Ok(connected),
                 Err(error) if !Error::is_transient(&error) => return Err(error),
-                Err(error) => last = error,
+                Err(error) => last_error = error,
             }
         }
-        Err(last)
+        Err(last_error)
     }
 
     /// Connects to the first reachable endpoint, with a TLS handshake if it uses direct TLS. No XML stream is opened yet.
@@ -152,24 +152,24 @@ impl Stream {
     /// # Errors
     /// As [`Stream::connect`].
     pub async fn dial(config: &Config) -> Result<Self, Error> {
-        let mut last = Error::NoEndpoint;
+        let mut last_error = Error::NoEndpoint;
         for endpoint in discovery::endpoints(config).await? {
             match Self::dial_endpoint(config, &endpoint).await {
                 Ok(stream) => return Ok(stream),
-                Err(error) => last = error,
+                Err(error) => last_error = error,
             }
         }
-        Err(last)
+        Err(last_error)
     }
 
     async fn dial_endpoint(config: &Config, endpoint: &Endpoint) -> Result<Self, Error> {
         #[cfg(any(feature = "websocket", feature = "bosh"))]
         if let Some(url) = crate::transport::web::url_of(endpoint) {
             let (transport, tls) = Box::pin(crate::transport::web::connect(config, &url)).await?;
-            return Ok(Self { endpoint: Some(endpoint.clone()), tls, ..Self::over(transport, config) });
+            return Ok(Self { endpoint: Some(endpoint.clone()), tls, ..Self::from_transport(transport, config) });
         }
-        let connection = crate::transport::Network::of(config).connect(&endpoint.host, endpoint.port).await?;
-        let mut stream = Self { endpoint: Some(endpoint.clone()), ..Self::over(connection, config) };
+        let connection = crate::transport::Network::from_config(config).connect(&endpoint.host, endpoint.port).await?;
+        let mut stream = Self { endpoint: Some(endpoint.clone()), ..Self::from_transport(connection, config) };
         if endpoint.security == Security::DirectTls {
             let handshake = stream.secure(config, true);
             timeout(config.timeouts.negotiate, handshake).await.map_err(|_| Error::TimedOut("the TLS handshake"))??;
@@ -178,7 +178,7 @@ impl Stream {
     }
 
     /// Creates a stream over any transport, such as one end of a pipe.
-    pub fn over(transport: impl Transport + 'static, config: &Config) -> Self {
+    pub fn from_transport(transport: impl Transport + 'static, config: &Config) -> Self {
         let limits = Limits { stanza_bytes: config.stanza_bytes_max, ..Limits::REPARSE };
         Self {
             transport: Box::new(transport),
@@ -196,15 +196,15 @@ impl Stream {
     /// # Errors
     /// The server refuses the login, or takes longer than [`Timeouts::negotiate`](crate::Timeouts::negotiate).
     pub async fn negotiate(&mut self, config: &Config) -> Result<Established, Error> {
-        self.negotiate_within(config, None).await?.established()
+        self.negotiate_with_timeout(config, None).await?.into_established()
     }
 
-    async fn negotiate_within(&mut self, config: &Config, resumption: Option<Resumption>) -> Result<Beginning, Error> {
-        let negotiation = self.drive(config, resumption);
+    async fn negotiate_with_timeout(&mut self, config: &Config, resumption: Option<Resumption>) -> Result<SessionStart, Error> {
+        let negotiation = self.log_in(config, resumption);
         timeout(config.timeouts.negotiate, negotiation).await.map_err(|_| Error::TimedOut("the login"))?
     }
 
-    async fn drive(&mut self, config: &Config, resumption: Option<Resumption>) -> Result<Beginning, Error> {
+    async fn log_in(&mut self, config: &Config, resumption: Option<Resumption>) -> Result<SessionStart, Error> {
         let options = config.known.login.next_attempt().await?;
         let sent = options.token.clone();
         let mut machine = Initiating::new(initiating::Config {
@@ -215,16 +215,16 @@ impl Stream {
             mechanisms: config.mechanisms.clone(),
         })
         .resuming(resumption)
-        .with_salted_password(config.known.salted(&config.password))
+        .with_salted_password(config.known.salted_password(&config.password))
         .with_options(options);
-        let outcome = self.run(&mut machine, config).await;
-        config.known.keep_salted(&config.password, machine.salted());
+        let outcome = self.run_negotiation(&mut machine, config).await;
+        config.known.cache_salted_password(&config.password, machine.salted());
         config.known.login.finish_attempt(sent.as_ref(), machine.token());
         self.mechanism = machine.mechanism();
         outcome
     }
 
-    async fn run(&mut self, machine: &mut Initiating, config: &Config) -> Result<Beginning, Error> {
+    async fn run_negotiation(&mut self, machine: &mut Initiating, config: &Config) -> Result<SessionStart, Error> {
         let mut refusal = None;
         let mut event = match &self.tls {
             Some(_) => Event::TlsEstablished(self.bindings.clone()),
@@ -241,9 +241,9 @@ impl Stream {
                     }
                     Action::Restart => self.restart(),
                     Action::Established { jid, features } => {
-                        return Ok(Beginning::Bound(Established { jid, features }, refusal));
+                        return Ok(SessionStart::Bound(Established { jid, features }, refusal));
                     }
-                    Action::Resumed { handled, features } => return Ok(Beginning::Resumed { handled, features }),
+                    Action::Resumed { handled, features } => return Ok(SessionStart::Resumed { handled, features }),
                     Action::NotResumed(failed) => refusal = Some(failed),
                     Action::Fail(failure) => {
                         // Report the negotiation failure even if the closing tag cannot be sent.
@@ -269,16 +269,16 @@ impl Stream {
         if !self.input.buffer.is_empty() {
             return Err(Error::DataBeforeTls);
         }
-        let settings = config.known.tls(&config.trust, direct)?;
+        let settings = config.known.tls_config(&config.trust, direct)?;
         let domain = ascii_domain(config.account.domain())?;
         let name = ServerName::try_from(domain.clone()).map_err(|error| Error::Tls(error.to_string()))?;
-        let clear = std::mem::replace(&mut self.transport, Box::new(tokio::io::empty()));
+        let plaintext = std::mem::replace(&mut self.transport, Box::new(tokio::io::empty()));
         let secured: TlsStream<_> = TlsConnector::from(settings)
-            .connect(name, clear)
+            .connect(name, plaintext)
             .await
             .map_err(|error| Error::Connect { address: domain, reason: error.to_string() })?;
         let connection = secured.get_ref().1;
-        self.tls = TlsInfo::of(connection);
+        self.tls = TlsInfo::from_connection(connection);
         self.bindings = tls::channel_bindings(connection);
         self.transport = Box::new(secured);
         self.restart();
@@ -388,36 +388,36 @@ impl Stream {
     /// # Errors
     /// The connection broke.
     pub async fn end(&mut self) -> Result<(), Error> {
-        self.send_raw(END).await
+        self.send_raw(STREAM_END).await
     }
 
     /// Sends the closing tag, waits for the server's closing tag until the timeout, and closes the connection.
     pub async fn close(mut self, config: &Config) {
-        let farewell = async {
+        let closing = async {
             self.end().await?;
             while !matches!(self.next().await?, Item::Close) {}
             Ok::<_, Error>(self.transport.shutdown().await?)
         };
         // Errors and timeouts are ignored, because the connection is closing anyway.
-        let _ = timeout(config.timeouts.close, farewell).await;
+        let _ = timeout(config.timeouts.close, closing).await;
     }
 
     /// Splits the stream into halves that can read and write concurrently.
     pub(crate) fn split(self) -> (Reader, Writer) {
         let (read, write) = tokio::io::split(self.transport);
-        (Reader { half: read, input: self.input }, Writer { half: write, waiting: BytesMut::new(), flushed: true })
+        (Reader { half: read, input: self.input }, Writer { half: write, buffer: BytesMut::new(), flushed: true })
     }
 }
 
 /// The end tag of a stream.
-const END: &[u8] = b"</stream:stream>";
+const STREAM_END: &[u8] = b"</stream:stream>";
 
 impl Input {
     fn new(limits: Limits) -> Self {
         Self { scanner: Scanner::new(limits), buffer: BytesMut::new() }
     }
 
-    fn buffered(&mut self) -> Result<Option<Item>, Error> {
+    fn next_buffered(&mut self) -> Result<Option<Item>, Error> {
         let mut rest = &self.buffer[..];
         let item = self.scanner.next(&mut rest)?;
         let read = self.buffer.len() - rest.len();
@@ -427,7 +427,7 @@ impl Input {
 
     async fn next(&mut self, transport: &mut (impl AsyncRead + Unpin)) -> Result<Item, Error> {
         loop {
-            if let Some(item) = self.buffered()? {
+            if let Some(item) = self.next_buffered()? {
                 return Ok(item);
             }
             if self.fill(transport).await? == 0 {
@@ -450,8 +450,8 @@ pub(crate) struct Reader {
 
 impl Reader {
     /// Returns the next item if it is already complete in the buffer.
-    pub(crate) fn buffered(&mut self) -> Result<Option<Item>, Error> {
-        self.input.buffered()
+    pub(crate) fn next_buffered(&mut self) -> Result<Option<Item>, Error> {
+        self.input.next_buffered()
     }
 
     /// Reads the next item, like [`Stream::next`].
@@ -463,17 +463,17 @@ impl Reader {
 /// The writing half of a stream, with its output buffer.
 pub(crate) struct Writer {
     half: WriteHalf<Box<dyn Transport>>,
-    waiting: BytesMut,
+    buffer: BytesMut,
     flushed: bool,
 }
 
 /// The size of the output buffer at which no more stanzas are accepted.
-const WAITING_BYTES_MAX: usize = 256 * 1024;
+const BUFFER_BYTES_MAX: usize = 256 * 1024;
 
 impl Writer {
     /// Appends bytes to the output buffer.
     pub(crate) fn push(&mut self, bytes: &[u8]) {
-        self.waiting.extend_from_slice(bytes);
+        self.buffer.extend_from_slice(bytes);
         self.flushed = false;
     }
 
@@ -486,26 +486,26 @@ impl Writer {
 
     /// Appends the stream's closing tag to the output buffer.
     pub(crate) fn push_end(&mut self) {
-        self.push(END);
+        self.push(STREAM_END);
     }
 
     /// Whether more stanzas may be pushed.
-    pub(crate) fn has_room(&self) -> bool {
-        self.waiting.len() < WAITING_BYTES_MAX
+    pub(crate) fn has_capacity(&self) -> bool {
+        self.buffer.len() < BUFFER_BYTES_MAX
     }
 
     /// Whether all output is written and flushed.
-    pub(crate) fn is_done(&self) -> bool {
+    pub(crate) fn is_flushed(&self) -> bool {
         self.flushed
     }
 
     /// Writes part of the output buffer, or flushes if it is empty. Cancel safe.
     pub(crate) async fn write(&mut self) -> Result<(), Error> {
-        if self.waiting.is_empty() {
+        if self.buffer.is_empty() {
             self.half.flush().await?;
             self.flushed = true;
         } else {
-            self.half.write_buf(&mut self.waiting).await?;
+            self.half.write_buf(&mut self.buffer).await?;
         }
         Ok(())
     }

@@ -33,7 +33,7 @@ pub struct TlsInfo {
 }
 
 impl TlsInfo {
-    pub(crate) fn of(connection: &ClientConnection) -> Option<Self> {
+    pub(crate) fn from_connection(connection: &ClientConnection) -> Option<Self> {
         Some(Self {
             protocol: connection.protocol_version()?,
             cipher_suite: connection.negotiated_cipher_suite()?.suite(),
@@ -55,18 +55,18 @@ pub(crate) fn channel_bindings(connection: &ClientConnection) -> ChannelBindings
 pub(crate) fn client_config(trust: &Trust, direct: bool) -> Result<Arc<ClientConfig>, Error> {
     let mut config = match trust {
         Trust::Custom(config) => ClientConfig::clone(config),
-        Trust::System => with_roots(system_roots()?)?,
+        Trust::System => config_with_roots(system_roots()?)?,
         Trust::SystemAnd(extra) => {
             let mut roots = system_roots()?;
-            add(&mut roots, extra)?;
-            with_roots(roots)?
+            add_roots(&mut roots, extra)?;
+            config_with_roots(roots)?
         }
         Trust::Only(certificates) => {
             let mut roots = RootCertStore::empty();
-            add(&mut roots, certificates)?;
-            with_roots(roots)?
+            add_roots(&mut roots, certificates)?;
+            config_with_roots(roots)?
         }
-        Trust::Pinned(fingerprints) => with_verifier(Arc::new(Pinned {
+        Trust::Pinned(fingerprints) => config_with_verifier(Arc::new(PinnedVerifier {
             fingerprints: fingerprints.clone(),
             algorithms: provider::default_provider().signature_verification_algorithms,
         }))?,
@@ -87,40 +87,40 @@ fn system_roots() -> Result<RootCertStore, Error> {
     Ok(roots)
 }
 
-fn add(roots: &mut RootCertStore, certificates: &[CertificateDer<'static>]) -> Result<(), Error> {
+fn add_roots(roots: &mut RootCertStore, certificates: &[CertificateDer<'static>]) -> Result<(), Error> {
     for certificate in certificates {
-        roots.add(certificate.clone()).map_err(unusable)?;
+        roots.add(certificate.clone()).map_err(tls_error)?;
     }
     Ok(())
 }
 
-fn with_roots(roots: RootCertStore) -> Result<ClientConfig, Error> {
-    let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), the_provider()).build();
-    with_verifier(verifier.map_err(|error| Error::Tls(error.to_string()))?)
+fn config_with_roots(roots: RootCertStore) -> Result<ClientConfig, Error> {
+    let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), crypto_provider()).build();
+    config_with_verifier(verifier.map_err(|error| Error::Tls(error.to_string()))?)
 }
 
-fn with_verifier(verifier: Arc<dyn ServerCertVerifier>) -> Result<ClientConfig, Error> {
-    let builder = ClientConfig::builder_with_provider(the_provider()).with_safe_default_protocol_versions();
-    let builder = builder.map_err(unusable)?;
+fn config_with_verifier(verifier: Arc<dyn ServerCertVerifier>) -> Result<ClientConfig, Error> {
+    let builder = ClientConfig::builder_with_provider(crypto_provider()).with_safe_default_protocol_versions();
+    let builder = builder.map_err(tls_error)?;
     Ok(builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth())
 }
 
-fn the_provider() -> Arc<CryptoProvider> {
+fn crypto_provider() -> Arc<CryptoProvider> {
     Arc::new(provider::default_provider())
 }
 
-fn unusable(error: rustls::Error) -> Error {
+fn tls_error(error: rustls::Error) -> Error {
     Error::Tls(error.to_string())
 }
 
 /// Verifies certificates by fingerprint only.
 #[derive(Debug)]
-struct Pinned {
+struct PinnedVerifier {
     fingerprints: Vec<[u8; 32]>,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl ServerCertVerifier for Pinned {
+impl ServerCertVerifier for PinnedVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,

@@ -382,7 +382,7 @@ impl Crew {
 async fn read_archive(config: Config, run: &str, number: u32) -> (Vec<Row>, Option<Vec<String>>) {
     let (client, events) = within("an auditor to log in", Client::connect(config)).await.expect("it is let in");
     let mut rows = Vec::new();
-    let mut walk = client.archive().pages_of(100).catch_up(None);
+    let mut walk = client.archive().page_size(100).catch_up(None);
     while let Some(archived) = within("an archived message", walk.next()).await.expect("an archive") {
         let line = Line::from_text(run, &stanza::body(&archived.message).unwrap_or_default());
         rows.push(Row { id: archived.id, line });
@@ -390,7 +390,7 @@ async fn read_archive(config: Config, run: &str, number: u32) -> (Vec<Row>, Opti
     let mut backwards = None;
     if number.is_multiple_of(BACKWARDS_EVERY) {
         let ids = backwards.insert(Vec::new());
-        let mut walk = client.archive().pages_of(33).backwards(None);
+        let mut walk = client.archive().page_size(33).backwards(None);
         while let Some(archived) = within("an archived message", walk.next()).await.expect("an archive") {
             ids.push(archived.id);
         }

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use vesta_client::xmpp::payload::data_form::{Form, FormKind};
 use vesta_client::xmpp::payload::muc::join::Join;
 use vesta_client::xmpp::{BareJid, MessageType, StanzaType};
-use vesta_client::{Client, Config, Error, Event, Events, Known, Management, Room, RoomEvent, Timeouts, stanza};
+use vesta_client::{Client, Config, Error, Event, Events, LoginCache, Management, Room, RoomEvent, Timeouts, stanza};
 
 use super::check::{Rule, Violation, check};
 use super::crew::alert;
@@ -88,7 +88,7 @@ impl Rooms {
     pub async fn fill(rooms: usize, occupants: usize, run: &str, access: &Access) -> Self {
         let (run, began): (Arc<str>, _) = (run.into(), Instant::now());
         // The accounts are copies of one account and share its salt, so their keys are derived once.
-        let known = &Known::default();
+        let known = &LoginCache::default();
         let filling = (0..rooms).map(|room| fill(room, occupants, run.clone(), access, known));
         let rooms = stream::iter(filling).buffered(AT_ONCE).collect().await;
         let mut all = Self { rooms, run, cries: 0, stop: CancellationToken::new(), talking: JoinSet::new() };
@@ -213,7 +213,7 @@ fn deaf(inside: &[Occupant], cry: Line) -> String {
 }
 
 /// Creates a room, and joins its occupants one after the other.
-async fn fill(room: usize, occupants: usize, run: Arc<str>, access: &Access, known: &Known) -> Vec<Occupant> {
+async fn fill(room: usize, occupants: usize, run: Arc<str>, access: &Access, known: &LoginCache) -> Vec<Occupant> {
     let address = BareJid::parse(&format!("room-{room}@rooms.{DOMAIN}")).expect("a bare JID");
     let mut inside = Vec::with_capacity(occupants);
     for place in 0..occupants {
@@ -226,7 +226,7 @@ async fn fill(room: usize, occupants: usize, run: Arc<str>, access: &Access, kno
     inside
 }
 
-async fn enter(address: &BareJid, number: u32, run: Arc<str>, access: &Access, known: &Known) -> Occupant {
+async fn enter(address: &BareJid, number: u32, run: Arc<str>, access: &Access, known: &LoginCache) -> Occupant {
     let account = format!("occupant-{number}@{DOMAIN}");
     let management = Some(Management { resend: true, ..Management::default() });
     let config = alert(access, &format!("{account}/ledger"), number as usize);
@@ -261,7 +261,7 @@ fn history(room: u32, inside: &[Occupant], heard: &[Line], archive: &[Row]) -> H
 }
 
 async fn archive_of(room: &Room, run: &str) -> Vec<Row> {
-    let mut walk = room.archive().pages_of(100).catch_up(None);
+    let mut walk = room.archive().page_size(100).catch_up(None);
     let mut rows = Vec::new();
     while let Some(archived) = within("an archived message", walk.next()).await.expect("an archive") {
         let line = Line::from_text(run, &stanza::body(&archived.message).unwrap_or_default());

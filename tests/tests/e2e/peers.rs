@@ -211,7 +211,7 @@ fn client_pages_through_prosodys_archive() {
             juliet.chat("romeo@localhost", &number.to_string()).await;
         }
         romeo.read_until("25").await;
-        let archive = || romeo.client.archive().pages_of(7);
+        let archive = || romeo.client.archive().page_size(7);
         assert_eq!(read_all(archive().catch_up(None)).await, numbered(1..=25));
         let mut backwards = read_all(archive().backwards(None)).await;
         backwards.reverse();

@@ -36,17 +36,17 @@ impl Line {
         }
     }
 
-    pub(super) fn get(&self, at: usize) -> &str {
+    pub(super) fn parameter(&self, at: usize) -> &str {
         self.parameters.get(at).map_or("", String::as_str)
     }
 
-    pub(super) fn last(&self) -> &str {
+    pub(super) fn last_parameter(&self) -> &str {
         self.parameters.last().map_or("", String::as_str)
     }
 }
 
 /// Whether a text can be a parameter other than the last.
-pub(super) fn is_word(text: &str) -> bool {
+pub(super) fn is_middle_parameter(text: &str) -> bool {
     !text.is_empty()
         && text.len() <= 200
         && !text.starts_with(':')
@@ -104,7 +104,7 @@ mod tests {
     #[test]
     fn lines_are_read_with_tags_and_in_latin_1() {
         let line = Line::parse(b"@time=1 :Ann!a@h.example privmsg  #c :caf\xe9 :) \r\n");
-        assert_eq!((&*line.nick, &*line.command, line.get(0), line.get(1)), ("Ann", "PRIVMSG", "#c", "café :) "));
+        assert_eq!((&*line.nick, &*line.command, line.parameter(0), line.parameter(1)), ("Ann", "PRIVMSG", "#c", "café :) "));
         assert_eq!(Line::parse(b":irc.example 001 x").nick, "");
         assert_eq!(Line::parse(b""), Line::default());
     }

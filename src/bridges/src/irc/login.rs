@@ -4,10 +4,10 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 
 use super::line::Line;
-use super::{Config, write};
+use super::{Config, write_line};
 
 /// The length of one part of a SASL response.
-const CHUNK: usize = 400;
+const SASL_CHUNK_BYTES: usize = 400;
 const NICK_ATTEMPTS_MAX: u32 = 9;
 
 pub(super) struct Login {
@@ -25,38 +25,38 @@ impl Login {
             .zip(password)
             .map(|(account, password)| BASE64_STANDARD.encode(format!("\0{account}\0{password}")));
         match (&sasl, password) {
-            (Some(_), _) => write(output, "CAP REQ :sasl"),
-            (None, Some(password)) => write(output, &format!("PASS :{password}")),
+            (Some(_), _) => write_line(output, "CAP REQ :sasl"),
+            (None, Some(password)) => write_line(output, &format!("PASS :{password}")),
             (None, None) => {}
         }
-        write(output, &format!("NICK {}\r\nUSER vesta 0 * :XMPP bridge", config.nick));
+        write_line(output, &format!("NICK {}\r\nUSER vesta 0 * :XMPP bridge", config.nick));
         Self { nick: config.nick.clone(), attempts: 0, sasl }
     }
 
     /// Handles one line from the server during registration. Returns the nickname once registration is complete.
-    pub(super) fn step(&mut self, line: &Line, output: &mut Vec<u8>) -> Result<Option<String>, String> {
+    pub(super) fn on_line(&mut self, line: &Line, output: &mut Vec<u8>) -> Result<Option<String>, String> {
         match (line.command.as_str(), &self.sasl) {
-            ("CAP", Some(_)) if line.get(1) == "ACK" => write(output, "AUTHENTICATE PLAIN"),
+            ("CAP", Some(_)) if line.parameter(1) == "ACK" => write_line(output, "AUTHENTICATE PLAIN"),
             ("CAP" | "001", Some(_)) => return Err("the server offers no SASL".into()),
             ("AUTHENTICATE", Some(response)) => {
                 let chunks =
-                    (0..=response.len()).step_by(CHUNK).map(|at| &response[at..response.len().min(at + CHUNK)]);
+                    (0..=response.len()).step_by(SASL_CHUNK_BYTES).map(|at| &response[at..response.len().min(at + SASL_CHUNK_BYTES)]);
                 chunks.for_each(|chunk| {
-                    write(output, &format!("AUTHENTICATE {}", if chunk.is_empty() { "+" } else { chunk }))
+                    write_line(output, &format!("AUTHENTICATE {}", if chunk.is_empty() { "+" } else { chunk }))
                 });
             }
             ("903", _) => {
                 self.sasl = None;
-                write(output, "CAP END");
+                write_line(output, "CAP END");
             }
             ("433" | "437", _) if self.attempts < NICK_ATTEMPTS_MAX => {
                 self.attempts += 1;
-                write(output, &format!("NICK {}{}", self.nick, self.attempts));
+                write_line(output, &format!("NICK {}{}", self.nick, self.attempts));
             }
             ("432" | "433" | "437" | "464" | "465" | "902" | "904" | "905" | "906", _) => {
-                return Err(format!("the login is refused: {}", line.last()));
+                return Err(format!("the login is refused: {}", line.last_parameter()));
             }
-            ("001", None) => return Ok(Some(line.get(0).to_owned())),
+            ("001", None) => return Ok(Some(line.parameter(0).to_owned())),
             _ => {}
         }
         Ok(None)

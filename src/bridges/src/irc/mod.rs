@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep_until};
 use vesta_common::quantity::Period;
 use vesta_common::secret::{self, Hidden};
 
-use self::line::{Line, is_word};
+use self::line::{Line, is_middle_parameter};
 use self::login::Login;
 use self::relay::{Channel, Relay};
 use crate::net::{self, Endpoint};
@@ -112,7 +112,7 @@ impl Protocol for Irc {
     fn new(config: &Config) -> Result<(Self, Vec<RoomConfig>), String> {
         let endpoint = Endpoint::parse(&config.url, [("irc", 6667), ("ircs", 6697)], config.ca_file.as_deref())?;
         let password = secret::resolve(config.password.as_ref(), config.password_file.as_deref())?;
-        if !is_word(&config.nick) || config.nick.len() > 30 || config.burst == 0 {
+        if !is_middle_parameter(&config.nick) || config.nick.len() > 30 || config.burst == 0 {
             return Err("nick must be one word of at most 30 bytes, and burst at least 1".into());
         }
         if password.as_ref().map_or(config.account.is_some(), |it| it.contains(char::is_control)) {
@@ -121,9 +121,9 @@ impl Protocol for Irc {
         let (mut rooms, mut channels) = (Vec::new(), Vec::<Channel>::new());
         for Link { room, room_password, channel, channel_key } in &config.links {
             let room = RoomConfig::new(room, room_password.as_ref())?;
-            if !is_word(channel)
+            if !is_middle_parameter(channel)
                 || !channel.starts_with(['#', '&', '+', '!'])
-                || channel_key.as_ref().is_some_and(|it| !is_word(&it.0))
+                || channel_key.as_ref().is_some_and(|it| !is_middle_parameter(&it.0))
             {
                 return Err(format!("{channel:?} is not a channel such as \"#garden\", or its key is not one word"));
             }
@@ -140,27 +140,27 @@ impl Protocol for Irc {
     }
 
     async fn session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
-        let outcome = self.converse(xmpp, events).await;
+        let outcome = self.run_connection(xmpp, events).await;
         self.relay.disconnected(xmpp);
         outcome
     }
 }
 
 impl Irc {
-    async fn converse(&mut self, xmpp: &Xmpp, events: &mut Events) -> Result<Infallible, String> {
+    async fn run_connection(&mut self, xmpp: &Xmpp, events: &mut Events) -> Result<Infallible, String> {
         let (mut connection, mut output, mut input) = (self.endpoint.connect().await?, Vec::new(), Vec::new());
         let mut login = Some(Login::begin(&self.config, self.password.as_deref(), &mut output));
         let (interval, mut is_skipping) = (self.config.line_interval.0, false);
         // `flood_clears_at` is when the server's flood counter returns to zero. It may be up to `burst_allowance` in the future.
-        let (mut drained, mut heard, allowance) = (Instant::now(), Instant::now(), interval * (self.config.burst - 1));
-        let mut ticks = tokio::time::interval_at(heard + PING_INTERVAL, PING_INTERVAL);
+        let (mut flood_clears_at, mut last_contact, burst_allowance) = (Instant::now(), Instant::now(), interval * (self.config.burst - 1));
+        let mut ticks = tokio::time::interval_at(last_contact + PING_INTERVAL, PING_INTERVAL);
         loop {
             net::send(&mut *connection, &mut output).await?;
             input.reserve(4_096);
             tokio::select! {
                 read = connection.read_buf(&mut input) => {
                     net::check_read(read)?;
-                    heard = Instant::now();
+                    last_contact = Instant::now();
                     while let Some(end) = input.iter().position(|it| *it == b'\n') {
                         let line = Line::parse(input.drain(..=end).as_slice());
                         if !std::mem::take(&mut is_skipping) {
@@ -172,16 +172,16 @@ impl Irc {
                         (input, is_skipping) = (Vec::new(), true);
                     }
                 }
-                Some(event) = events.recv(), if login.is_none() && self.relay.lines.is_empty() => self.relay.on_event(xmpp, event),
-                () = sleep_until(drained.checked_sub(allowance).unwrap_or(heard)), if login.is_none() && !self.relay.lines.is_empty() => {
-                    drained = drained.max(Instant::now()) + interval;
-                    self.relay.lines.pop_front().iter().for_each(|line| write(&mut output, line));
+                Some(event) = events.recv(), if login.is_none() && self.relay.pending_lines.is_empty() => self.relay.on_event(xmpp, event),
+                () = sleep_until(flood_clears_at.checked_sub(burst_allowance).unwrap_or(last_contact)), if login.is_none() && !self.relay.pending_lines.is_empty() => {
+                    flood_clears_at = flood_clears_at.max(Instant::now()) + interval;
+                    self.relay.pending_lines.pop_front().iter().for_each(|line| write_line(&mut output, line));
                 }
                 _ = ticks.tick() => {
-                    if heard.elapsed() > 3 * PING_INTERVAL {
+                    if last_contact.elapsed() > 3 * PING_INTERVAL {
                         return Err("the server does not answer".into());
                     }
-                    write(&mut output, "PING :vesta");
+                    write_line(&mut output, "PING :vesta");
                     if login.is_none() {
                         self.relay.join_channels();
                     }
@@ -198,11 +198,11 @@ impl Irc {
         output: &mut Vec<u8>,
     ) -> Result<(), String> {
         match (line.command.as_str(), login.as_mut()) {
-            ("PING", _) => write(output, &format!("PONG :{}", line::one_line(line.last()))),
-            ("ERROR", _) => return Err(format!("the server ends the connection: {}", line.last())),
+            ("PING", _) => write_line(output, &format!("PONG :{}", line::one_line(line.last_parameter()))),
+            ("ERROR", _) => return Err(format!("the server ends the connection: {}", line.last_parameter())),
             (_, None) => self.relay.on_line(xmpp, line),
             (_, Some(state)) => {
-                if let Some(nick) = state.step(line, output)? {
+                if let Some(nick) = state.on_line(line, output)? {
                     (*login, self.relay.nick) = (None, nick);
                     self.relay.join_channels();
                     xmpp.status.connected();
@@ -213,6 +213,6 @@ impl Irc {
     }
 }
 
-fn write(output: &mut Vec<u8>, line: &str) {
+fn write_line(output: &mut Vec<u8>, line: &str) {
     output.extend([line.as_bytes(), b"\r\n"].concat());
 }

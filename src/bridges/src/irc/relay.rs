@@ -6,11 +6,11 @@ use vesta_common::secret::Hidden;
 use vesta_common::text::{for_xml, truncated};
 use vesta_xmpp::{BareJid, Element, MessageType, ns};
 
-use super::line::{Line, is_word, one_line, plain_text, split};
-use crate::xmpp::{Action, Event, Person, RoomEvent, Xmpp, message};
+use super::line::{Line, is_middle_parameter, one_line, plain_text, split};
+use crate::xmpp::{Action, Event, RemoteUser, RoomEvent, Xmpp, message};
 
 /// The usable part of a line's 512 bytes. The rest is reserved for the longest prefix that the server may add.
-const LINE_BYTES: usize = 400;
+const LINE_BYTES_MAX: usize = 400;
 const MEMBERS_MAX: usize = 20_000;
 
 pub(super) struct Channel {
@@ -22,8 +22,8 @@ pub(super) struct Channel {
     members: BTreeSet<String>,
 }
 
-fn person(nick: &str) -> Person {
-    Person { id: nick.to_ascii_lowercase(), name: nick.into() }
+fn person(nick: &str) -> RemoteUser {
+    RemoteUser { id: nick.to_ascii_lowercase(), name: nick.into() }
 }
 
 impl Channel {
@@ -31,7 +31,7 @@ impl Channel {
         Self { room, name: name.into(), key: key.cloned(), is_joined: false, members: BTreeSet::new() }
     }
 
-    fn add(&mut self, xmpp: &Xmpp, nick: &str) {
+    fn add_member(&mut self, xmpp: &Xmpp, nick: &str) {
         if self.members.len() < MEMBERS_MAX {
             self.members.insert(nick.to_ascii_lowercase());
             // Skip the join when the queue is half full, so that a long NAMES reply leaves space for messages.
@@ -42,7 +42,7 @@ impl Channel {
     }
 
     /// Removes a user from the channel and the room. Returns whether the user was a member.
-    fn remove(&mut self, xmpp: &Xmpp, nick: &str) -> bool {
+    fn remove_member(&mut self, xmpp: &Xmpp, nick: &str) -> bool {
         self.members
             .take(&nick.to_ascii_lowercase())
             .inspect(|id| _ = xmpp.try_queue(Action::leave(&self.room, id)))
@@ -61,20 +61,20 @@ pub(super) struct Relay {
     /// The bridge's current nickname.
     pub(super) nick: String,
     /// The lines that wait because of the flood limit: those of one XMPP event, and the bridge's own commands.
-    pub(super) lines: VecDeque<String>,
+    pub(super) pending_lines: VecDeque<String>,
 }
 
 impl Relay {
     pub(super) fn new(channels: Vec<Channel>, announces_joins: bool) -> Self {
-        Self { channels, announces_joins, nick: String::new(), lines: VecDeque::new() }
+        Self { channels, announces_joins, nick: String::new(), pending_lines: VecDeque::new() }
     }
 
     pub(super) fn join_channels(&mut self) {
         for channel in self.channels.iter().filter(|it| !it.is_joined) {
             let line =
                 format!("JOIN {} {}", channel.name, channel.key.as_ref().map_or("", |it| &it.0)).trim_end().to_owned();
-            if !self.lines.contains(&line) {
-                self.lines.push_front(line);
+            if !self.pending_lines.contains(&line) {
+                self.pending_lines.push_front(line);
             }
         }
     }
@@ -86,7 +86,7 @@ impl Relay {
     pub(super) fn on_line(&mut self, xmpp: &Xmpp, line: &Line) {
         let (nick, own) = (line.nick.as_str(), self.nick.clone());
         let is_own = |nick: &str| nick.eq_ignore_ascii_case(&own);
-        let name = line.get(match line.command.as_str() {
+        let name = line.parameter(match line.command.as_str() {
             "353" => 2,
             numeric if numeric.parse::<u16>().is_ok() => 1,
             _ => 0,
@@ -101,38 +101,38 @@ impl Relay {
                 channel.is_joined = true;
                 xmpp.status.set_problem(&channel.name, None);
             }
-            "JOIN" => channel.add(xmpp, nick),
+            "JOIN" => channel.add_member(xmpp, nick),
             "353" => {
-                let names = line.last().split(' ').map(|it| it.trim_start_matches(['~', '&', '@', '%', '+']));
-                names.filter(|it| !it.is_empty() && !is_own(it)).for_each(|name| channel.add(xmpp, name));
+                let names = line.last_parameter().split(' ').map(|it| it.trim_start_matches(['~', '&', '@', '%', '+']));
+                names.filter(|it| !it.is_empty() && !is_own(it)).for_each(|name| channel.add_member(xmpp, name));
             }
-            "PART" | "KICK" => match if line.command == "KICK" { line.get(1) } else { nick } {
-                gone if is_own(gone) => {
+            "PART" | "KICK" => match if line.command == "KICK" { line.parameter(1) } else { nick } {
+                departed if is_own(departed) => {
                     channel.clear(xmpp);
-                    xmpp.status.set_problem(&channel.name, Some(format!("removed from the channel: {}", line.last())));
+                    xmpp.status.set_problem(&channel.name, Some(format!("removed from the channel: {}", line.last_parameter())));
                 }
-                gone => _ = channel.remove(xmpp, gone),
+                departed => _ = channel.remove_member(xmpp, departed),
             },
             "PRIVMSG" | "NOTICE" if !is_own(nick) && !nick.is_empty() => {
-                if let Some(text) = plain_text(line.get(1)) {
+                if let Some(text) = plain_text(line.parameter(1)) {
                     // Someone outside the channel gets no occupant, because nothing would remove it.
                     let member = channel.members.contains(&nick.to_ascii_lowercase()).then(|| person(nick));
                     let text = if member.is_some() { text } else { format!("<{nick}> {text}") };
-                    xmpp.try_queue(Action::say(&channel.room, member, message(MessageType::Groupchat, &text)));
+                    xmpp.try_queue(Action::room_message(&channel.room, member, message(MessageType::Groupchat, &text)));
                 }
             }
             "TOPIC" if !is_own(nick) => {
                 let mut change = message(MessageType::Groupchat, "");
                 change.append(
                     &Element::new(ns::CLIENT, "subject")
-                        .with_text(for_xml(&plain_text(line.get(1)).unwrap_or_default())),
+                        .with_text(for_xml(&plain_text(line.parameter(1)).unwrap_or_default())),
                 );
-                xmpp.try_queue(Action::say(&channel.room, None, change));
+                xmpp.try_queue(Action::room_message(&channel.room, None, change));
             }
             "403" | "405" | "471" | "473" | "474" | "475" | "477" => {
-                xmpp.status.set_problem(&channel.name, Some(format!("cannot join: {}", line.last())))
+                xmpp.status.set_problem(&channel.name, Some(format!("cannot join: {}", line.last_parameter())))
             }
-            "404" | "442" | "482" => xmpp.status.drop_message(&format!("{}: {}", channel.name, line.last())),
+            "404" | "442" | "482" => xmpp.status.drop_message(&format!("{}: {}", channel.name, line.last_parameter())),
             _ => {}
         }
     }
@@ -141,16 +141,16 @@ impl Relay {
     fn on_user_line(&mut self, xmpp: &Xmpp, line: &Line) {
         let nick = line.nick.as_str();
         match line.command.as_str() {
-            "NICK" if nick.eq_ignore_ascii_case(&self.nick) => self.nick = line.get(0).into(),
+            "NICK" if nick.eq_ignore_ascii_case(&self.nick) => self.nick = line.parameter(0).into(),
             "NICK" | "QUIT" => {
                 for channel in &mut self.channels {
-                    if channel.remove(xmpp, nick) && line.command == "NICK" {
-                        channel.add(xmpp, line.get(0));
+                    if channel.remove_member(xmpp, nick) && line.command == "NICK" {
+                        channel.add_member(xmpp, line.parameter(0));
                     }
                 }
             }
-            "PRIVMSG" if is_word(nick) && line.get(0).eq_ignore_ascii_case(&self.nick) => {
-                let Some(text) = plain_text(line.get(1)) else { return };
+            "PRIVMSG" if is_middle_parameter(nick) && line.parameter(0).eq_ignore_ascii_case(&self.nick) => {
+                let Some(text) = plain_text(line.parameter(1)) else { return };
                 let private = text.split_once(": ").and_then(|(to, text)| {
                     let is_shared = |it: &&Channel| {
                         it.members.contains(&nick.to_ascii_lowercase()) && xmpp.has_occupant(&it.room, to)
@@ -158,12 +158,12 @@ impl Relay {
                     let room = &self.channels.iter().find(is_shared)?.room;
                     let mut private = message(MessageType::Chat, text).with_to(room.with_resource(to).ok()?);
                     private.append(&Element::new(ns::MUC_USER, "x"));
-                    Some(Action::say(room, Some(person(nick)), private))
+                    Some(Action::room_message(room, Some(person(nick)), private))
                 });
                 match private {
                     Some(action) => _ = xmpp.try_queue(action),
-                    None if self.lines.is_empty() => {
-                        self.lines.push_back(format!("NOTICE {nick} :Write \"NICKNAME: text\" to reach someone in a room that is linked with your channel."));
+                    None if self.pending_lines.is_empty() => {
+                        self.pending_lines.push_back(format!("NOTICE {nick} :Write \"NICKNAME: text\" to reach someone in a room that is linked with your channel."));
                     }
                     None => {}
                 }
@@ -178,7 +178,7 @@ impl Relay {
             // The NAMES replies make the IRC users rejoin the rooms.
             Event::Connected => {
                 return self
-                    .lines
+                    .pending_lines
                     .extend(self.channels.iter().filter(|it| it.is_joined).map(|it| format!("NAMES {}", it.name)));
             }
             Event::Chat { stanza, .. } => {
@@ -189,20 +189,20 @@ impl Relay {
         let Some(channel) = self.channels.iter().find(|it| it.room == room).map(|it| it.name.clone()) else { return };
         let (target, text) = match event {
             RoomEvent::Joined if self.announces_joins => {
-                return self.lines.push_back(format!("NOTICE {channel} :* {nick} has joined"));
+                return self.pending_lines.push_back(format!("NOTICE {channel} :* {nick} has joined"));
             }
             RoomEvent::Left if self.announces_joins => {
-                return self.lines.push_back(format!("NOTICE {channel} :* {nick} has left"));
+                return self.pending_lines.push_back(format!("NOTICE {channel} :* {nick} has left"));
             }
             RoomEvent::Subject(subject) => {
-                return self.lines.push_back(format!("TOPIC {channel} :{}", truncated(&one_line(&subject), 300)));
+                return self.pending_lines.push_back(format!("TOPIC {channel} :{}", truncated(&one_line(&subject), 300)));
             }
             RoomEvent::Post(post) if post.is_text() && post.replaces.is_some() => {
                 (channel, format!("{} (edited)", post.body))
             }
             RoomEvent::Post(post) if post.is_text() && !nick.is_empty() => (channel, post.body),
             RoomEvent::Private { to, body }
-                if is_word(&to) && self.channels.iter().any(|it| it.members.contains(&to)) =>
+                if is_middle_parameter(&to) && self.channels.iter().any(|it| it.members.contains(&to)) =>
             {
                 (to, body)
             }
@@ -213,8 +213,8 @@ impl Relay {
             Some(action) => (format!("PRIVMSG {target} :\u{1}ACTION <{nick}> "), action, "\u{1}"),
             None => (format!("PRIVMSG {target} :<{nick}> "), text.as_str(), ""),
         };
-        self.lines.extend(
-            split(text, LINE_BYTES.saturating_sub(start.len())).iter().map(|piece| format!("{start}{piece}{end}")),
+        self.pending_lines.extend(
+            split(text, LINE_BYTES_MAX.saturating_sub(start.len())).iter().map(|piece| format!("{start}{piece}{end}")),
         );
         xmpp.status.sent.inc();
     }

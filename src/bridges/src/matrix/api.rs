@@ -12,26 +12,26 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
-pub(super) enum Failure {
+pub(super) enum ApiError {
     /// The same request may succeed later.
     Temporary(String),
     /// The homeserver's `errcode`, and its text.
     Refused(String, String),
 }
 
-impl From<Failure> for String {
-    fn from(failure: Failure) -> String {
+impl From<ApiError> for String {
+    fn from(failure: ApiError) -> String {
         match failure {
-            Failure::Temporary(reason) => reason,
-            Failure::Refused(code, text) => format!("{code}: {text}"),
+            ApiError::Temporary(reason) => reason,
+            ApiError::Refused(code, text) => format!("{code}: {text}"),
         }
     }
 }
 
 /// Converts a refusal with the Matrix `errcode` `code` into `Ok(None)`.
-pub(super) fn unless<T>(code: &str, outcome: Result<T, Failure>) -> Result<Option<T>, Failure> {
+pub(super) fn ignore_errcode<T>(code: &str, outcome: Result<T, ApiError>) -> Result<Option<T>, ApiError> {
     match outcome {
-        Err(Failure::Refused(refusal, _)) if refusal == code => Ok(None),
+        Err(ApiError::Refused(refusal, _)) if refusal == code => Ok(None),
         outcome => outcome.map(Some),
     }
 }
@@ -52,33 +52,33 @@ impl Api {
     }
 
     /// A request to `/_matrix/PATH`, as `user` or as the bridge itself. Each segment is escaped.
-    pub(super) fn request(&self, method: Method, path: &[&str], user: Option<&str>) -> Result<RequestBuilder, Failure> {
+    pub(super) fn request(&self, method: Method, path: &[&str], user: Option<&str>) -> Result<RequestBuilder, ApiError> {
         let mut url = self.base.clone();
         url.path_segments_mut()
             .iter_mut()
             .for_each(|segments| _ = segments.pop_if_empty().push("_matrix").extend(path));
         user.iter().for_each(|user| _ = url.query_pairs_mut().append_pair("user_id", user));
-        Ok(self.client.request(method, url.as_str()).map_err(Failure::Temporary)?.bearer_auth(&self.token))
+        Ok(self.client.request(method, url.as_str()).map_err(ApiError::Temporary)?.bearer_auth(&self.token))
     }
 
-    pub(super) async fn send(request: RequestBuilder) -> Result<Value, Failure> {
-        let (status, body) = http::send(request, RESPONSE_BYTES_MAX).await.map_err(Failure::Temporary)?;
+    pub(super) async fn send(request: RequestBuilder) -> Result<Value, ApiError> {
+        let (status, body) = http::send(request, RESPONSE_BYTES_MAX).await.map_err(ApiError::Temporary)?;
         let body: Value =
-            serde_json::from_slice(&body).map_err(|_| Failure::Temporary(format!("HTTP {status} without JSON")))?;
+            serde_json::from_slice(&body).map_err(|_| ApiError::Temporary(format!("HTTP {status} without JSON")))?;
         let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
         match status {
             _ if status.is_success() => Ok(body),
             StatusCode::UNAUTHORIZED => {
-                Err(Failure::Temporary("the homeserver does not know this bridge; install its registration".into()))
+                Err(ApiError::Temporary("the homeserver does not know this bridge; install its registration".into()))
             }
             _ if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS => {
-                Err(Failure::Refused(text("errcode"), text("error")))
+                Err(ApiError::Refused(text("errcode"), text("error")))
             }
-            _ => Err(Failure::Temporary(format!("HTTP {status}: {}", text("error")))),
+            _ => Err(ApiError::Temporary(format!("HTTP {status}: {}", text("error")))),
         }
     }
 
-    pub(super) async fn get(&self, path: &[&str]) -> Result<Value, Failure> {
+    pub(super) async fn get(&self, path: &[&str]) -> Result<Value, ApiError> {
         Self::send(self.request(Method::GET, &[&["client", "v3"], path].concat(), None)?).await
     }
 
@@ -88,7 +88,7 @@ impl Api {
         path: &[&str],
         user: Option<&str>,
         body: &(impl Serialize + Sync),
-    ) -> Result<Value, Failure> {
+    ) -> Result<Value, ApiError> {
         Self::send(self.request(method, &[&["client", "v3"], path].concat(), user)?.json(body)).await
     }
 
@@ -99,7 +99,7 @@ impl Api {
         user: Option<&str>,
         transaction: &str,
         content: &C,
-    ) -> Result<String, Failure>
+    ) -> Result<String, ApiError>
     where
         C: ruma_events::MessageLikeEventContent + Sync,
     {

@@ -18,7 +18,7 @@ use crate::xmpp::Xmpp;
 /// The largest transaction body: enough for 100 Matrix events of the maximum size.
 const TRANSACTION_BYTES_MAX: usize = 8 << 20;
 /// The media types that a browser may display inline instead of downloading.
-const INLINE: [&str; 6] = ["image/png", "image/jpeg", "image/gif", "image/webp", "audio/", "video/"];
+const INLINE_MEDIA_TYPES: [&str; 6] = ["image/png", "image/jpeg", "image/gif", "image/webp", "audio/", "video/"];
 
 type Shared = State<(Arc<Service>, Arc<Xmpp>)>;
 
@@ -36,7 +36,7 @@ fn error(status: StatusCode, code: &str) -> Response {
 }
 
 impl Service {
-    fn is_signature(&self, purpose: &str, given: &[u8]) -> bool {
+    fn is_valid_signature(&self, purpose: &str, given: &[u8]) -> bool {
         verify_slices_are_equal(sign(&self.key, purpose).as_bytes(), given).is_ok()
     }
 
@@ -62,7 +62,7 @@ impl Service {
 /// then.
 async fn transaction(State((service, xmpp)): Shared, request: Request) -> Response {
     let token = request.headers().get(header::AUTHORIZATION).and_then(|it| it.as_bytes().strip_prefix(b"Bearer "));
-    if !token.is_some_and(|token| service.is_signature("hs_token", token)) {
+    if !token.is_some_and(|token| service.is_valid_signature("hs_token", token)) {
         return error(StatusCode::FORBIDDEN, "M_FORBIDDEN");
     }
     let Ok(body) = to_bytes(request.into_body(), TRANSACTION_BYTES_MAX).await else {
@@ -91,7 +91,7 @@ async fn media(
     State((service, _)): Shared,
     Path((signature, server, id, _)): Path<(String, String, String, String)>,
 ) -> Response {
-    if !service.is_signature(&format!("media {server}/{id}"), signature.as_bytes()) {
+    if !service.is_valid_signature(&format!("media {server}/{id}"), signature.as_bytes()) {
         return error(StatusCode::NOT_FOUND, "M_NOT_FOUND");
     }
     let download = async {
@@ -110,7 +110,7 @@ async fn media(
         .headers()
         .get(header::CONTENT_TYPE)
         .and_then(|it| it.to_str().ok())
-        .filter(|it| INLINE.iter().any(|safe| it.starts_with(safe)));
+        .filter(|it| INLINE_MEDIA_TYPES.iter().any(|safe| it.starts_with(safe)));
     let headers = [
         (header::CONTENT_TYPE, kind.unwrap_or("application/octet-stream").to_owned()),
         (header::CONTENT_SECURITY_POLICY, "sandbox; default-src 'none'".into()),

@@ -30,18 +30,18 @@ use vesta_common::http::{self, Allowed};
 use vesta_common::secret::{self, Hidden};
 use vesta_xmpp::{BareJid, MessageType};
 
-use self::api::{Api, Failure, unless};
+use self::api::{Api, ApiError, ignore_errcode};
 use crate::names::hex;
 use crate::protocol::Protocol;
-use crate::recent::Recent;
-use crate::xmpp::{Action, ComponentConfig, Event, Events, Person, RoomConfig, Xmpp, message, new_id};
+use crate::recent::BoundedMap;
+use crate::xmpp::{Action, ComponentConfig, Event, Events, RemoteUser, RoomConfig, Xmpp, message, new_id};
 
 /// The localpart prefix of the Matrix users that the bridge creates.
-const PREFIX: &str = "_xmpp_";
+const USER_PREFIX: &str = "_xmpp_";
 /// How often the homeserver is checked, and rooms that could not be joined are tried again.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
-const ENCRYPTED: &str =
+const ENCRYPTED_NOTICE: &str =
     "The Matrix room is end-to-end encrypted, so it cannot be bridged. Link a room without encryption.";
 
 /// A bridge to one homeserver.
@@ -125,10 +125,10 @@ impl Config {
     /// # Errors
     /// The token is missing or too short.
     pub fn registration(&self) -> Result<String, String> {
-        let (key, users) = (self.key()?, format!("@{PREFIX}.*:{}", self.server_name.replace('.', "\\.")));
+        let (key, users) = (self.key()?, format!("@{USER_PREFIX}.*:{}", self.server_name.replace('.', "\\.")));
         let registration = json!({
             "id": self.component.domain, "url": self.callback_url(), "as_token": sign(&key, "as_token"), "hs_token": sign(&key, "hs_token"),
-            "sender_localpart": format!("{PREFIX}bridge"), "rate_limited": false,
+            "sender_localpart": format!("{USER_PREFIX}bridge"), "rate_limited": false,
             "namespaces": { "users": [{ "exclusive": true, "regex": users }], "aliases": [], "rooms": [] },
         });
         Ok(format!("{registration:#}"))
@@ -140,7 +140,7 @@ fn sign(key: &hmac::Key, purpose: &str) -> String {
 }
 
 #[derive(Clone)]
-struct Linked {
+struct LinkedRoom {
     room: BareJid,
     id: String,
     is_encrypted: bool,
@@ -150,19 +150,19 @@ struct Linked {
 #[derive(Default)]
 struct State {
     /// The joined rooms, keyed by the Matrix alias or id from the configuration.
-    links: HashMap<String, Linked>,
+    links: HashMap<String, LinkedRoom>,
     /// The Matrix users that have joined, by room id and user id.
-    joined: Recent<(String, String), bool>,
-    names: Recent<(String, String), String>,
+    joined: BoundedMap<(String, String), bool>,
+    display_names: BoundedMap<(String, String), String>,
     /// The events that have been queued for XMPP, with their authors.
-    authors: Recent<String, Person>,
+    authors: BoundedMap<String, RemoteUser>,
     /// Maps an XMPP message's stanza id, or its sender and `id`, to its Matrix event and sender. `stanza_ids` is the reverse map.
-    events: Recent<String, (String, String)>,
-    stanza_ids: Recent<String, String>,
+    events: BoundedMap<String, (String, String)>,
+    stanza_ids: BoundedMap<String, String>,
     /// Each user's reactions to a message, with their event ids. The key is the target event and the reacting user.
-    reactions: Recent<(String, String), Vec<(String, String)>>,
+    reactions: BoundedMap<(String, String), Vec<(String, String)>>,
     /// The target of each reaction event from Matrix.
-    reaction_targets: Recent<String, String>,
+    reaction_targets: BoundedMap<String, String>,
 }
 
 /// The state shared by the HTTP listener and the session.
@@ -170,7 +170,7 @@ struct Service {
     config: Config,
     api: Api,
     key: hmac::Key,
-    files: http::Client,
+    file_client: http::Client,
     rooms: Vec<BareJid>,
     state: Mutex<State>,
 }
@@ -179,7 +179,7 @@ pub(crate) struct Matrix {
     service: Arc<Service>,
     listener: JoinSet<std::io::Result<()>>,
     /// The XMPP event that the homeserver has not accepted yet. It is retried after a reconnect.
-    pending: Option<Event>,
+    pending_event: Option<Event>,
 }
 
 impl Protocol for Matrix {
@@ -202,7 +202,7 @@ impl Protocol for Matrix {
             .map(|it| RoomConfig::new(&it.room, it.room_password.as_ref()))
             .collect::<Result<Vec<_>, _>>()?;
         let (key, ca) = (config.key()?, config.ca_file.as_deref());
-        let files = http::Client::new(
+        let file_client = http::Client::new(
             Allowed { ranges: config.private_ranges.iter().map(|it| it.0).collect(), host: None },
             ca,
             DOWNLOAD_TIMEOUT,
@@ -210,8 +210,8 @@ impl Protocol for Matrix {
         let (api, addresses) =
             (Api::new(&config.url, ca, sign(&key, "as_token"))?, rooms.iter().map(|it| it.room.clone()).collect());
         let service =
-            Arc::new(Service { config: config.clone(), api, key, files, rooms: addresses, state: Mutex::default() });
-        Ok((Self { service, listener: JoinSet::new(), pending: None }, rooms))
+            Arc::new(Service { config: config.clone(), api, key, file_client, rooms: addresses, state: Mutex::default() });
+        Ok((Self { service, listener: JoinSet::new(), pending_event: None }, rooms))
     }
 
     async fn session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
@@ -229,18 +229,18 @@ impl Protocol for Matrix {
         let mut checks = tokio::time::interval(CHECK_INTERVAL);
         checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            if let Some(event) = &self.pending {
+            if let Some(event) = &self.pending_event {
                 match service.to_matrix(xmpp, event).await {
-                    Err(Failure::Temporary(reason)) => return Err(reason),
+                    Err(ApiError::Temporary(reason)) => return Err(reason),
                     Err(refusal) => {
                         xmpp.status.drop_message(&format!("the homeserver refuses it: {}", String::from(refusal)))
                     }
                     Ok(()) => {}
                 }
-                self.pending = None;
+                self.pending_event = None;
             }
             tokio::select! {
-                event = events.recv() => self.pending = event,
+                event = events.recv() => self.pending_event = event,
                 _ = checks.tick() => service.join_rooms(xmpp).await?,
                 ended = self.listener.join_next() => return Err(format!("the listener has ended: {ended:?}")),
             }
@@ -250,28 +250,28 @@ impl Protocol for Matrix {
 
 impl Service {
     fn user_id(&self, name: &str) -> String {
-        format!("@{PREFIX}{name}:{}", self.config.server_name)
+        format!("@{USER_PREFIX}{name}:{}", self.config.server_name)
     }
 
     fn is_own_user(&self, user: &str) -> bool {
         user.strip_prefix('@')
             .and_then(|it| it.split_once(':'))
-            .is_some_and(|(local, server)| local.starts_with(PREFIX) && server == self.config.server_name)
+            .is_some_and(|(local, server)| local.starts_with(USER_PREFIX) && server == self.config.server_name)
     }
 
-    fn link(&self, is_wanted: impl Fn(&Linked) -> bool) -> Option<Linked> {
+    fn find_link(&self, is_wanted: impl Fn(&LinkedRoom) -> bool) -> Option<LinkedRoom> {
         self.state.lock().links.values().find(|it| is_wanted(it) && !it.is_encrypted).cloned()
     }
 
     /// Checks the homeserver, and joins the Matrix rooms that the bridge is not in yet.
-    async fn join_rooms(&self, xmpp: &Xmpp) -> Result<(), Failure> {
+    async fn join_rooms(&self, xmpp: &Xmpp) -> Result<(), ApiError> {
         self.api.get(&["account", "whoami"]).await?;
         for (Link { matrix, .. }, room) in self.config.links.iter().zip(&self.rooms) {
             if self.state.lock().links.contains_key(matrix) {
                 continue;
             }
             let id = match self.api.call(Method::POST, &["join", matrix], None, &json!({})).await {
-                Err(Failure::Refused(_, text)) => {
+                Err(ApiError::Refused(_, text)) => {
                     xmpp.status
                         .set_problem(matrix, Some(format!("cannot join: {text} Invite {}.", self.user_id("bridge"))));
                     continue;
@@ -279,11 +279,11 @@ impl Service {
                 joined => joined?["room_id"].as_str().unwrap_or_default().to_owned(),
             };
             let encryption =
-                unless("M_NOT_FOUND", self.api.get(&["rooms", &id, "state", "m.room.encryption", ""]).await)?;
+                ignore_errcode("M_NOT_FOUND", self.api.get(&["rooms", &id, "state", "m.room.encryption", ""]).await)?;
             self.state
                 .lock()
                 .links
-                .insert(matrix.clone(), Linked { room: room.clone(), id: id.clone(), is_encrypted: false });
+                .insert(matrix.clone(), LinkedRoom { room: room.clone(), id: id.clone(), is_encrypted: false });
             xmpp.status.set_problem(matrix, None);
             if encryption.is_some() {
                 self.refuse_encrypted(xmpp, &id).await;
@@ -296,11 +296,11 @@ impl Service {
     async fn refuse_encrypted(&self, xmpp: &Xmpp, id: &str) {
         for (name, link) in self.state.lock().links.iter_mut().filter(|(_, it)| it.id == id) {
             link.is_encrypted = true;
-            xmpp.status.set_problem(name, Some(ENCRYPTED.into()));
-            xmpp.try_queue(Action::say(&link.room, None, message(MessageType::Groupchat, ENCRYPTED)));
+            xmpp.status.set_problem(name, Some(ENCRYPTED_NOTICE.into()));
+            xmpp.try_queue(Action::room_message(&link.room, None, message(MessageType::Groupchat, ENCRYPTED_NOTICE)));
         }
         if let Err(failure) =
-            self.api.send_event(id, None, &new_id(), &RoomMessageEventContent::notice_plain(ENCRYPTED)).await
+            self.api.send_event(id, None, &new_id(), &RoomMessageEventContent::notice_plain(ENCRYPTED_NOTICE)).await
         {
             xmpp.status.drop_message(&String::from(failure));
         }

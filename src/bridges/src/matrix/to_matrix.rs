@@ -13,8 +13,8 @@ use serde_json::json;
 use vesta_common::text::truncated;
 use vesta_xmpp::sasl::Hash;
 
-use super::api::{Api, Failure, unless};
-use super::{Linked, PREFIX, Service};
+use super::api::{Api, ApiError, ignore_errcode};
+use super::{LinkedRoom, USER_PREFIX, Service};
 use crate::names::{escape, hex};
 use crate::xmpp::{Event, Post, RoomEvent, Xmpp};
 
@@ -28,7 +28,7 @@ fn digest(parts: &[&str]) -> String {
 }
 
 impl Service {
-    pub(super) async fn to_matrix(&self, xmpp: &Xmpp, event: &Event) -> Result<(), Failure> {
+    pub(super) async fn to_matrix(&self, xmpp: &Xmpp, event: &Event) -> Result<(), ApiError> {
         let (room, nick, post) = match event {
             Event::Room { room, nick, event: RoomEvent::Post(post) } => (room, nick, post),
             Event::Chat { stanza, .. } => {
@@ -38,8 +38,8 @@ impl Service {
             _ => return Ok(()),
         };
         let link = self
-            .link(|it| it.room == *room)
-            .ok_or_else(|| Failure::Refused("M_FORBIDDEN".into(), "the room is not linked".into()))?;
+            .find_link(|it| it.room == *room)
+            .ok_or_else(|| ApiError::Refused("M_FORBIDDEN".into(), "the room is not linked".into()))?;
         let transaction = if post.stanza_id.is_empty() {
             crate::xmpp::new_id()
         } else {
@@ -53,12 +53,12 @@ impl Service {
                 None => Ok(()),
             };
         }
-        let user = self.user(&link, nick).await?;
+        let user = self.ensure_matrix_user(&link, nick).await?;
         let event_of = |stanza_id: &str| {
             xmpp.own_id_of(stanza_id).or_else(|| self.state.lock().events.get(stanza_id).map(|it| it.0.clone()))
         };
         let unknown =
-            || Failure::Refused("M_NOT_FOUND".into(), "it refers to a message that the bridge does not know".into());
+            || ApiError::Refused("M_NOT_FOUND".into(), "it refers to a message that the bridge does not know".into());
         match (&post.retracts, &post.reactions) {
             (Some(target), _) => {
                 self.redact(&link, &user, &event_of(target).ok_or_else(unknown)?, &transaction).await?
@@ -66,20 +66,20 @@ impl Service {
             (_, Some((target, wanted))) => {
                 self.react(&link, &user, &event_of(target).ok_or_else(unknown)?, wanted, &transaction).await?
             }
-            _ => self.post(&link, &user, post, post.reply_to.as_deref().and_then(event_of), &transaction).await?,
+            _ => self.send_post(&link, &user, post, post.reply_to.as_deref().and_then(event_of), &transaction).await?,
         }
         xmpp.status.sent.inc();
         Ok(())
     }
 
     /// Returns an occupant's Matrix user id, after registering the user and joining it to the room if necessary.
-    async fn user(&self, link: &Linked, nick: &str) -> Result<String, Failure> {
+    async fn ensure_matrix_user(&self, link: &LinkedRoom, nick: &str) -> Result<String, ApiError> {
         let name =
             format!("{}_{}", escape(&truncated(nick, 20).to_lowercase()), &digest(&[link.room.as_str(), nick])[..12]);
         let (user, api) = (self.user_id(&name), &self.api);
         if self.state.lock().joined.get(&(link.id.clone(), user.clone())) != Some(&true) {
-            let registration = json!({ "type": "m.login.application_service", "username": format!("{PREFIX}{name}"), "inhibit_login": true });
-            unless("M_USER_IN_USE", api.call(Method::POST, &["register"], None, &registration).await)?;
+            let registration = json!({ "type": "m.login.application_service", "username": format!("{USER_PREFIX}{name}"), "inhibit_login": true });
+            ignore_errcode("M_USER_IN_USE", api.call(Method::POST, &["register"], None, &registration).await)?;
             api.call(
                 Method::PUT,
                 &["profile", &user, "displayname"],
@@ -88,7 +88,7 @@ impl Service {
             )
             .await?;
             // A public room needs no invitation, and a member cannot be invited.
-            unless(
+            ignore_errcode(
                 "M_FORBIDDEN",
                 api.call(Method::POST, &["rooms", &link.id, "invite"], None, &json!({ "user_id": user })).await,
             )?;
@@ -98,19 +98,19 @@ impl Service {
         Ok(user)
     }
 
-    async fn post(
+    async fn send_post(
         &self,
-        link: &Linked,
+        link: &LinkedRoom,
         user: &str,
         post: &Post,
         reply_to: Option<String>,
         transaction: &str,
-    ) -> Result<(), Failure> {
-        let whole = if reply_to.is_some() { &post.text } else { &post.body };
-        let text = if whole.len() > TEXT_BYTES_MAX {
-            format!("{} […]", truncated(whole, TEXT_BYTES_MAX))
+    ) -> Result<(), ApiError> {
+        let full_text = if reply_to.is_some() { &post.body_without_quote } else { &post.body };
+        let text = if full_text.len() > TEXT_BYTES_MAX {
+            format!("{} […]", truncated(full_text, TEXT_BYTES_MAX))
         } else {
-            whole.clone()
+            full_text.clone()
         };
         let file = match post.file.as_ref().filter(|url| **url == text.trim()) {
             Some(url) => self
@@ -143,7 +143,7 @@ impl Service {
 
     /// Copies a file to the homeserver. The URL comes from a user, so private addresses are refused (T47).
     async fn copy_file(&self, user: &str, url: &str) -> Result<MessageType, String> {
-        let (status, bytes) = vesta_common::http::send(self.files.request(Method::GET, url)?, FILE_BYTES_MAX).await?;
+        let (status, bytes) = vesta_common::http::send(self.file_client.request(Method::GET, url)?, FILE_BYTES_MAX).await?;
         if !status.is_success() {
             return Err(format!("HTTP {status}"));
         }
@@ -167,7 +167,7 @@ impl Service {
         })
     }
 
-    async fn redact(&self, link: &Linked, user: &str, event: &str, transaction: &str) -> Result<(), Failure> {
+    async fn redact(&self, link: &LinkedRoom, user: &str, event: &str, transaction: &str) -> Result<(), ApiError> {
         self.api
             .call(Method::PUT, &["rooms", &link.id, "redact", event, transaction], Some(user), &json!({}))
             .await
@@ -177,12 +177,12 @@ impl Service {
     /// Sends the added reactions and redacts the removed ones. XMPP sends the whole set, while Matrix has one event per reaction.
     async fn react(
         &self,
-        link: &Linked,
+        link: &LinkedRoom,
         user: &str,
         target: &str,
         wanted: &[String],
         transaction: &str,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ApiError> {
         let (key, Ok(target)) = ((target.to_owned(), user.to_owned()), EventId::parse(target)) else { return Ok(()) };
         let before = self.state.lock().reactions.get(&key).cloned().unwrap_or_default();
         let (mut kept, removed): (Vec<_>, Vec<_>) =

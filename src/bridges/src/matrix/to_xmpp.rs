@@ -10,8 +10,8 @@ use serde_json::Value;
 use vesta_common::text::{for_xml, truncated};
 use vesta_xmpp::{Element, Envelope, MessageType, ns};
 
-use super::{Linked, Service};
-use crate::xmpp::{Action, OOB, Person, REPLY, Xmpp, message};
+use super::{LinkedRoom, Service};
+use crate::xmpp::{Action, OOB, RemoteUser, REPLY, Xmpp, message};
 
 /// The fields common to all Matrix events. The type of `content` depends on `kind`.
 #[derive(Deserialize)]
@@ -27,7 +27,7 @@ pub(super) struct Event {
     content: Value,
 }
 
-fn with(mut message: Envelope, children: impl IntoIterator<Item = Element>) -> Envelope {
+fn with_children(mut message: Envelope, children: impl IntoIterator<Item = Element>) -> Envelope {
     children.into_iter().for_each(|child| message.append(&child));
     message
 }
@@ -38,7 +38,7 @@ fn store_hint() -> Element {
 
 impl Service {
     pub(super) async fn to_xmpp(&self, xmpp: &Xmpp, event: Event) {
-        let Some(link) = self.link(|it| it.id == event.room_id) else { return };
+        let Some(link) = self.find_link(|it| it.id == event.room_id) else { return };
         let id = for_xml(event.event_id.as_str());
         if event.kind == "m.room.member" {
             return self.on_membership(xmpp, &link, &event).await;
@@ -47,20 +47,20 @@ impl Service {
             return;
         }
         let sender = self.person(&link, &event.sender).await;
-        let said = match event.kind.as_str() {
+        let converted = match event.kind.as_str() {
             "m.room.encryption" if event.state_key.is_some() => return self.refuse_encrypted(xmpp, &link.id).await,
-            "m.room.message" => self.message(xmpp, &sender, event.content).await.map(|it| (sender.clone(), it)),
-            "m.reaction" => self.reaction(xmpp, &sender, &id, event.content).await.map(|it| (sender.clone(), it)),
+            "m.room.message" => self.convert_message(xmpp, &sender, event.content).await.map(|it| (sender.clone(), it)),
+            "m.reaction" => self.convert_reaction(xmpp, &sender, &id, event.content).await.map(|it| (sender.clone(), it)),
             "m.room.redaction" => {
-                self.redaction(xmpp, event.redacts.as_deref().or(event.content["redacts"].as_str()).unwrap_or_default())
+                self.convert_redaction(xmpp, event.redacts.as_deref().or(event.content["redacts"].as_str()).unwrap_or_default())
                     .await
             }
             _ => return,
         };
-        match said {
+        match converted {
             Some((person, message)) => {
                 _ = xmpp
-                    .queue(Action::say(&link.room, Some(person), Envelope { id: Some(id.as_str().into()), ..message }))
+                    .queue(Action::room_message(&link.room, Some(person), Envelope { id: Some(id.as_str().into()), ..message }))
                     .await
             }
             None => xmpp
@@ -71,7 +71,7 @@ impl Service {
     }
 
     /// Handles a membership event. A Matrix user who leaves or is renamed leaves the XMPP room, and rejoins with their next message.
-    async fn on_membership(&self, xmpp: &Xmpp, link: &Linked, event: &Event) {
+    async fn on_membership(&self, xmpp: &Xmpp, link: &LinkedRoom, event: &Event) {
         let (Some(user), is_joined) = (&event.state_key, event.content["membership"] == "join") else { return };
         let key = (link.id.clone(), user.clone());
         if *user == self.user_id("bridge")
@@ -82,26 +82,26 @@ impl Service {
             self.state.lock().joined.insert(key, is_joined);
         } else {
             let name = truncated(event.content["displayname"].as_str().unwrap_or_default(), 100);
-            let is_renamed = self.state.lock().names.get(&key).is_some_and(|it| it != name);
-            self.state.lock().names.insert(key, name.into());
+            let is_renamed = self.state.lock().display_names.get(&key).is_some_and(|it| it != name);
+            self.state.lock().display_names.insert(key, name.into());
             if is_renamed || !is_joined {
                 xmpp.queue(Action::leave(&link.room, user.trim_start_matches('@'))).await;
             }
         }
     }
 
-    async fn person(&self, link: &Linked, user: &OwnedUserId) -> Person {
+    async fn person(&self, link: &LinkedRoom, user: &OwnedUserId) -> RemoteUser {
         let key = (link.id.clone(), user.to_string());
-        if self.state.lock().names.get(&key).is_none()
+        if self.state.lock().display_names.get(&key).is_none()
             && let Ok(member) = self.api.get(&["rooms", &link.id, "state", "m.room.member", user.as_str()]).await
         {
             self.state
                 .lock()
-                .names
+                .display_names
                 .insert(key.clone(), truncated(member["displayname"].as_str().unwrap_or_default(), 100).into());
         }
-        let name = self.state.lock().names.get(&key).cloned().filter(|it| !it.trim().is_empty());
-        Person {
+        let name = self.state.lock().display_names.get(&key).cloned().filter(|it| !it.trim().is_empty());
+        RemoteUser {
             id: user.as_str().trim_start_matches('@').into(),
             name: name.unwrap_or_else(|| user.localpart().into()),
         }
@@ -114,14 +114,14 @@ impl Service {
         xmpp.stanza_id_of(event).or_else(|| self.state.lock().stanza_ids.get(event).cloned())
     }
 
-    async fn message(&self, xmpp: &Xmpp, sender: &Person, content: Value) -> Option<Envelope> {
+    async fn convert_message(&self, xmpp: &Xmpp, sender: &RemoteUser, content: Value) -> Option<Envelope> {
         let RoomMessageEventContent { mut msgtype, relates_to, .. } = serde_json::from_value(content).ok()?;
         let (mut relation, mut reply_to) = (None, None);
         match relates_to {
             Some(Relation::Replacement(edit)) => {
-                let is_foreign =
+                let is_other_author =
                     self.state.lock().authors.get(edit.event_id.as_str()).is_some_and(|author| author.id != sender.id);
-                msgtype = Some(edit.new_content.msgtype).filter(|_| !is_foreign)?;
+                msgtype = Some(edit.new_content.msgtype).filter(|_| !is_other_author)?;
                 relation = Some(Element::new(ns::CORRECTION, "replace").with("id", for_xml(edit.event_id.as_str())));
             }
             Some(Relation::Reply(reply)) => reply_to = Some(reply.in_reply_to.event_id),
@@ -150,10 +150,10 @@ impl Service {
             (None, other) if relation.is_some() => (remove_plain_reply_fallback(other.body()).to_owned(), None),
             (None, other) => (other.body().to_owned(), None),
         };
-        Some(with(message(MessageType::Groupchat, &text), relation.into_iter().chain(attachment)))
+        Some(with_children(message(MessageType::Groupchat, &text), relation.into_iter().chain(attachment)))
     }
 
-    async fn reaction(&self, xmpp: &Xmpp, sender: &Person, id: &str, content: Value) -> Option<Envelope> {
+    async fn convert_reaction(&self, xmpp: &Xmpp, sender: &RemoteUser, id: &str, content: Value) -> Option<Envelope> {
         let annotation = serde_json::from_value::<ReactionEventContent>(content).ok()?.relates_to;
         self.state.lock().reaction_targets.insert(id.into(), annotation.event_id.to_string());
         let added = (for_xml(truncated(&annotation.key, 64)), id.to_owned());
@@ -167,7 +167,7 @@ impl Service {
     async fn change_reactions(
         &self,
         xmpp: &Xmpp,
-        sender: &Person,
+        sender: &RemoteUser,
         target: &str,
         change: impl FnOnce(&mut Vec<(String, String)>),
     ) -> Option<Envelope> {
@@ -178,11 +178,11 @@ impl Service {
         let reactions = all.iter().map(|(reaction, _)| Element::new(ns::REACTIONS, "reaction").with_text(reaction));
         let reactions = Element::new(ns::REACTIONS, "reactions").with("id", stanza_id).with_children(reactions);
         state.reactions.insert(key, all);
-        Some(with(message(MessageType::Groupchat, ""), [reactions, store_hint()]))
+        Some(with_children(message(MessageType::Groupchat, ""), [reactions, store_hint()]))
     }
 
     /// Converts a redaction. The homeserver has already authorized it, so it is sent as a retraction from the author's occupant.
-    async fn redaction(&self, xmpp: &Xmpp, target: &str) -> Option<(Person, Envelope)> {
+    async fn convert_redaction(&self, xmpp: &Xmpp, target: &str) -> Option<(RemoteUser, Envelope)> {
         let author = self.state.lock().authors.get(target).cloned()?;
         let reacted_to = self.state.lock().reaction_targets.get(target).cloned();
         let message = match reacted_to {
@@ -193,7 +193,7 @@ impl Service {
             None => {
                 let retract = Element::new(ns::RETRACTION, "retract").with("id", self.stanza_id(xmpp, target).await?);
                 let fallback = Element::new("urn:xmpp:fallback:0", "fallback").with("for", ns::RETRACTION);
-                with(message(MessageType::Groupchat, "/me has retracted a message."), [retract, fallback, store_hint()])
+                with_children(message(MessageType::Groupchat, "/me has retracted a message."), [retract, fallback, store_hint()])
             }
         };
         Some((author, message))

@@ -20,21 +20,21 @@ use tokio::time::Instant;
 use vesta_common::secret::{self, Hidden};
 use vesta_xmpp::{BareJid, Element, Envelope, PresenceType, StanzaType, ns};
 
-use self::packet::{Credentials, Input, KEEP_ALIVE_SECONDS, Message, PAYLOAD_BYTES_MAX, Packet};
+use self::packet::{Credentials, PacketReader, KEEP_ALIVE_SECONDS, Message, PAYLOAD_BYTES_MAX, Packet};
 pub use self::route::RouteConfig;
 use self::route::{Route, Target};
 use crate::net::{self, Endpoint};
 use crate::protocol::Protocol;
-use crate::recent::Recent;
+use crate::recent::BoundedMap;
 use crate::xmpp::{Action, ComponentConfig, Event, Events, RoomConfig, Xmpp};
 
 /// The most published messages that may await the broker's acknowledgement.
-const WINDOW: u16 = 20;
+const UNACKED_MAX: u16 = 20;
 /// The most entries in `expected_echoes`.
 const ECHOES_MAX: usize = 10_000;
 /// The packet id of SUBSCRIBE. Published messages use lower ids.
 const SUBSCRIBE_ID: u16 = u16::MAX;
-const TICK: Duration = Duration::from_secs(KEEP_ALIVE_SECONDS as u64 / 3);
+const PING_INTERVAL: Duration = Duration::from_secs(KEEP_ALIVE_SECONDS as u64 / 3);
 
 /// The protocol's version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -80,7 +80,7 @@ pub struct Config {
 pub(crate) struct Mqtt {
     version: Version,
     endpoint: Endpoint,
-    connect: Vec<u8>,
+    connect_packet: Vec<u8>,
     status_topic: Option<String>,
     routes: Vec<Route>,
     /// Whether this process has subscribed to its topic filters at the broker.
@@ -90,10 +90,10 @@ pub(crate) struct Mqtt {
     unacked: VecDeque<Message>,
     last_id: u16,
     /// By topic and payload hash, how many copies of the bridge's own messages an MQTT 3.1.1 broker will send back.
-    echoes: HashMap<(String, Vec<u8>), u32>,
+    expected_echoes: HashMap<(String, Vec<u8>), u32>,
     /// The last payload of each status topic, and of each topic that the bridge has retained.
-    statuses: Recent<String, Vec<u8>>,
-    retained: Recent<String, Vec<u8>>,
+    statuses: BoundedMap<String, Vec<u8>>,
+    retained: BoundedMap<String, Vec<u8>>,
 }
 
 /// The state of one connection.
@@ -126,7 +126,7 @@ impl Protocol for Mqtt {
         let password = secret::resolve(config.password.as_ref(), config.password_file.as_deref())?;
         let (client_id, will_topic) =
             (config.client_id.as_ref().unwrap_or(&config.component.domain), config.status_topic.as_deref());
-        if will_topic.is_some_and(|it| !route::is_topic(it)) {
+        if will_topic.is_some_and(|it| !route::is_valid_topic(it)) {
             return Err("status_topic is not a topic without wildcards".into());
         }
         let connect = config.version.connect(&Credentials {
@@ -135,26 +135,26 @@ impl Protocol for Mqtt {
             password: password.as_deref(),
             will_topic,
         });
-        let connect = connect.map_err(|error| format!("the client id, user or password is unusable: {error}"))?;
+        let connect_packet = connect.map_err(|error| format!("the client id, user or password is unusable: {error}"))?;
         let routes = config.routes.iter().map(Route::new).collect::<Result<Vec<_>, _>>()?;
         let rooms = routes
             .iter()
             .filter_map(|it| if let Target::Room(room) = &it.target { Some(room.clone()) } else { None })
             .collect();
-        let (has_subscribed, nodes_to_subscribe, unacked, last_id, echoes, statuses, retained) = Default::default();
+        let (has_subscribed, nodes_to_subscribe, unacked, last_id, expected_echoes, statuses, retained) = Default::default();
         let (version, status_topic) = (config.version, config.status_topic.clone());
         Ok((
             Self {
                 version,
                 endpoint,
-                connect,
+                connect_packet,
                 status_topic,
                 routes,
                 has_subscribed,
                 nodes_to_subscribe,
                 unacked,
                 last_id,
-                echoes,
+                expected_echoes,
                 statuses,
                 retained,
             },
@@ -164,12 +164,12 @@ impl Protocol for Mqtt {
 
     async fn session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
         let (mut connection, mut input, mut finished) =
-            (self.endpoint.connect().await?, Input::default(), xmpp.finished());
-        let (mut session, mut heard) = (Session { output: self.connect.clone(), ..Session::default() }, Instant::now());
-        let mut ticks = tokio::time::interval_at(heard + TICK, TICK);
+            (self.endpoint.connect().await?, PacketReader::default(), xmpp.finished());
+        let (mut session, mut last_contact) = (Session { output: self.connect_packet.clone(), ..Session::default() }, Instant::now());
+        let mut ticks = tokio::time::interval_at(last_contact + PING_INTERVAL, PING_INTERVAL);
         loop {
-            let has_room = || xmpp.capacity() > 1_000;
-            while has_room()
+            let has_capacity = || xmpp.capacity() > 1_000;
+            while has_capacity()
                 && let Some(packet) = input.next(self.version)?
             {
                 self.on_packet(xmpp, packet, &mut session).await?;
@@ -181,17 +181,17 @@ impl Protocol for Mqtt {
             net::send(&mut *connection, &mut session.output).await?;
             input.bytes.reserve(32 * 1024);
             tokio::select! {
-                read = connection.read_buf(&mut input.bytes), if has_room() => {
+                read = connection.read_buf(&mut input.bytes), if has_capacity() => {
                     net::check_read(read)?;
-                    heard = Instant::now();
+                    last_contact = Instant::now();
                 }
                 _ = finished.changed() => {}
                 Some(event) = events.recv(), if self.unacked.len() < session.window => self.on_event(xmpp, event, &mut session).await?,
                 _ = ticks.tick() => {
                     // Backpressure has paused reading, so silence does not mean that the broker is down.
-                    if !has_room() {
-                        heard = Instant::now();
-                    } else if heard.elapsed() > 4 * TICK {
+                    if !has_capacity() {
+                        last_contact = Instant::now();
+                    } else if last_contact.elapsed() > 4 * PING_INTERVAL {
                         return Err("the broker does not answer".into());
                     }
                     session.output.extend(self.version.ping());
@@ -210,10 +210,10 @@ impl Mqtt {
     async fn on_packet(&mut self, xmpp: &Xmpp, packet: Packet, session: &mut Session) -> Result<(), String> {
         match packet {
             Packet::Connected { window, has_session } => {
-                session.window = window.min(WINDOW).into();
+                session.window = window.min(UNACKED_MAX).into();
                 let must_subscribe = !(self.filters().is_empty() || has_session && self.has_subscribed);
                 if must_subscribe {
-                    self.echoes.clear();
+                    self.expected_echoes.clear();
                     session.write(self.version.subscribe(SUBSCRIBE_ID, &self.filters()))?;
                 } else {
                     xmpp.status.connected();
@@ -242,7 +242,7 @@ impl Mqtt {
             }
             Packet::Publish(message) => {
                 let mut last = 0;
-                for action in self.actions(xmpp, &message) {
+                for action in self.to_actions(xmpp, &message) {
                     last = xmpp.queue(action).await;
                 }
                 session.to_acknowledge.extend(message.id.map(|id| (id, last)));
@@ -252,7 +252,7 @@ impl Mqtt {
         Ok(())
     }
 
-    fn actions(&mut self, xmpp: &Xmpp, message: &Message) -> Vec<Action> {
+    fn to_actions(&mut self, xmpp: &Xmpp, message: &Message) -> Vec<Action> {
         if message.payload.len() > PAYLOAD_BYTES_MAX {
             xmpp.status.drop_message("an MQTT payload is larger than 64 KiB");
             return Vec::new();
@@ -260,7 +260,7 @@ impl Mqtt {
         if self.is_echo(message) {
             return Vec::new();
         }
-        let routes = || self.routes.iter().filter(|it| it.takes(&message.topic));
+        let routes = || self.routes.iter().filter(|it| it.subscribes_to(&message.topic));
         if routes().any(|it| matches!(it.target, Target::Presence(_))) {
             self.statuses.insert(message.topic.clone(), message.payload.iter().copied().take(200).collect());
         }
@@ -271,29 +271,29 @@ impl Mqtt {
         if message.retain {
             return self.retained.get(&message.topic) == Some(&fingerprint(&message.payload));
         }
-        let key = (!self.echoes.is_empty()).then(|| (message.topic.clone(), fingerprint(&message.payload)));
-        let Some((key, count)) = key.and_then(|key| self.echoes.remove_entry(&key)) else { return false };
-        self.echoes.extend((count > 1).then(|| (key, count - 1)));
+        let key = (!self.expected_echoes.is_empty()).then(|| (message.topic.clone(), fingerprint(&message.payload)));
+        let Some((key, count)) = key.and_then(|key| self.expected_echoes.remove_entry(&key)) else { return false };
+        self.expected_echoes.extend((count > 1).then(|| (key, count - 1)));
         true
     }
 
-    fn publish(&mut self, message: &Message, is_repeated: bool, session: &mut Session) -> Result<(), String> {
-        if self.version == Version::V3 && self.routes.iter().any(|it| it.takes(&message.topic)) {
+    fn publish(&mut self, message: &Message, is_retransmission: bool, session: &mut Session) -> Result<(), String> {
+        if self.version == Version::V3 && self.routes.iter().any(|it| it.subscribes_to(&message.topic)) {
             // A broker that forbids the topic sends no echo, so stale entries must be cleared.
-            if self.echoes.len() >= ECHOES_MAX {
-                self.echoes.clear();
+            if self.expected_echoes.len() >= ECHOES_MAX {
+                self.expected_echoes.clear();
             }
-            *self.echoes.entry((message.topic.clone(), fingerprint(&message.payload))).or_default() += 1;
+            *self.expected_echoes.entry((message.topic.clone(), fingerprint(&message.payload))).or_default() += 1;
         }
         if message.retain {
             self.retained.insert(message.topic.clone(), fingerprint(&message.payload));
         }
-        session.write(self.version.publish(message, is_repeated))
+        session.write(self.version.publish(message, is_retransmission))
     }
 
     async fn on_event(&mut self, xmpp: &Xmpp, event: Event, session: &mut Session) -> Result<(), String> {
         // For a chat message, first try the routes that subscribe to the recipient's topic.
-        let is_addressed = |route: &&Route| matches!(&event, Event::Chat { to, .. } if route.takes(to));
+        let is_addressed = |route: &&Route| matches!(&event, Event::Chat { to, .. } if route.subscribes_to(to));
         let mut routes = self.routes.iter().filter(is_addressed).chain(&self.routes);
         match (routes.find_map(|it| Some((it.to_mqtt(&event)?, it.is_acknowledged))), event) {
             (Some((message, _)), _) if message.payload.len() > PAYLOAD_BYTES_MAX => {
@@ -321,7 +321,7 @@ impl Mqtt {
         let may_watch = self
             .routes
             .iter()
-            .any(|it| it.takes(topic) && matches!(&it.target, Target::Presence(all) if all.contains(account)));
+            .any(|it| it.subscribes_to(topic) && matches!(&it.target, Target::Presence(all) if all.contains(account)));
         let Some(from) = xmpp.address_of(topic) else { return };
         if kind == PresenceType::Subscribe {
             let answer = Envelope::new(StanzaType::Presence(if may_watch {
@@ -340,9 +340,9 @@ impl Mqtt {
     async fn subscribe_to_nodes(&mut self, xmpp: &Xmpp) {
         for at in std::mem::take(&mut self.nodes_to_subscribe) {
             let Route { target: Target::Node(service, node), topic: Some(_), .. } = &self.routes[at] else { continue };
-            let subscribe = Element::new(ns::PUBSUB, "subscribe").with("node", node).with("jid", xmpp.own.as_str());
+            let subscribe = Element::new(ns::PUBSUB, "subscribe").with("node", node).with("jid", xmpp.own_jid.as_str());
             let request = Element::new(ns::PUBSUB, "pubsub").with_child(subscribe);
-            let problem = match tokio::time::timeout(TICK / 2, xmpp.request(service, &request)).await {
+            let problem = match tokio::time::timeout(PING_INTERVAL / 2, xmpp.request(service, &request)).await {
                 Ok(outcome) => outcome.err().map(|error| format!("cannot subscribe: {error}")),
                 Err(_) => Some("cannot subscribe: no answer".into()),
             };

@@ -17,7 +17,7 @@ pub(super) const KEEP_ALIVE_SECONDS: u16 = 30;
 /// How many unacknowledged messages the broker may send. Only MQTT 5 can announce this limit.
 const RECEIVE_MAX: u16 = 2_048;
 /// How long an MQTT 5 broker keeps the session and its messages while the bridge is disconnected.
-const SESSION_SECONDS: u32 = 7 * 24 * 3600;
+const SESSION_EXPIRY_SECONDS: u32 = 7 * 24 * 3600;
 
 #[derive(Clone, Debug)]
 pub(super) struct Message {
@@ -90,7 +90,7 @@ impl Version {
             }};
         }
         let properties: Vec<Property> =
-            vec![SessionExpiryInterval::new(SESSION_SECONDS)?.into(), ReceiveMaximum::new(RECEIVE_MAX)?.into()];
+            vec![SessionExpiryInterval::new(SESSION_EXPIRY_SECONDS)?.into(), ReceiveMaximum::new(RECEIVE_MAX)?.into()];
         Ok(match self {
             Version::V3 => common!(v3_1_1::Connect::builder()),
             Version::V5 => common!(v5_0::Connect::builder().props(properties)),
@@ -108,10 +108,10 @@ impl Version {
         )
     }
 
-    pub(super) fn publish(self, message: &Message, is_repeated: bool) -> Result<Vec<u8>, MqttError> {
+    pub(super) fn publish(self, message: &Message, is_retransmission: bool) -> Result<Vec<u8>, MqttError> {
         Ok(in_version!(self, it => {
             let builder = it::Publish::builder().topic_name(&message.topic)?.qos(qos(message.id.is_some())).packet_id(message.id);
-            builder.dup(is_repeated).retain(message.retain).payload(&message.payload).build()?.to_continuous_buffer()
+            builder.dup(is_retransmission).retain(message.retain).payload(&message.payload).build()?.to_continuous_buffer()
         }))
     }
 
@@ -174,16 +174,16 @@ impl Version {
 
 /// Splits received bytes into packets. An oversized packet is truncated instead of discarded, so that it can still be acknowledged.
 #[derive(Default)]
-pub(super) struct Input {
+pub(super) struct PacketReader {
     pub(super) bytes: BytesMut,
-    skipping: usize,
+    bytes_to_skip: usize,
 }
 
-impl Input {
+impl PacketReader {
     pub(super) fn next(&mut self, version: Version) -> Result<Option<Packet>, String> {
-        let skipped = self.skipping.min(self.bytes.len());
+        let skipped = self.bytes_to_skip.min(self.bytes.len());
         self.bytes.advance(skipped);
-        self.skipping -= skipped;
+        self.bytes_to_skip -= skipped;
         let Some((&header, rest)) = self.bytes.split_first() else { return Ok(None) };
         let (length, start) = match VariableByteInteger::decode_stream(rest) {
             DecodeResult::Ok(length, size) => (length.to_u32() as usize, 1 + size),
@@ -191,7 +191,7 @@ impl Input {
             DecodeResult::Err(reason) => return Err(format!("the broker has sent a malformed packet: {reason}")),
         };
         let Some(body) = self.bytes.get(start..start + length.min(PACKET_BYTES_MAX)) else { return Ok(None) };
-        self.skipping = start + length;
+        self.bytes_to_skip = start + length;
         version
             .parse(header, body)
             .map_err(|error| format!("the broker has sent a malformed packet: {error}"))?

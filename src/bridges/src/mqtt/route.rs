@@ -9,11 +9,11 @@ use vesta_common::text::{for_xml, is_xml_char, truncated};
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
 
 use super::packet::Message;
-use crate::xmpp::{Action, Event, Person, RoomConfig, RoomEvent, Xmpp, message};
+use crate::xmpp::{Action, Event, RemoteUser, RoomConfig, RoomEvent, Xmpp, message};
 
 /// The namespace of a pubsub item's payload.
 const NAMESPACE: &str = "urn:vesta:mqtt";
-const OFFLINE: [&str; 6] = ["", "0", "false", "offline", "disconnected", "lost"];
+const OFFLINE_PAYLOADS: [&str; 6] = ["", "0", "false", "offline", "disconnected", "lost"];
 
 /// One route. It has exactly one of `node`, `room`, `chat` and `presence`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -52,7 +52,7 @@ pub(super) struct Route {
 }
 
 /// Whether a topic matches a topic filter (MQTT §4.7).
-fn matches(filter: &str, topic: &str) -> bool {
+fn filter_matches(filter: &str, topic: &str) -> bool {
     let mut levels = topic.split('/');
     if topic.starts_with('$') && filter.starts_with(['+', '#']) {
         return false;
@@ -69,7 +69,7 @@ fn matches(filter: &str, topic: &str) -> bool {
 }
 
 /// Whether a topic is safe to publish to. Brokers close the connection if it contains a wildcard or a control character.
-pub(super) fn is_topic(topic: &str) -> bool {
+pub(super) fn is_valid_topic(topic: &str) -> bool {
     let is_refused = |it: char| {
         it.is_control()
             || "+#".contains(it)
@@ -79,9 +79,9 @@ pub(super) fn is_topic(topic: &str) -> bool {
     (1..=1_024).contains(&topic.len()) && !topic.contains(is_refused) && topic.matches('/').count() < 100
 }
 
-fn is_filter(filter: &str) -> bool {
+fn is_valid_filter(filter: &str) -> bool {
     let levels = filter.strip_suffix("/#").unwrap_or(filter).split('/');
-    filter == "#" || is_topic(&Vec::from_iter(levels.map(|it| if it == "+" { "any" } else { it })).join("/"))
+    filter == "#" || is_valid_topic(&Vec::from_iter(levels.map(|it| if it == "+" { "any" } else { it })).join("/"))
 }
 
 /// The payload as text, if XML can hold it.
@@ -89,15 +89,15 @@ fn text_of(payload: &[u8]) -> Option<&str> {
     str::from_utf8(payload).ok().filter(|text| text.chars().all(|it| is_xml_char(it) && it != '\r'))
 }
 
-fn readable(payload: &[u8]) -> String {
+fn text_or_base64(payload: &[u8]) -> String {
     let text = str::from_utf8(payload).ok().filter(|text| text.chars().all(is_xml_char));
     text.map_or_else(|| format!("base64:{}", BASE64_STANDARD.encode(payload)), str::to_owned)
 }
 
 /// Converts a status topic's payload to a presence stanza.
 pub(super) fn presence(payload: &[u8]) -> Envelope {
-    let status = readable(payload);
-    let is_offline = OFFLINE.iter().any(|it| it.eq_ignore_ascii_case(status.trim()));
+    let status = text_or_base64(payload);
+    let is_offline = OFFLINE_PAYLOADS.iter().any(|it| it.eq_ignore_ascii_case(status.trim()));
     let mut presence = Envelope::new(StanzaType::Presence(if is_offline {
         PresenceType::Unavailable
     } else {
@@ -133,8 +133,8 @@ impl Route {
         };
         match (&config.subscribe, &config.publish, config.qos) {
             (None, None, _) => Err("a route needs subscribe, publish or both".into()),
-            (Some(filter), ..) if !is_filter(filter) => Err(format!("{filter:?} is not a topic filter")),
-            (_, Some(topic), _) if !is_topic(topic) => Err(format!("{topic:?} is not a topic without wildcards")),
+            (Some(filter), ..) if !is_valid_filter(filter) => Err(format!("{filter:?} is not a topic filter")),
+            (_, Some(topic), _) if !is_valid_topic(topic) => Err(format!("{topic:?} is not a topic without wildcards")),
             (.., Some(2..)) => Err("qos must be 0 or 1".into()),
             (filter, topic, qos) => {
                 Ok(Self { filter: filter.clone(), topic: topic.clone(), is_acknowledged: qos != Some(0), target })
@@ -142,8 +142,8 @@ impl Route {
         }
     }
 
-    pub(super) fn takes(&self, topic: &str) -> bool {
-        self.filter.as_ref().is_some_and(|filter| matches(filter, topic))
+    pub(super) fn subscribes_to(&self, topic: &str) -> bool {
+        self.filter.as_ref().is_some_and(|filter| filter_matches(filter, topic))
     }
 
     /// Converts an MQTT message to XMPP actions. A retained message is old, so it yields only a pubsub item or a presence.
@@ -164,7 +164,7 @@ impl Route {
                     Element::new(ns::PUBSUB, verb).with("node", node)
                 });
                 let content =
-                    Element::new(NAMESPACE, "message").with("topic", for_xml(topic)).with("by", xmpp.own.domain());
+                    Element::new(NAMESPACE, "message").with("topic", for_xml(topic)).with("by", xmpp.own_jid.domain());
                 let content = match text_of(payload) {
                     Some(text) => content.with_text(text),
                     None => content.with("encoding", "base64").with_text(BASE64_STANDARD.encode(payload)),
@@ -177,21 +177,21 @@ impl Route {
                     id: None,
                     ..Envelope::iq(IqType::Set, "", Some(&Element::new(ns::PUBSUB, "pubsub").with_child(request)))
                 };
-                vec![Action::send(iq.with_from(xmpp.own.clone()).with_to(service.clone()))]
+                vec![Action::send(iq.with_from(xmpp.own_jid.clone()).with_to(service.clone()))]
             }
             Target::Presence(accounts) => to_each(accounts, presence(payload)),
             _ if *retain || payload.is_empty() => Vec::new(),
-            Target::Chat(accounts) => to_each(accounts, message(MessageType::Chat, &readable(payload))),
+            Target::Chat(accounts) => to_each(accounts, message(MessageType::Chat, &text_or_base64(payload))),
             Target::Room(RoomConfig { room, .. }) => {
-                vec![Action::say(
+                vec![Action::room_message(
                     room,
-                    Some(Person { id: topic.clone(), name: topic.clone() }),
-                    message(MessageType::Groupchat, &readable(payload)),
+                    Some(RemoteUser { id: topic.clone(), name: topic.clone() }),
+                    message(MessageType::Groupchat, &text_or_base64(payload)),
                 )]
             }
         };
         // Retractions do not retry forever, because retracting a missing item always fails.
-        actions.into_iter().map(|it: Action| it.insisting(id.is_some() && !payload.is_empty())).collect()
+        actions.into_iter().map(|it: Action| it.with_unlimited_retries(id.is_some() && !payload.is_empty())).collect()
     }
 
     /// Converts an XMPP event to an MQTT message, if this route publishes it. The caller assigns the packet id.
@@ -212,7 +212,7 @@ impl Route {
             {
                 // An item may name a topic below the route's.
                 let named = payload.attribute("topic").filter(|it| {
-                    payload.namespace() == NAMESPACE && is_topic(it) && it.starts_with(&format!("{topic}/"))
+                    payload.namespace() == NAMESPACE && is_valid_topic(it) && it.starts_with(&format!("{topic}/"))
                 });
                 let bytes = match payload.attribute("encoding") {
                     Some("base64") => BASE64_STANDARD.decode(payload.text().trim()).ok()?,
@@ -231,7 +231,7 @@ fn filters_follow_the_specification() {
     for (filter, topic, expected) in
         [("a/#", "a", true), ("a/+", "a/", true), ("a/+", "a/b/c", false), ("#", "$SYS/x", false), ("+/b", "a", false)]
     {
-        assert!(is_filter(filter) && matches(filter, topic) == expected, "{filter} {topic}");
+        assert!(is_valid_filter(filter) && filter_matches(filter, topic) == expected, "{filter} {topic}");
     }
-    assert!(["a/#/b", "a+", "", "a#"].iter().all(|it| !is_filter(it)));
+    assert!(["a/#/b", "a+", "", "a#"].iter().all(|it| !is_valid_filter(it)));
 }

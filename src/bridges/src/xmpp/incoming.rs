@@ -50,17 +50,17 @@ impl Xmpp {
                 *state.bounces.get_mut(stanza.id.as_deref()?)? = stanza::error(&stanza);
                 return None;
             }
-            (MessageType::Groupchat, Some(_), _) if to == self.own => {
+            (MessageType::Groupchat, Some(_), _) if to == self.own_jid => {
                 let event = self.on_room_message(&mut state, &room, &stanza.to_element().ok()?)?;
                 self.emit(Event::Room { room, nick, event });
                 return None;
             }
             // If the recipient is a stale occupant from an earlier connection, it leaves the room.
             (MessageType::Groupchat, known, _) => {
-                let is_stale = known.is_none_or(|it| !it.has(&to));
+                let is_stale = known.is_none_or(|it| !it.is_joined_or_joining(&to));
                 return is_stale.then(|| stanza::presence(PresenceType::Unavailable, Some(from)).with_from(to));
             }
-            (_, Some(_), Some(body)) if !nick.is_empty() && to != self.own => {
+            (_, Some(_), Some(body)) if !nick.is_empty() && to != self.own_jid => {
                 Event::Room { room, nick, event: RoomEvent::Private { to: foreign_name(&to), body } }
             }
             (_, Some(_), _) => return None,
@@ -80,7 +80,7 @@ impl Xmpp {
 
     fn on_items(&self, service: &Jid, items: &Element) {
         for payload in
-            items.children().flat_map(Element::children).filter(|it| it.attribute("by") != Some(self.own.domain()))
+            items.children().flat_map(Element::children).filter(|it| it.attribute("by") != Some(self.own_jid.domain()))
         {
             let node = items.attribute("node").unwrap_or_default().into();
             self.emit(Event::Item { service: service.clone(), node, payload: payload.clone() });
@@ -93,10 +93,10 @@ impl Xmpp {
         {
             // The room sends its subject on every join, so the first one is not a change.
             let before = room.subject.replace(subject.clone());
-            return (before.is_some_and(|it| it != subject) && !self.is_marked(message))
+            return (before.is_some_and(|it| it != subject) && !self.has_bridge_marker(message))
                 .then_some(RoomEvent::Subject(subject));
         }
-        if self.is_marked(message) {
+        if self.has_bridge_marker(message) {
             if state.stanza_ids.get(&post.id).is_none() {
                 state.stanza_ids.insert(post.id.clone(), post.stanza_id.clone());
                 state.own_ids.insert(post.stanza_id, post.id);
@@ -105,7 +105,7 @@ impl Xmpp {
         }
         let is_history = message.child(ns::DELAY, "delay").is_some();
         let is_new = !post.is_empty()
-            && (room.note_message(message.attribute("from").unwrap_or_default(), &post) || !is_history);
+            && (room.record_message(message.attribute("from").unwrap_or_default(), &post) || !is_history);
         is_new.then(|| RoomEvent::Post(post.into()))
     }
 
@@ -137,14 +137,14 @@ impl Xmpp {
             element.child(ns::MUC_USER, "x").is_some_and(|x| x.children().any(|it| it.attribute("code") == Some(code)))
         };
         let event = match kind {
-            PresenceType::Error => return room.joined(to, Err(stanza::error(stanza)?)).and(None),
+            PresenceType::Error => return room.complete_join(to, Err(stanza::error(stanza)?)).and(None),
             PresenceType::Available if has_status("110") => {
-                return room.joined(to, Ok((nick.into(), has_status("201")))).and(None);
+                return room.complete_join(to, Ok((nick.into(), has_status("201")))).and(None);
             }
-            PresenceType::Unavailable if has_status("110") => return room.seats.remove(to).and(None),
-            _ if *to != self.own || self.is_marked(&element) => return None,
+            PresenceType::Unavailable if has_status("110") => return room.bridged_occupants.remove(to).and(None),
+            _ if *to != self.own_jid || self.has_bridge_marker(&element) => return None,
             // The room lists existing occupants before the bridge's own presence, so those do not count as joins.
-            PresenceType::Available if room.occupants.insert(nick.into()) && room.seats.contains_key(to) => {
+            PresenceType::Available if room.occupants.insert(nick.into()) && room.bridged_occupants.contains_key(to) => {
                 RoomEvent::Joined
             }
             PresenceType::Unavailable if room.occupants.remove(nick) => RoomEvent::Left,

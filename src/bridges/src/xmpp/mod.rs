@@ -33,9 +33,9 @@ use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, StanzaErr
 pub(crate) use self::incoming::{Event, RoomEvent};
 pub(crate) use self::outbox::Action;
 pub(crate) use self::post::{OOB, Post, REPLY};
-pub(crate) use self::rooms::{Person, RoomConfig};
+pub(crate) use self::rooms::{RemoteUser, RoomConfig};
 use crate::net::Endpoint;
-use crate::recent::Recent;
+use crate::recent::BoundedMap;
 use crate::{Status, names, protocol};
 
 pub(crate) const NAMESPACE: &str = "urn:vesta:bridge";
@@ -69,20 +69,20 @@ struct State {
     /// The errors for the messages of the current batch, by id.
     bounces: HashMap<Box<str>, Option<StanzaError>>,
     /// Maps the `id` of each room message from the bridge to the stanza id that the room assigned. `own_ids` is the reverse map.
-    stanza_ids: Recent<String, String>,
-    own_ids: Recent<String, String>,
+    stanza_ids: BoundedMap<String, String>,
+    own_ids: BoundedMap<String, String>,
     /// The number of the last queued action.
-    queued: u64,
+    last_queued: u64,
 }
 
 pub(crate) struct Xmpp {
     pub(crate) status: Status,
     /// The bridge's own address.
-    pub(crate) own: Jid,
+    pub(crate) own_jid: Jid,
     link: Link,
     state: Mutex<State>,
     /// Increases on every connect and disconnect. It is odd while the component is connected.
-    connection: watch::Sender<u64>,
+    connection_counter: watch::Sender<u64>,
     events: mpsc::Sender<Event>,
     actions: mpsc::Sender<Action>,
     /// How many actions are finished. They finish in order.
@@ -100,12 +100,12 @@ pub(crate) fn prepare(
         .map_err(|it| format!("component.server: {it}"))?;
     let secret = secret::resolve(config.secret.as_ref(), config.secret_file.as_deref())?
         .ok_or("set component.secret or component.secret_file")?;
-    let own = Jid::from_parts(Some(names::OWN), &config.domain, Some(names::OWN))
+    let own_jid = Jid::from_parts(Some(names::BRIDGE_LOCALPART), &config.domain, Some(names::BRIDGE_LOCALPART))
         .map_err(|error| format!("component.domain: {error}"))?;
     let host =
-        config.host.as_deref().or(own.domain().split_once('.').map(|it| it.1)).and_then(|it| Jid::parse(it).ok());
+        config.host.as_deref().or(own_jid.domain().split_once('.').map(|it| it.1)).and_then(|it| Jid::parse(it).ok());
     let mut component =
-        Component::new(own.domain(), &secret, &server.host, server.port).map_err(|error| error.to_string())?;
+        Component::new(own_jid.domain(), &secret, &server.host, server.port).map_err(|error| error.to_string())?;
     if let Some(tls) = server.tls {
         component = component.with_tls(Trust::Custom(tls));
     }
@@ -114,8 +114,8 @@ pub(crate) fn prepare(
         rooms: rooms.into_iter().map(|it| (it.room.clone(), rooms::Room::new(it))).collect(),
         ..State::default()
     };
-    let (link, connection, finished) = (component.link(), watch::Sender::new(0), watch::Sender::new(0));
-    let xmpp = Arc::new(Xmpp { status, own, link, state: Mutex::new(state), connection, events, actions, finished });
+    let (link, connection_counter, finished) = (component.link(), watch::Sender::new(0), watch::Sender::new(0));
+    let xmpp = Arc::new(Xmpp { status, own_jid, link, state: Mutex::new(state), connection_counter, events, actions, finished });
     let (component, handle) = (with_handlers(component, &xmpp), xmpp.clone());
     let work = async move {
         tokio::select! {
@@ -134,17 +134,17 @@ fn with_handlers(component: Component, xmpp: &Arc<Xmpp>) -> Component {
         .with_software("Vesta bridge", env!("CARGO_PKG_VERSION"))
         .on_connect(move |link| {
             connected.set_connected(None);
-            send_any(link, None)
+            send_if_some(link, None)
         })
         .on_disconnect(move |error| disconnected.set_connected(Some(error)))
-        .on_message(move |link, message| send_any(link, messages.on_message(message)))
+        .on_message(move |link, message| send_if_some(link, messages.on_message(message)))
         .on_presence(move |link, stanza| {
             presence.on_presence(stanza);
-            send_any(link, None)
+            send_if_some(link, None)
         })
 }
 
-async fn send_any(link: Link, response: Option<Envelope>) -> Result<(), Error> {
+async fn send_if_some(link: Link, response: Option<Envelope>) -> Result<(), Error> {
     match response {
         Some(stanza) => link.send(stanza).await,
         None => Ok(()),
@@ -168,7 +168,7 @@ pub(crate) fn message(kind: MessageType, text: &str) -> Envelope {
 impl Xmpp {
     /// Returns the JID for a name on the other network, or `None` if the name is too long.
     pub(crate) fn address_of(&self, name: &str) -> Option<Jid> {
-        Jid::from_parts(Some(&names::escape(name)), self.own.domain(), Some(self.status.protocol)).ok()
+        Jid::from_parts(Some(&names::escape(name)), self.own_jid.domain(), Some(self.status.protocol)).ok()
     }
 
     /// The id that a room has given to one of the bridge's messages.
@@ -181,17 +181,17 @@ impl Xmpp {
         self.state.lock().own_ids.get(stanza_id).cloned()
     }
 
-    fn mark(&self) -> Element {
-        Element::new(NAMESPACE, "bridged").with("by", self.own.domain())
+    fn bridge_marker(&self) -> Element {
+        Element::new(NAMESPACE, "bridged").with("by", self.own_jid.domain())
     }
 
-    pub(crate) fn is_marked(&self, element: &Element) -> bool {
-        element.children().any(|it| it.is(NAMESPACE, "bridged") && it.attribute("by") == Some(self.own.domain()))
+    pub(crate) fn has_bridge_marker(&self, element: &Element) -> bool {
+        element.children().any(|it| it.is(NAMESPACE, "bridged") && it.attribute("by") == Some(self.own_jid.domain()))
     }
 
     fn set_connected(&self, error: Option<&Error>) {
         self.state.lock().rooms.values_mut().for_each(rooms::Room::reset);
-        self.connection.send_modify(|count| *count += if (*count % 2 == 1) == error.is_some() { 1 } else { 2 });
+        self.connection_counter.send_modify(|count| *count += if (*count % 2 == 1) == error.is_some() { 1 } else { 2 });
         self.status.xmpp_connected.set(error.is_none().into());
         self.status.set_problem("XMPP", error.map(ToString::to_string));
         if error.is_none() {
@@ -200,8 +200,8 @@ impl Xmpp {
     }
 
     /// Waits for a connection, and returns its number.
-    async fn connected(&self) -> u64 {
-        self.connection.subscribe().wait_for(|count| count % 2 == 1).await.map_or(0, |count| *count)
+    async fn wait_until_connected(&self) -> u64 {
+        self.connection_counter.subscribe().wait_for(|count| count % 2 == 1).await.map_or(0, |count| *count)
     }
 
     /// Queues an event for the protocol. Returns `false`, and drops the event, if the queue is full.
@@ -215,7 +215,7 @@ impl Xmpp {
     async fn report_to(&self, host: Option<Jid>) {
         let (Some(host), mut problems) = (host, self.status.problems.subscribe()) else { return };
         loop {
-            self.connected().await;
+            self.wait_until_connected().await;
             problems.mark_unchanged();
             if let Err(error) = self.link.request(IqType::Set, host.clone(), &self.status.report()).await {
                 tracing::debug!(%error, "the server does not take the bridge's report; only Vesta does");

@@ -14,7 +14,7 @@ pub(crate) struct Post {
     pub(crate) stanza_id: String,
     pub(crate) body: String,
     /// The body without the fallback quotation of a reply.
-    pub(crate) text: String,
+    pub(crate) body_without_quote: String,
     /// The `id` of the message that it corrects (XEP-0308).
     pub(crate) replaces: Option<String>,
     /// The `stanza_id` of the message that it replies to (XEP-0461).
@@ -30,7 +30,7 @@ pub(crate) struct Post {
 impl Post {
     pub(super) fn parse(message: &Element, room: &BareJid) -> Self {
         let id_of = |namespace, name| message.child(namespace, name)?.attribute("id").map(str::to_owned);
-        let stamp = message
+        let stanza_id_element = message
             .children()
             .find(|it| it.is(ns::STANZA_ID, "stanza-id") && it.attribute("by") == Some(room.as_str()));
         let (id, body) = (
@@ -44,8 +44,8 @@ impl Post {
             message.child(ns::REACTIONS, "reactions").map(|it| it.children().take(20).map(Element::text).collect());
         Self {
             id: id.into(),
-            stanza_id: stamp.and_then(|it| it.attribute("id")).unwrap_or(id).into(),
-            text: body.chars().enumerate().filter(|(at, _)| !quoted.contains(at)).map(|(_, it)| it).collect(),
+            stanza_id: stanza_id_element.and_then(|it| it.attribute("id")).unwrap_or(id).into(),
+            body_without_quote: body.chars().enumerate().filter(|(at, _)| !quoted.contains(at)).map(|(_, it)| it).collect(),
             body,
             replaces: id_of(ns::CORRECTION, "replace"),
             reply_to: id_of(REPLY, "reply"),

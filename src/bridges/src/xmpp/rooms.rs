@@ -14,14 +14,14 @@ use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, PresenceType, StanzaEr
 
 use super::{Post, Xmpp, new_id};
 use crate::names;
-use crate::recent::Recent;
+use crate::recent::BoundedMap;
 
 /// The most remote users in one room. The room sends a copy of every stanza to each of them.
-const SEATS_MAX: usize = 500;
+const BRIDGED_OCCUPANTS_MAX: usize = 500;
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 const REJOIN_INTERVAL: Duration = Duration::from_secs(3);
 /// After a rejoin, the history is read from this long before the last message.
-const OVERLAP_MS: u64 = 10_000;
+const HISTORY_OVERLAP_MS: u64 = 10_000;
 
 /// A linked room.
 #[derive(Clone, Debug)]
@@ -42,7 +42,7 @@ impl RoomConfig {
 
 /// A user on the other network.
 #[derive(Clone, Debug)]
-pub(crate) struct Person {
+pub(crate) struct RemoteUser {
     /// The user's stable id on that network, from which the JID is derived.
     pub(crate) id: String,
     /// The preferred room nickname.
@@ -50,19 +50,19 @@ pub(crate) struct Person {
 }
 
 /// The nickname, and whether the join has created the room.
-type Joined = Result<(String, bool), StanzaError>;
+type JoinResult = Result<(String, bool), StanzaError>;
 
 pub(super) struct Room {
     config: RoomConfig,
     /// The bridge's addresses that are in the room, with their nicknames.
-    pub(super) seats: HashMap<Jid, String>,
-    joins: HashMap<Jid, oneshot::Sender<Joined>>,
+    pub(super) bridged_occupants: HashMap<Jid, String>,
+    pending_joins: HashMap<Jid, oneshot::Sender<JoinResult>>,
     /// The nicknames of the occupants that do not belong to the bridge.
     pub(super) occupants: HashSet<String>,
     pub(super) subject: Option<String>,
     /// The time from which a rejoin requests history, in milliseconds since 1970. `None` before the first join.
-    since: Option<u64>,
-    seen: Recent<u64, ()>,
+    history_since: Option<u64>,
+    seen_messages: BoundedMap<u64, ()>,
     hasher: RandomState,
 }
 
@@ -73,35 +73,35 @@ fn now() -> u64 {
 
 impl Room {
     pub(super) fn new(config: RoomConfig) -> Self {
-        let (seats, joins, occupants, subject, since, seen, hasher) = Default::default();
-        Self { config, seats, joins, occupants, subject, since, seen, hasher }
+        let (bridged_occupants, pending_joins, occupants, subject, history_since, seen_messages, hasher) = Default::default();
+        Self { config, bridged_occupants, pending_joins, occupants, subject, history_since, seen_messages, hasher }
     }
 
     pub(super) fn reset(&mut self) {
-        (self.seats, self.joins, self.occupants) = Default::default();
+        (self.bridged_occupants, self.pending_joins, self.occupants) = Default::default();
     }
 
     /// Whether an address is in the room, or is joining it.
-    pub(super) fn has(&self, address: &Jid) -> bool {
-        self.seats.contains_key(address) || self.joins.contains_key(address)
+    pub(super) fn is_joined_or_joining(&self, address: &Jid) -> bool {
+        self.bridged_occupants.contains_key(address) || self.pending_joins.contains_key(address)
     }
 
     /// Records a join's outcome and passes it to the waiting task. Returns `None` if no task is waiting.
-    pub(super) fn joined(&mut self, address: &Jid, outcome: Joined) -> Option<()> {
+    pub(super) fn complete_join(&mut self, address: &Jid, outcome: JoinResult) -> Option<()> {
         if let Ok((nick, _)) = &outcome {
-            self.seats.insert(address.clone(), nick.clone());
+            self.bridged_occupants.insert(address.clone(), nick.clone());
         }
-        self.joins.remove(address)?.send(outcome).ok()
+        self.pending_joins.remove(address)?.send(outcome).ok()
     }
 
     /// Records a message for deduplication, and advances `history_since`. Returns whether the message is new.
-    pub(super) fn note_message(&mut self, from: &str, post: &Post) -> bool {
-        self.since = self.since.max(Some(now().saturating_sub(OVERLAP_MS)));
-        self.seen.insert(self.hasher.hash_one((from, &post.stanza_id, &post.body)), ())
+    pub(super) fn record_message(&mut self, from: &str, post: &Post) -> bool {
+        self.history_since = self.history_since.max(Some(now().saturating_sub(HISTORY_OVERLAP_MS)));
+        self.seen_messages.insert(self.hasher.hash_one((from, &post.stanza_id, &post.body)), ())
     }
 
     fn join_payload(&mut self, wants_history: bool) -> Element {
-        let history = match self.since.filter(|_| wants_history) {
+        let history = match self.history_since.filter(|_| wants_history) {
             Some(since) => Element::new(ns::MUC, "history").with("since", DateTime::from_unix_ms(since).to_string()),
             None => Element::new(ns::MUC, "history").with("maxstanzas", "0"),
         };
@@ -120,19 +120,19 @@ impl Xmpp {
         self.with_room(room, |it| it.occupants.contains(nick)).unwrap_or(false)
     }
 
-    pub(super) fn forget_seat(&self, room: &BareJid, address: &Jid) -> Option<String> {
-        self.with_room(room, |it| it.seats.remove(address)).ok()?
+    pub(super) fn forget_occupant(&self, room: &BareJid, address: &Jid) -> Option<String> {
+        self.with_room(room, |it| it.bridged_occupants.remove(address)).ok()?
     }
 
     /// Keeps the bridge's own occupant in each room.
     pub(super) async fn stay_in_rooms(&self) {
         let (rooms, mut connection) =
-            (Vec::from_iter(self.state.lock().rooms.keys().cloned()), self.connection.subscribe());
+            (Vec::from_iter(self.state.lock().rooms.keys().cloned()), self.connection_counter.subscribe());
         loop {
-            self.connected().await;
+            self.wait_until_connected().await;
             connection.mark_unchanged();
             let joins = rooms.iter().map(|room| async move {
-                let outcome = self.join(room, &self.own, self.status.protocol).await;
+                let outcome = self.join(room, &self.own_jid, self.status.protocol).await;
                 self.status
                     .set_problem(room.as_str(), outcome.err().map(|error| format!("cannot join the room: {error}")));
             });
@@ -144,18 +144,18 @@ impl Xmpp {
 
     /// Joins a remote user to a room if needed, and returns the user's JID. `None` means the bridge itself. If the room is full, a user
     /// with a message to send evicts another remote user, and any other user does not join.
-    pub(super) async fn seat(&self, room: &BareJid, person: Option<&Person>, speaks: bool) -> Result<Jid, Error> {
+    pub(super) async fn ensure_joined(&self, room: &BareJid, person: Option<&RemoteUser>, is_sending: bool) -> Result<Jid, Error> {
         let Some(person) = person else {
             let absent = StanzaError::new(Condition::RecipientUnavailable).with_text("the bridge is not in the room");
             return self
-                .with_room(room, |it| it.seats.contains_key(&self.own))?
-                .then(|| self.own.clone())
+                .with_room(room, |it| it.bridged_occupants.contains_key(&self.own_jid))?
+                .then(|| self.own_jid.clone())
                 .ok_or_else(|| absent.into());
         };
         let address = self.address_of(&person.id).ok_or(StanzaError::new(Condition::JidMalformed))?;
-        let is_full = |it: &Room| it.seats.len() > SEATS_MAX && !it.has(&address);
-        match self.with_room(room, |it| it.seats.keys().find(|other| is_full(it) && **other != self.own).cloned())? {
-            Some(_) if !speaks => return Ok(address),
+        let is_full = |it: &Room| it.bridged_occupants.len() > BRIDGED_OCCUPANTS_MAX && !it.is_joined_or_joining(&address);
+        match self.with_room(room, |it| it.bridged_occupants.keys().find(|other| is_full(it) && **other != self.own_jid).cloned())? {
+            Some(_) if !is_sending => return Ok(address),
             Some(other) => self.leave(room, &other).await?,
             None => {}
         }
@@ -163,7 +163,7 @@ impl Xmpp {
     }
 
     async fn join(&self, room: &BareJid, address: &Jid, name: &str) -> Result<(), Error> {
-        if self.with_room(room, |it| it.seats.contains_key(address))? {
+        if self.with_room(room, |it| it.bridged_occupants.contains_key(address))? {
             return Ok(());
         }
         let name = truncated(name.trim(), 64);
@@ -180,20 +180,20 @@ impl Xmpp {
     }
 
     async fn try_join(&self, room: &BareJid, address: &Jid, nick: &str) -> Result<(), Error> {
-        let ((sender, joined), is_own, started) = (oneshot::channel(), *address == self.own, now());
+        let ((sender, joined), is_own, started) = (oneshot::channel(), *address == self.own_jid, now());
         let occupant = room.with_resource(nick).map_err(|_| StanzaError::new(Condition::JidMalformed))?;
         let mut presence = stanza::presence(PresenceType::Available, Some(occupant.into())).with_from(address.clone());
-        presence.append(&self.mark());
+        presence.append(&self.bridge_marker());
         presence.append(&self.with_room(room, |it| {
-            it.joins.insert(address.clone(), sender);
+            it.pending_joins.insert(address.clone(), sender);
             it.join_payload(is_own)
         })?);
         self.link.send(presence).await?;
         let joined = tokio::time::timeout(JOIN_TIMEOUT, joined).await;
-        self.with_room(room, |it| it.joins.remove(address))?;
+        self.with_room(room, |it| it.pending_joins.remove(address))?;
         let (_, is_created) = joined.map_err(|_| Error::TimedOut("the join"))?.map_err(|_| Error::NotConnected)??;
         if is_own {
-            self.with_room(room, |it| it.since = it.since.or(Some(started)))?;
+            self.with_room(room, |it| it.history_since = it.history_since.or(Some(started)))?;
         }
         if is_created {
             let defaults = Element::new(ns::MUC_OWNER, "query")
@@ -206,7 +206,7 @@ impl Xmpp {
     }
 
     pub(super) async fn leave(&self, room: &BareJid, address: &Jid) -> Result<(), Error> {
-        let Some(nick) = self.forget_seat(room, address) else { return Ok(()) };
+        let Some(nick) = self.forget_occupant(room, address) else { return Ok(()) };
         self.link
             .send(
                 stanza::presence(PresenceType::Unavailable, Some(room.with_resource(&nick)?.into()))

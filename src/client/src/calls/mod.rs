@@ -7,7 +7,7 @@ mod sdp;
 
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, StanzaType, ns};
 
-use crate::extension::{Feed, Subscription, message_element};
+use crate::extension::{SubscriptionSender, Subscription, message_element};
 use crate::jingle::{self, JINGLE, Session};
 use crate::{Client, Error, IqRequest, random};
 
@@ -72,7 +72,7 @@ pub struct Call {
     events: std::collections::VecDeque<CallEvent>,
 }
 
-fn signal(to: Jid, verb: &str, id: &str, children: impl IntoIterator<Item = Element>) -> Envelope {
+fn call_message(to: Jid, verb: &str, id: &str, children: impl IntoIterator<Item = Element>) -> Envelope {
     let mut message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_to(to);
     message.append(&Element::new(ns::JINGLE_MESSAGE, verb).with("id", id).with_children(children));
     message.append(&Element::new(ns::HINTS, "store"));
@@ -80,7 +80,7 @@ fn signal(to: Jid, verb: &str, id: &str, children: impl IntoIterator<Item = Elem
 }
 
 /// Returns the sender and the payload of a Jingle Message Initiation message (XEP-0353).
-fn signal_of(stanza: &Envelope) -> Option<(Jid, Element)> {
+fn parse_call_message(stanza: &Envelope) -> Option<(Jid, Element)> {
     let element = message_element(stanza, ns::JINGLE_MESSAGE)
         .filter(|_| stanza.kind != StanzaType::Message(MessageType::Groupchat))?;
     Some((stanza.from.clone()?, element.children().find(|it| it.namespace() == ns::JINGLE_MESSAGE)?.clone()))
@@ -92,7 +92,7 @@ impl Proposal {
     /// # Errors
     /// As [`Client::send`].
     pub async fn proceed(self) -> Result<(), Error> {
-        self.client.send(signal(self.from, "proceed", &self.id, None)).await
+        self.client.send(call_message(self.from, "proceed", &self.id, None)).await
     }
 
     /// Declines the call.
@@ -100,14 +100,14 @@ impl Proposal {
     /// # Errors
     /// As [`Client::send`].
     pub async fn reject(self) -> Result<(), Error> {
-        self.client.send(signal(self.from, "reject", &self.id, None)).await
+        self.client.send(call_message(self.from, "reject", &self.id, None)).await
     }
 }
 
 /// Withdraws a proposal when it is dropped.
-struct Ringing<'a>(&'a Client, Option<Envelope>);
+struct RetractGuard<'a>(&'a Client, Option<Envelope>);
 
-impl Drop for Ringing<'_> {
+impl Drop for RetractGuard<'_> {
     fn drop(&mut self) {
         self.1.take().into_iter().for_each(|retraction| self.0.try_send(retraction));
     }
@@ -117,10 +117,10 @@ impl Client {
     /// Subscribes to incoming calls. This also advertises call support, so call it before [`Client::set_presence`].
     pub fn incoming_calls(&self) -> Subscription<Incoming> {
         self.advertise(FEATURES);
-        let (ringing, offered) = (self.clone(), self.clone());
-        let observe = move |stanza: &Envelope, feed: &Feed<Incoming>| {
+        let (proposal_client, offer_client) = (self.clone(), self.clone());
+        let observe = move |stanza: &Envelope, feed: &SubscriptionSender<Incoming>| {
             // Ignore delayed proposals: they come from offline storage and are stale.
-            let Some((from, signal)) = signal_of(stanza).filter(|_| !stanza.flags.has(vesta_xmpp::Flags::DELAY)) else {
+            let Some((from, signal)) = parse_call_message(stanza).filter(|_| !stanza.flags.has(vesta_xmpp::Flags::DELAY)) else {
                 return;
             };
             let (id, media) = (
@@ -132,15 +132,15 @@ impl Client {
                     from,
                     id,
                     media: media.map(Into::into).collect(),
-                    client: ringing.clone(),
+                    client: proposal_client.clone(),
                 })),
                 "retract" => feed.push(Incoming::Retracted(id)),
                 _ => {}
             }
         };
-        let take = move |request: IqRequest, feed: &Feed<Incoming>| {
-            let Some(jingle) = jingle::initiation(&request, sdp::RTP) else { return Some(request) };
-            let mut session = Session::incoming(&offered, request, &jingle)?;
+        let take = move |request: IqRequest, feed: &SubscriptionSender<Incoming>| {
+            let Some(jingle) = jingle::parse_session_initiate(&request, sdp::RTP) else { return Some(request) };
+            let mut session = Session::from_initiate(&offer_client, request, &jingle)?;
             match sdp::from_jingle(&jingle, true) {
                 Ok(offer) => feed.push(Incoming::Offered(
                     Call { session, is_initiator: false, local: Vec::new(), events: Default::default() },
@@ -160,26 +160,26 @@ impl Client {
     /// The offer is invalid, or as [`Client::set`].
     pub async fn ring(&self, callee: &BareJid, offer: &str) -> Result<Option<Call>, Error> {
         let (id, local) = (random::id(), sdp::to_jingle(offer, true)?);
-        let (wanted, account) = (id.clone(), callee.clone());
+        let (call_id, account) = (id.clone(), callee.clone());
         let mut answers = Subscription::observing(self, move |stanza, feed| {
             let is_answer = |(from, it): &(Jid, Element)| {
                 from.bare_str() == account.as_str()
-                    && it.attribute("id") == Some(&wanted)
+                    && it.attribute("id") == Some(&call_id)
                     && ["proceed", "reject"].contains(&it.name())
             };
-            signal_of(stanza).filter(is_answer).into_iter().for_each(|it| feed.push(it));
+            parse_call_message(stanza).filter(is_answer).into_iter().for_each(|it| feed.push(it));
         });
         let media = local.iter().filter_map(|it| it.child(sdp::RTP, "description")?.attribute("media"));
-        self.send(signal(
+        self.send(call_message(
             callee.clone().into(),
             "propose",
             &id,
             media.map(|it| Element::new(sdp::RTP, "description").with("media", it)),
         ))
         .await?;
-        let mut ringing = Ringing(self, Some(signal(callee.clone().into(), "retract", &id, None)));
+        let mut retract_guard = RetractGuard(self, Some(call_message(callee.clone().into(), "retract", &id, None)));
         let (device, answer) = answers.next().await.ok_or(Error::Closed)?;
-        ringing.1 = None;
+        retract_guard.1 = None;
         if answer.name() == "reject" { Ok(None) } else { self.initiate(device, &id, local).await.map(Some) }
     }
 

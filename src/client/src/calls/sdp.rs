@@ -26,7 +26,7 @@ struct Section<'a>(Vec<&'a str>);
 
 impl<'a> Section<'a> {
     /// All values of the attribute `name`. A flag attribute has an empty value.
-    fn all(&self, name: &'a str) -> impl Iterator<Item = &'a str> {
+    fn values(&self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.0.iter().filter_map(move |line| {
             let rest = line.strip_prefix("a=")?.strip_prefix(name)?;
             if rest.is_empty() { Some(rest) } else { rest.strip_prefix(':') }
@@ -34,27 +34,27 @@ impl<'a> Section<'a> {
     }
 
     /// The values of the attribute `name` whose first word is `first`, without that word.
-    fn of(&self, name: &'a str, first: &'a str) -> impl Iterator<Item = &'a str> {
-        self.all(name).map(halves).filter(move |it| it.0 == first).map(|it| it.1)
+    fn values_for(&self, name: &'a str, first: &'a str) -> impl Iterator<Item = &'a str> {
+        self.values(name).map(split_first_word).filter(move |it| it.0 == first).map(|it| it.1)
     }
 }
 
-fn halves(text: &str) -> (&str, &str) {
+fn split_first_word(text: &str) -> (&str, &str) {
     text.split_once(' ').unwrap_or((text, ""))
 }
 
-fn invalid(what: &str) -> Error {
-    Error::Malformed(format!("the session description {what}"))
+fn invalid(problem: &str) -> Error {
+    Error::Malformed(format!("the session description {problem}"))
 }
 
-fn feedback(value: &str) -> Element {
-    let (kind, subtype) = halves(value);
+fn feedback_to_jingle(value: &str) -> Element {
+    let (kind, subtype) = split_first_word(value);
     Element::new(FEEDBACK, "rtcp-fb")
         .with("type", kind)
         .with_optional("subtype", Some(subtype).filter(|it| !it.is_empty()))
 }
 
-fn description(media: &Section<'_>) -> Result<Element, Error> {
+fn description_to_jingle(media: &Section<'_>) -> Result<Element, Error> {
     let mut words = media.0[0].trim_start_matches("m=").split(' ');
     let kind = words
         .next()
@@ -65,26 +65,26 @@ fn description(media: &Section<'_>) -> Result<Element, Error> {
         let mut payload = Element::new(RTP, "payload-type").with("id", id);
         ["name", "clockrate", "channels"]
             .into_iter()
-            .zip(media.of("rtpmap", id).flat_map(|it| it.split('/')))
+            .zip(media.values_for("rtpmap", id).flat_map(|it| it.split('/')))
             .for_each(|(name, value)| payload.set(name, value));
-        for parameter in media.of("fmtp", id).flat_map(|it| it.split(';')).map(str::trim).filter(|it| !it.is_empty()) {
+        for parameter in media.values_for("fmtp", id).flat_map(|it| it.split(';')).map(str::trim).filter(|it| !it.is_empty()) {
             let (name, value) = parameter.split_once('=').unwrap_or(("", parameter));
             payload.push(Element::new(RTP, "parameter").with("name", name).with("value", value));
         }
-        description.push(payload.with_children(media.of("rtcp-fb", id).map(feedback)));
+        description.push(payload.with_children(media.values_for("rtcp-fb", id).map(feedback_to_jingle)));
     }
-    for (id, uri) in media.all("extmap").map(halves) {
+    for (id, uri) in media.values("extmap").map(split_first_word) {
         description.push(
             Element::new(HEADER_EXTENSION, "rtp-hdrext")
                 .with("id", id.split('/').next().unwrap_or(id))
-                .with("uri", halves(uri).0),
+                .with("uri", split_first_word(uri).0),
         );
     }
-    for (semantics, sources) in media.all("ssrc-group").map(halves) {
+    for (semantics, sources) in media.values("ssrc-group").map(split_first_word) {
         let sources = sources.split(' ').map(|it| Element::new(SOURCES, "source").with("ssrc", it));
         description.push(Element::new(SOURCES, "ssrc-group").with("semantics", semantics).with_children(sources));
     }
-    let mut sources: Vec<_> = media.all("ssrc").map(|it| halves(it).0).collect();
+    let mut sources: Vec<_> = media.values("ssrc").map(|it| split_first_word(it).0).collect();
     sources.dedup();
     for ssrc in sources {
         let parameter = |text: &str| {
@@ -92,12 +92,12 @@ fn description(media: &Section<'_>) -> Result<Element, Error> {
             Element::new(SOURCES, "parameter").with("name", name).with_optional("value", value)
         };
         description.push(
-            Element::new(SOURCES, "source").with("ssrc", ssrc).with_children(media.of("ssrc", ssrc).map(parameter)),
+            Element::new(SOURCES, "source").with("ssrc", ssrc).with_children(media.values_for("ssrc", ssrc).map(parameter)),
         );
     }
     Ok(description
-        .with_children(media.of("rtcp-fb", "*").map(feedback))
-        .with_children(media.all("rtcp-mux").map(|_| Element::new(RTP, "rtcp-mux"))))
+        .with_children(media.values_for("rtcp-fb", "*").map(feedback_to_jingle))
+        .with_children(media.values("rtcp-mux").map(|_| Element::new(RTP, "rtcp-mux"))))
 }
 
 /// Converts an SDP candidate to a `<candidate/>`. `value` is the text after `candidate:`. Returns `None` if it is malformed or not UDP.
@@ -133,8 +133,8 @@ pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, E
     let mut sections = lines.chunk_by(|_, next| !next.starts_with("m=")).map(|it| Section(it.to_vec()));
     let (session, mut children) = (sections.next().ok_or_else(|| invalid("is empty"))?, Vec::new());
     for (number, media) in sections.enumerate() {
-        let value = |name| media.all(name).chain(session.all(name)).next();
-        let (hash, digest) = value("fingerprint").map(halves).ok_or_else(|| invalid("has no DTLS fingerprint"))?;
+        let value = |name| media.values(name).chain(session.values(name)).next();
+        let (hash, digest) = value("fingerprint").map(split_first_word).ok_or_else(|| invalid("has no DTLS fingerprint"))?;
         let fingerprint = Element::new(DTLS, "fingerprint")
             .with("hash", hash)
             .with_optional("setup", value("setup"))
@@ -143,7 +143,7 @@ pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, E
             .with_optional("ufrag", value("ice-ufrag"))
             .with_optional("pwd", value("ice-pwd"));
         let transport =
-            transport.with_child(fingerprint).with_children(media.all("candidate").filter_map(candidate_to_jingle));
+            transport.with_child(fingerprint).with_children(media.values("candidate").filter_map(candidate_to_jingle));
         let senders = DIRECTIONS
             .iter()
             .find(|(name, _)| value(name).is_some())
@@ -151,12 +151,12 @@ pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, E
         let content = Element::new(JINGLE, "content")
             .with("creator", "initiator")
             .with("name", value("mid").map_or(number.to_string(), Into::into));
-        children.push(content.with_optional("senders", senders).with_children([description(&media)?, transport]));
+        children.push(content.with_optional("senders", senders).with_children([description_to_jingle(&media)?, transport]));
     }
     if children.is_empty() {
         return Err(invalid("has no media"));
     }
-    let groups = session.all("group").map(halves).map(|(semantics, names)| {
+    let groups = session.values("group").map(split_first_word).map(|(semantics, names)| {
         Element::new(GROUPING, "group")
             .with("semantics", semantics)
             .with_children(names.split_whitespace().map(|it| Element::new(GROUPING, "content").with("name", it)))
@@ -164,7 +164,7 @@ pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, E
     Ok(children.into_iter().chain(groups).collect())
 }
 
-fn get<'a>(element: &'a Element, name: &str) -> &'a str {
+fn attribute_or_empty<'a>(element: &'a Element, name: &str) -> &'a str {
     element.attribute(name).unwrap_or_default()
 }
 
@@ -172,8 +172,8 @@ fn children<'a>(element: &'a Element, name: &'a str) -> impl Iterator<Item = &'a
     element.children().filter(move |it| it.name() == name)
 }
 
-fn joined<'a>(elements: impl Iterator<Item = &'a Element>, attribute: &str) -> String {
-    Vec::from_iter(elements.map(|it| get(it, attribute))).join(" ")
+fn join_attribute<'a>(elements: impl Iterator<Item = &'a Element>, attribute: &str) -> String {
+    Vec::from_iter(elements.map(|it| attribute_or_empty(it, attribute))).join(" ")
 }
 
 pub(super) fn candidate_to_sdp(candidate: &Element) -> Option<String> {
@@ -194,15 +194,15 @@ pub(super) fn candidate_to_sdp(candidate: &Element) -> Option<String> {
 fn media_attributes(description: &Element) -> Vec<String> {
     let feedback = |id: &str, parent| {
         Vec::from_iter(
-            children(parent, "rtcp-fb").map(|it| format!("rtcp-fb:{id} {} {}", get(it, "type"), get(it, "subtype"))),
+            children(parent, "rtcp-fb").map(|it| format!("rtcp-fb:{id} {} {}", attribute_or_empty(it, "type"), attribute_or_empty(it, "subtype"))),
         )
     };
     let pair = |it: &Element, separator| {
-        Vec::from_iter([get(it, "name"), get(it, "value")].into_iter().filter(|it| !it.is_empty())).join(separator)
+        Vec::from_iter([attribute_or_empty(it, "name"), attribute_or_empty(it, "value")].into_iter().filter(|it| !it.is_empty())).join(separator)
     };
     let mut lines = feedback("*", description);
     for child in description.children() {
-        let id = get(child, "id");
+        let id = attribute_or_empty(child, "id");
         match child.name() {
             "payload-type" => {
                 let channels =
@@ -218,19 +218,19 @@ fn media_attributes(description: &Element) -> Vec<String> {
                         .chain(feedback(id, child)),
                 );
             }
-            "rtp-hdrext" => lines.push(format!("extmap:{id} {}", get(child, "uri"))),
+            "rtp-hdrext" => lines.push(format!("extmap:{id} {}", attribute_or_empty(child, "uri"))),
             "ssrc-group" => {
-                lines.push(format!("ssrc-group:{} {}", get(child, "semantics"), joined(child.children(), "ssrc")))
+                lines.push(format!("ssrc-group:{} {}", attribute_or_empty(child, "semantics"), join_attribute(child.children(), "ssrc")))
             }
             "source" => lines.extend(
-                children(child, "parameter").map(|it| format!("ssrc:{} {}", get(child, "ssrc"), pair(it, ":"))),
+                children(child, "parameter").map(|it| format!("ssrc:{} {}", attribute_or_empty(child, "ssrc"), pair(it, ":"))),
             ),
             "rtcp-mux" => lines.push("rtcp-mux".into()),
             _ => {}
         }
     }
-    let msid = children(description, "source").flat_map(Element::children).find(|it| get(it, "name") == "msid");
-    lines.extend(msid.map(|it| format!("msid:{}", get(it, "value"))));
+    let msid = children(description, "source").flat_map(Element::children).find(|it| attribute_or_empty(it, "name") == "msid");
+    lines.extend(msid.map(|it| format!("msid:{}", attribute_or_empty(it, "value"))));
     lines
 }
 
@@ -240,7 +240,7 @@ pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String
         vec!["v=0".into(), format!("o=- {} 2 IN IP4 0.0.0.0", random::number() >> 2), "s=-".into(), "t=0 0".into()];
     lines.extend(
         children(jingle, "group")
-            .map(|it| format!("a=group:{} {}", get(it, "semantics"), joined(it.children(), "name"))),
+            .map(|it| format!("a=group:{} {}", attribute_or_empty(it, "semantics"), join_attribute(it.children(), "name"))),
     );
     for content in contents(jingle) {
         let (description, transport) = content
@@ -250,21 +250,21 @@ pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String
         let fingerprint = transport.child(DTLS, "fingerprint").ok_or_else(|| invalid("has no DTLS fingerprint"))?;
         let direction = DIRECTIONS
             .iter()
-            .find(|(_, senders)| senders[usize::from(!is_initiator)] == get(content, "senders"))
+            .find(|(_, senders)| senders[usize::from(!is_initiator)] == attribute_or_empty(content, "senders"))
             .map_or("sendrecv", |it| it.0);
         lines.push(format!(
             "m={} 9 UDP/TLS/RTP/SAVPF {}",
-            get(description, "media"),
-            joined(children(description, "payload-type"), "id")
+            attribute_or_empty(description, "media"),
+            join_attribute(children(description, "payload-type"), "id")
         ));
         lines.push("c=IN IP4 0.0.0.0".into());
         let attributes = [
-            format!("mid:{}", get(content, "name")),
+            format!("mid:{}", attribute_or_empty(content, "name")),
             direction.into(),
-            format!("ice-ufrag:{}", get(transport, "ufrag")),
-            format!("ice-pwd:{}", get(transport, "pwd")),
+            format!("ice-ufrag:{}", attribute_or_empty(transport, "ufrag")),
+            format!("ice-pwd:{}", attribute_or_empty(transport, "pwd")),
             "ice-options:trickle".into(),
-            format!("fingerprint:{} {}", get(fingerprint, "hash"), fingerprint.text().trim()),
+            format!("fingerprint:{} {}", attribute_or_empty(fingerprint, "hash"), fingerprint.text().trim()),
             format!(
                 "setup:{}",
                 fingerprint.attribute("setup").unwrap_or(if is_initiator { "actpass" } else { "active" })
@@ -283,7 +283,7 @@ pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String
 }
 
 #[test]
-fn an_offer_comes_back_and_a_peer_cannot_add_a_line() {
+fn offer_round_trips_and_line_injection_is_rejected() {
     let kept = [
         "m=video 9 UDP/TLS/RTP/SAVPF 96 97",
         "a=mid:v",

@@ -13,15 +13,15 @@ use vesta_xmpp::{Element, Envelope, IqType, StanzaError, StanzaType, StreamError
 
 use super::{Component, Message, Presence, Request, Response};
 use crate::connection::COMMANDS_MAX;
-use crate::pending::Pending;
+use crate::pending::PendingRequests;
 use crate::{Config, Error, Stream, stanza};
 
 const REQUESTS_MAX: usize = 256;
 /// The connection is not read while this many messages and presence stanzas wait for their handler.
-const WAITING_MAX: usize = 4_096;
+const QUEUED_MAX: usize = 4_096;
 const KEEPALIVE: Duration = Duration::from_secs(60);
 
-fn checked(item: Item) -> Result<Item, Error> {
+fn fail_on_stream_end(item: Item) -> Result<Item, Error> {
     match item {
         Item::Close => Err(Error::Closed),
         Item::Element(error) if error.is(ns::STREAM, "error") => Err(StreamError::from_element(&error).into()),
@@ -36,13 +36,13 @@ pub(super) async fn connect(config: &Config) -> Result<Stream, Error> {
             format!("<stream:stream xmlns='{}' xmlns:stream='{}' to='", ns::COMPONENT, ns::STREAM).into_bytes();
         escape_into(&mut header, config.account.as_str());
         stream.send_raw(&[&header[..], b"'>"].concat()).await?;
-        let Item::Open(header) = checked(stream.next().await?)? else {
+        let Item::Open(header) = fail_on_stream_end(stream.next().await?)? else {
             return Err(Error::Malformed("no stream header".into()));
         };
         let digest = Hash::Sha1.of(&[header.id.unwrap_or_default().as_bytes(), config.password.expose()].concat());
         let digest: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
         stream.send_raw(format!("<handshake>{digest}</handshake>").as_bytes()).await?;
-        match checked(stream.next().await?)? {
+        match fail_on_stream_end(stream.next().await?)? {
             Item::Element(element) if element.name() == "handshake" => Ok(()),
             _ => Err(Error::Malformed("no handshake".into())),
         }
@@ -54,16 +54,16 @@ pub(super) async fn connect(config: &Config) -> Result<Stream, Error> {
 }
 
 pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<Infallible, Error> {
-    let ((mut reader, mut writer), mut pending) = (stream.split(), Pending::default());
+    let ((mut reader, mut writer), mut pending) = (stream.split(), PendingRequests::default());
     let own = component.config.account.with_resource("component")?;
-    let (mut waiting, mut requests) = (std::collections::VecDeque::new(), FuturesUnordered::new());
+    let (mut queued, mut requests) = (std::collections::VecDeque::new(), FuturesUnordered::new());
     let mut running = component.handlers.connect.as_ref().map(|handler| handler(component.link(), ()));
     let (mut keepalive, mut commands) = (tokio::time::interval(KEEPALIVE), Vec::new());
     loop {
         while running.is_none()
-            && let Some(stanza) = waiting.pop_front()
+            && let Some(stanza) = queued.pop_front()
         {
-            running = handle(component, stanza);
+            running = start_handler(component, stanza);
             // Poll the handler at once, so that one that never waits finishes before any later response is processed.
             if let Some(outcome) = running.as_mut().and_then(FutureExt::now_or_never) {
                 running = None;
@@ -71,16 +71,16 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
             }
         }
         tokio::select! {
-            item = reader.next(), if waiting.len() < WAITING_MAX && writer.has_room() => {
-                let Item::Stanza(stanza) = checked(item?)? else { continue };
+            item = reader.next(), if queued.len() < QUEUED_MAX && writer.has_capacity() => {
+                let Item::Stanza(stanza) = fail_on_stream_end(item?)? else { continue };
                 match stanza.kind {
                     StanzaType::Iq(IqType::Result | IqType::Error) => pending.resolve(stanza, &own),
                     StanzaType::Iq(_) if requests.len() < REQUESTS_MAX => {
-                        let response = answer(component, &stanza);
+                        let response = answer_request(component, &stanza);
                         requests.push(async move { response.await.map_or_else(|error| stanza.error(&error), |it| Some(stanza.result(it.as_ref()))) });
                     }
                     StanzaType::Iq(_) => stanza.error(&Condition::ResourceConstraint.into()).iter().for_each(|it| writer.push_stanza(it)),
-                    _ => waiting.push_back(stanza),
+                    _ => queued.push_back(stanza),
                 }
             }
             Some(outcome) = OptionFuture::from(running.as_mut()) => {
@@ -88,14 +88,14 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
                 log_failure(component, outcome);
             }
             Some(response) = requests.next() => response.iter().for_each(|it| writer.push_stanza(it)),
-            1.. = component.commands.recv_many(&mut commands, COMMANDS_MAX), if writer.has_room() => {
+            1.. = component.commands.recv_many(&mut commands, COMMANDS_MAX), if writer.has_capacity() => {
                 for (stanza, reply) in commands.drain(..) {
                     if reply.is_none_or(|reply| pending.add(&stanza, 0, reply)) {
                         writer.push_stanza(&stanza);
                     }
                 }
             }
-            written = writer.write(), if !writer.is_done() => written?,
+            written = writer.write(), if !writer.is_flushed() => written?,
             _ = keepalive.tick() => writer.push(b" "),
         }
     }
@@ -107,7 +107,7 @@ fn log_failure(component: &Component, outcome: Result<(), Error>) {
     }
 }
 
-fn handle(component: &Component, stanza: Envelope) -> Option<BoxFuture<'static, Result<(), Error>>> {
+fn start_handler(component: &Component, stanza: Envelope) -> Option<BoxFuture<'static, Result<(), Error>>> {
     let (from, to, handlers) = (stanza.from.clone()?, stanza.to.clone()?, &component.handlers);
     match stanza.kind {
         StanzaType::Message(kind) => {
@@ -121,7 +121,7 @@ fn handle(component: &Component, stanza: Envelope) -> Option<BoxFuture<'static, 
     }
 }
 
-fn answer(component: &Component, iq: &Envelope) -> BoxFuture<'static, Response> {
+fn answer_request(component: &Component, iq: &Envelope) -> BoxFuture<'static, Response> {
     let (Some(from), Some(to), Ok(Some(payload))) = (iq.from.clone(), iq.to.clone(), iq.payload_element()) else {
         return Box::pin(std::future::ready(Err(Condition::BadRequest.into())));
     };

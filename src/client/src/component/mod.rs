@@ -28,7 +28,7 @@ use vesta_xmpp::payload::disco::{Identity, Info};
 use vesta_xmpp::{Element, Envelope, IqType, Jid, MessageType, PresenceType, StanzaError, ns};
 
 use crate::connection::COMMANDS_MAX;
-use crate::pending::Reply;
+use crate::pending::ResponseSender;
 use crate::{Backoff, Config, Error, Security, Server, Trust, random, stanza};
 
 /// A message to an address in the component's domain.
@@ -96,7 +96,7 @@ fn boxed<I, F: Future + Send + 'static>(
 #[derive(Clone, Debug)]
 pub struct Link {
     domain: Jid,
-    commands: mpsc::Sender<(Envelope, Option<Reply>)>,
+    commands: mpsc::Sender<(Envelope, Option<ResponseSender>)>,
     timeout: Duration,
 }
 
@@ -109,7 +109,7 @@ impl Link {
         self.queue(stanza, None).await
     }
 
-    async fn queue(&self, mut stanza: Envelope, reply: Option<Reply>) -> Result<(), Error> {
+    async fn queue(&self, mut stanza: Envelope, reply: Option<ResponseSender>) -> Result<(), Error> {
         stanza.from.get_or_insert_with(|| self.domain.clone());
         self.commands.send((stanza, reply)).await.map_err(|_| Error::Closed)
     }
@@ -162,7 +162,7 @@ pub struct Component {
     software: (String, String),
     handlers: Handlers,
     link: Link,
-    commands: mpsc::Receiver<(Envelope, Option<Reply>)>,
+    commands: mpsc::Receiver<(Envelope, Option<ResponseSender>)>,
 }
 
 impl Component {

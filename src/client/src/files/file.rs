@@ -7,7 +7,7 @@ use aws_lc_rs::digest::{self, Context};
 use md5::{Digest, Md5};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncSeekExt, AsyncWrite, AsyncWriteExt};
 
-use super::{Options, Result, TransferError, unless_stalled};
+use super::{Options, Result, TransferError, with_stall_timeout};
 
 pub(super) const CHUNK_BYTES: usize = 64 * 1024;
 const NAME_BYTES_MAX: usize = 200;
@@ -127,7 +127,7 @@ impl OutgoingFile {
 
     /// Reads the next chunk. Returns `None` once the announced size has been read.
     pub(super) async fn next(&mut self, bytes_max: usize, options: &Options) -> std::io::Result<Option<Vec<u8>>> {
-        options.report(self.sent);
+        options.report_progress(self.sent);
         let mut chunk = vec![0; (self.info.size - self.sent).min(bytes_max as u64) as usize];
         self.reader.read_exact(&mut chunk).await?;
         self.sent += chunk.len() as u64;
@@ -136,7 +136,7 @@ impl OutgoingFile {
 
     pub(super) async fn write_to(&mut self, stream: &mut (impl AsyncWrite + Unpin), options: &Options) -> Result<()> {
         while let Some(chunk) = self.next(CHUNK_BYTES, options).await? {
-            unless_stalled(stream.write_all(&chunk)).await??;
+            with_stall_timeout(stream.write_all(&chunk)).await??;
         }
         Ok(stream.shutdown().await?)
     }
@@ -178,14 +178,14 @@ impl<'a> Sink<'a> {
             .ok_or(TransferError::Corrupt("size"))?;
         self.hasher.iter_mut().for_each(|hasher| hasher.update(bytes));
         self.writer.write_all(bytes).await?;
-        self.options.report(self.received);
+        self.options.report_progress(self.received);
         Ok(())
     }
 
     pub(super) async fn read_from(&mut self, stream: &mut (impl AsyncRead + Unpin)) -> Result<()> {
         let mut chunk = vec![0; CHUNK_BYTES];
         while !self.is_complete()
-            && let count @ 1.. = unless_stalled(stream.read(&mut chunk)).await??
+            && let count @ 1.. = with_stall_timeout(stream.read(&mut chunk)).await??
         {
             self.write(&chunk[..count]).await?;
         }
@@ -204,15 +204,15 @@ impl<'a> Sink<'a> {
 }
 
 /// Removes a partially received file when dropped.
-pub(super) struct Unfinished(Option<PathBuf>);
+pub(super) struct PartialFileGuard(Option<PathBuf>);
 
-impl Unfinished {
+impl PartialFileGuard {
     pub(super) fn keep(mut self) -> PathBuf {
         self.0.take().unwrap_or_default()
     }
 }
 
-impl Drop for Unfinished {
+impl Drop for PartialFileGuard {
     fn drop(&mut self) {
         if let Some(Err(error)) = self.0.as_ref().map(std::fs::remove_file) {
             tracing::warn!(%error, path = ?self.0, "cannot remove an incomplete file");
@@ -221,12 +221,12 @@ impl Drop for Unfinished {
 }
 
 /// Creates a file under a name that is not in use, so that it follows no symlink and overwrites nothing.
-pub(super) async fn create_in(directory: &Path, name: &str) -> std::io::Result<(tokio::fs::File, Unfinished)> {
+pub(super) async fn create_in(directory: &Path, name: &str) -> std::io::Result<(tokio::fs::File, PartialFileGuard)> {
     for number in 1..10_000 {
         let path = directory.join(if number == 1 { name.to_owned() } else { format!("{number}-{name}") });
         match tokio::fs::File::create_new(&path).await {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-            created => return Ok((created?, Unfinished(Some(path)))),
+            created => return Ok((created?, PartialFileGuard(Some(path)))),
         }
     }
     Err(ErrorKind::AlreadyExists.into())

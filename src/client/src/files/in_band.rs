@@ -5,7 +5,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid};
 
 use super::file::Sink;
-use super::{Options, OutgoingFile, Result, TransferError, malformed, unless_stalled};
+use super::{Options, OutgoingFile, Result, TransferError, malformed, with_stall_timeout};
 use crate::extension::Subscription;
 use crate::{Client, Error, IqRequest, random, stanza};
 
@@ -14,7 +14,7 @@ pub(super) const NAMESPACE: &str = "http://jabber.org/protocol/ibb";
 pub(super) const BLOCK_BYTES: usize = 4096;
 
 /// Subscribes to the peer's IQ requests in `namespace` that belong to the stream `sid`.
-pub(super) fn requests(client: &Client, namespace: &'static str, peer: &Jid, sid: &str) -> Subscription<IqRequest> {
+pub(super) fn subscribe_to_requests(client: &Client, namespace: &'static str, peer: &Jid, sid: &str) -> Subscription<IqRequest> {
     let (peer, sid) = (peer.clone(), sid.to_owned());
     client.requests(move |request| {
         let is_candidate = request.stanza().from.as_ref() == Some(&peer)
@@ -24,7 +24,7 @@ pub(super) fn requests(client: &Client, namespace: &'static str, peer: &Jid, sid
 }
 
 /// An in-band bytestream. It receives the peer's requests from the moment it is created. Dropping an open stream closes it.
-pub(super) struct InBand {
+pub(super) struct InBandStream {
     client: Client,
     peer: Jid,
     sid: String,
@@ -32,13 +32,13 @@ pub(super) struct InBand {
     is_open: bool,
 }
 
-impl InBand {
+impl InBandStream {
     pub(super) fn new(client: &Client, peer: &Jid, sid: &str) -> Self {
         Self {
             client: client.clone(),
             peer: peer.clone(),
             sid: sid.into(),
-            requests: requests(client, NAMESPACE, peer, sid),
+            requests: subscribe_to_requests(client, NAMESPACE, peer, sid),
             is_open: false,
         }
     }
@@ -81,13 +81,13 @@ impl InBand {
             let request = if let Some(first) = first.take() {
                 first
             } else {
-                unless_stalled(self.requests.next()).await?.ok_or(Error::Closed)?
+                with_stall_timeout(self.requests.next()).await?.ok_or(Error::Closed)?
             };
             let payload = request.payload().ok_or_else(|| malformed("an empty request"))?;
-            let is_next = self.is_open && payload.attribute("seq").and_then(|it| it.parse().ok()) == Some(sequence);
+            let has_expected_seq = self.is_open && payload.attribute("seq").and_then(|it| it.parse().ok()) == Some(sequence);
             match payload.name() {
                 "open" if payload.attribute("stanza").is_none_or(|it| it == "iq") => self.is_open = true,
-                "data" if let Some(block) = stanza::decode_base64(&payload.text()).filter(|_| is_next) => {
+                "data" if let Some(block) = stanza::decode_base64(&payload.text()).filter(|_| has_expected_seq) => {
                     sink.write(&block).await?;
                     sequence = sequence.wrapping_add(1);
                 }
@@ -105,7 +105,7 @@ impl InBand {
     }
 }
 
-impl Drop for InBand {
+impl Drop for InBandStream {
     fn drop(&mut self) {
         if self.is_open {
             self.client.try_send(

@@ -7,9 +7,9 @@ use vesta_xmpp::sasl::encode_base64;
 use vesta_xmpp::{Element, Jid, bytestreams};
 
 use super::file::Sink;
-use super::in_band::{BLOCK_BYTES, InBand};
-use super::socks5::{Host, OwnHosts, connect_to_any};
-use super::{DECISION, FileInfo, Offer, Options, OutgoingFile, Result, TransferError, malformed, unless_stalled};
+use super::in_band::{BLOCK_BYTES, InBandStream};
+use super::socks5::{StreamHost, OfferedHosts, connect_to_any};
+use super::{OFFER_TIMEOUT, FileInfo, Offer, Options, OutgoingFile, Result, TransferError, malformed, with_stall_timeout};
 use crate::jingle::{JINGLE, Session, action_of, contents, reason_of};
 use crate::{Client, Error, IqRequest, random, stanza};
 
@@ -23,7 +23,7 @@ pub(super) const FEATURES: [&str; 6] =
 /// One side of a Jingle session that transfers a single file.
 pub(super) struct Transfer {
     session: Session,
-    name: String,
+    content_name: String,
     /// The checksums that the peer has sent after the offer, as (algorithm, digest).
     checksums: Vec<(String, Vec<u8>)>,
 }
@@ -33,7 +33,7 @@ fn transport_of(jingle: &Element) -> Option<&Element> {
 }
 
 /// Reads a file's hashes as (algorithm, digest). `<hash-used/>` yields an empty digest.
-fn hashes(file: &Element) -> Vec<(String, Vec<u8>)> {
+fn parse_hashes(file: &Element) -> Vec<(String, Vec<u8>)> {
     let hash = |it: &Element| {
         Some((
             it.attribute("algo")?.into(),
@@ -43,8 +43,8 @@ fn hashes(file: &Element) -> Vec<(String, Vec<u8>)> {
     file.children().filter(|it| it.namespace() == HASHES).filter_map(hash).collect()
 }
 
-fn socks5_transport(sid: &str, own: &OwnHosts) -> Element {
-    let candidate = |it: &Host| {
+fn socks5_transport(sid: &str, own_hosts: &OfferedHosts) -> Element {
+    let candidate = |it: &StreamHost| {
         it.to_element(SOCKS5, "candidate")
             .with("cid", &it.id)
             .with("priority", it.priority.to_string())
@@ -53,14 +53,14 @@ fn socks5_transport(sid: &str, own: &OwnHosts) -> Element {
     Element::new(SOCKS5, "transport")
         .with("sid", sid)
         .with("mode", "tcp")
-        .with_children(own.hosts.iter().map(candidate))
+        .with_children(own_hosts.hosts.iter().map(candidate))
 }
 
 fn in_band_transport(sid: &str, block_bytes: usize) -> Element {
     Element::new(IN_BAND, "transport").with("sid", sid).with("block-size", block_bytes.to_string())
 }
 
-fn block_bytes(transport: Option<&Element>) -> usize {
+fn negotiated_block_bytes(transport: Option<&Element>) -> usize {
     transport.and_then(|it| it.attribute("block-size")?.parse().ok()).unwrap_or(BLOCK_BYTES).clamp(1, BLOCK_BYTES)
 }
 
@@ -68,16 +68,16 @@ impl Transfer {
     async fn send(&mut self, action: &str, children: impl IntoIterator<Item = Element>) -> Result<()> {
         let content = Element::new(JINGLE, "content")
             .with("creator", "initiator")
-            .with("name", &self.name)
+            .with("name", &self.content_name)
             .with("senders", "initiator");
         Ok(self.session.send(action, [content.with_children(children)]).await?)
     }
 
     /// Waits for the peer's next Jingle action. A `session-terminate` is returned as an error.
-    async fn next(&mut self) -> Result<Element> {
+    async fn next_action(&mut self) -> Result<Element> {
         let jingle = self.session.next().await?;
         self.checksums.extend(
-            jingle.child(FILE_TRANSFER, "checksum").into_iter().flat_map(Element::children).flat_map(hashes).take(8),
+            jingle.child(FILE_TRANSFER, "checksum").into_iter().flat_map(Element::children).flat_map(parse_hashes).take(8),
         );
         self.checksums.truncate(32);
         if action_of(&jingle) == "session-terminate" {
@@ -87,9 +87,9 @@ impl Transfer {
         }
     }
 
-    async fn expect(&mut self, actions: &[&str]) -> Result<Element> {
+    async fn wait_for_action(&mut self, actions: &[&str]) -> Result<Element> {
         loop {
-            let jingle = self.next().await?;
+            let jingle = self.next_action().await?;
             if actions.contains(&action_of(&jingle)) {
                 return Ok(jingle);
             }
@@ -97,12 +97,12 @@ impl Transfer {
     }
 
     /// Runs the data transfer `work`, and aborts it if the peer terminates the session with a failure.
-    async fn during(&mut self, work: impl Future<Output = Result<()>>) -> Result<()> {
+    async fn run_until_terminated(&mut self, work: impl Future<Output = Result<()>>) -> Result<()> {
         tokio::pin!(work);
         tokio::select! {
             biased;
             outcome = &mut work => outcome,
-            ended = self.expect(&[]) => match ended {
+            ended = self.wait_for_action(&[]) => match ended {
                 // The `session-terminate` can arrive before the last data.
                 Err(TransferError::Ended(reason)) if reason == "success" => work.await,
                 ended => ended.map(drop),
@@ -110,13 +110,13 @@ impl Transfer {
         }
     }
 
-    async fn inform(&mut self, sid: &str, name: &str, candidate: Option<&Host>) -> Result<()> {
+    async fn send_transport_info(&mut self, sid: &str, name: &str, candidate: Option<&StreamHost>) -> Result<()> {
         let report = Element::new(SOCKS5, name).with_optional("cid", candidate.map(|it| &it.id));
         self.send("transport-info", [Element::new(SOCKS5, "transport").with("sid", sid).with_child(report)]).await
     }
 
-    async fn next_report(&mut self) -> Result<Element> {
-        let info = unless_stalled(self.expect(&["transport-info"])).await??;
+    async fn next_transport_info(&mut self) -> Result<Element> {
+        let info = with_stall_timeout(self.wait_for_action(&["transport-info"])).await??;
         transport_of(&info)
             .and_then(|it| it.children().next())
             .cloned()
@@ -128,26 +128,26 @@ impl Transfer {
     async fn negotiate(
         &mut self,
         sid: &str,
-        mut own: OwnHosts,
-        theirs: Option<&Element>,
+        mut own_hosts: OfferedHosts,
+        peer_transport: Option<&Element>,
         is_initiator: bool,
     ) -> Result<Option<TcpStream>> {
         let (client, mut hosts) = (
             self.session.client.clone(),
-            Vec::from_iter(theirs.into_iter().flat_map(Element::children).filter_map(Host::parse)),
+            Vec::from_iter(peer_transport.into_iter().flat_map(Element::children).filter_map(StreamHost::parse)),
         );
         hosts.sort_by_key(|it| Reverse(it.priority));
         let connected =
             connect_to_any(&client, hosts, &bytestreams::address(sid, &self.session.peer, &client.own_jid()?.into()))
                 .await;
-        self.inform(
+        self.send_transport_info(
             sid,
             if connected.is_some() { "candidate-used" } else { "candidate-error" },
             connected.as_ref().map(|it| &it.0),
         )
         .await?;
-        let report = self.next_report().await?;
-        let used = own
+        let report = self.next_transport_info().await?;
+        let used = own_hosts
             .hosts
             .iter()
             .find(|it| report.name() == "candidate-used" && report.attribute("cid") == Some(&it.id))
@@ -157,15 +157,15 @@ impl Transfer {
             (Some((host, stream)), used)
                 if used.as_ref().is_none_or(|used| (host.priority, is_initiator) > (used.priority, !is_initiator)) =>
             {
-                Ok((!host.is_proxy || self.next_report().await?.name() == "activated").then_some(stream))
+                Ok((!host.is_proxy || self.next_transport_info().await?.name() == "activated").then_some(stream))
             }
             (_, Some(host)) if host.is_proxy => {
-                let stream = own
+                let stream = own_hosts
                     .open(&client, &host)
                     .await
                     .inspect_err(|error| tracing::debug!(%error, "cannot activate the proxy"))
                     .ok();
-                self.inform(
+                self.send_transport_info(
                     sid,
                     if stream.is_some() { "activated" } else { "proxy-error" },
                     stream.as_ref().map(|_| &host),
@@ -173,27 +173,27 @@ impl Transfer {
                 .await?;
                 Ok(stream)
             }
-            (_, Some(host)) => own.open(&client, &host).await.map(Some),
+            (_, Some(host)) => own_hosts.open(&client, &host).await.map(Some),
             (_, None) => Ok(None),
         }
     }
 
     /// Terminates the session with the Jingle reason that matches `outcome`.
-    async fn end(&mut self, outcome: Result<()>) -> Result<()> {
+    async fn terminate(&mut self, outcome: Result<()>) -> Result<()> {
         let reason = match &outcome {
             Ok(()) => "success",
             Err(TransferError::Corrupt(_)) => "media-error",
             Err(_) => "failed-transport",
         };
-        let told = self.session.terminate(reason).await;
-        outcome.and(told.map_err(Into::into))
+        let termination = self.session.terminate(reason).await;
+        outcome.and(termination.map_err(Into::into))
     }
 }
 
 pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, options: &Options) -> Result<()> {
     let mut transfer = Transfer {
         session: Session::new(client, to.clone(), &random::id()),
-        name: "file".into(),
+        content_name: "file".into(),
         checksums: Vec::new(),
     };
     let outcome = async {
@@ -207,32 +207,32 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
             .chain(info.media_type.as_ref().map(|it| text("media-type", it)));
         let description = Element::new(FILE_TRANSFER, "description")
             .with_child(Element::new(FILE_TRANSFER, "file").with_children(fields.chain(hash)));
-        let own = OwnHosts::gather(client, &to, &sid, options, true).await?;
+        let own_hosts = OfferedHosts::gather(client, &to, &sid, options, true).await?;
         let transport =
-            if options.in_band_only { in_band_transport(&sid, BLOCK_BYTES) } else { socks5_transport(&sid, &own) };
+            if options.in_band_only { in_band_transport(&sid, BLOCK_BYTES) } else { socks5_transport(&sid, &own_hosts) };
         transfer.send("session-initiate", [description, transport]).await?;
-        let mut accepted = tokio::time::timeout(DECISION, transfer.expect(&["session-accept"]))
+        let mut accepted = tokio::time::timeout(OFFER_TIMEOUT, transfer.wait_for_action(&["session-accept"]))
             .await
             .map_err(|_| Error::TimedOut("the recipient's decision"))??;
         let stream = if options.in_band_only {
             None
         } else {
-            transfer.negotiate(&sid, own, transport_of(&accepted), true).await?
+            transfer.negotiate(&sid, own_hosts, transport_of(&accepted), true).await?
         };
         if stream.is_none() && !options.in_band_only {
             transfer.send("transport-replace", [in_band_transport(&sid, BLOCK_BYTES)]).await?;
-            accepted = unless_stalled(transfer.expect(&["transport-accept", "transport-reject"])).await??;
+            accepted = with_stall_timeout(transfer.wait_for_action(&["transport-accept", "transport-reject"])).await??;
         }
         match stream {
-            Some(mut stream) => transfer.during(file.write_to(&mut stream, options)).await?,
+            Some(mut stream) => transfer.run_until_terminated(file.write_to(&mut stream, options)).await?,
             None if action_of(&accepted) == "transport-reject" => {
                 return Err(TransferError::Unsupported("no transport reaches the recipient".into()));
             }
             None => {
                 transfer
-                    .during(InBand::new(client, &to, &sid).send(
+                    .run_until_terminated(InBandStream::new(client, &to, &sid).send(
                         &mut file,
-                        block_bytes(transport_of(&accepted)),
+                        negotiated_block_bytes(transport_of(&accepted)),
                         options,
                     ))
                     .await?
@@ -240,7 +240,7 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
         }
         // The recipient checks the hash, and then confirms or ends the session.
         while transfer.session.drop_reason.is_some() {
-            match unless_stalled(transfer.next()).await? {
+            match with_stall_timeout(transfer.next_action()).await? {
                 Ok(info) if info.child(FILE_TRANSFER, "received").is_none() => {}
                 Err(error) if !matches!(&error, TransferError::Ended(reason) if reason == "success") => {
                     return Err(error);
@@ -251,16 +251,16 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
         Ok(())
     };
     let outcome = outcome.await;
-    transfer.end(outcome).await
+    transfer.terminate(outcome).await
 }
 
-pub(super) struct Offered {
+pub(super) struct JingleOffer {
     transfer: Transfer,
     description: Element,
     transport: Element,
 }
 
-pub(super) fn offer(client: &Client, request: IqRequest, jingle: &Element) -> Option<Offer> {
+pub(super) fn parse_offer(client: &Client, request: IqRequest, jingle: &Element) -> Option<Offer> {
     // Ignore requests to download a file from us, which name the responder as the sender.
     let content = contents(jingle).next().filter(|it| it.attribute("senders") != Some("responder"))?;
     let (description, transport) = (
@@ -273,21 +273,21 @@ pub(super) fn offer(client: &Client, request: IqRequest, jingle: &Element) -> Op
         name: text("name").unwrap_or_default(),
         size: text("size")?.trim().parse().ok()?,
         media_type: text("media-type"),
-        hashes: hashes(element),
+        hashes: parse_hashes(element),
     };
     let transfer = Transfer {
-        name: content.attribute("name")?.into(),
-        session: Session::incoming(client, request, jingle)?,
+        content_name: content.attribute("name")?.into(),
+        session: Session::from_initiate(client, request, jingle)?,
         checksums: Vec::new(),
     };
     Some(Offer {
         from: transfer.session.peer.clone(),
         file,
-        offered: super::Offered::Jingle(Offered { transfer, description, transport }),
+        inner: super::ProtocolOffer::Jingle(JingleOffer { transfer, description, transport }),
     })
 }
 
-impl Offered {
+impl JingleOffer {
     pub(super) async fn receive(self, mut sink: Sink<'_>, options: &Options) -> Result<()> {
         let Self { mut transfer, description, mut transport } = self;
         let (client, peer) = (transfer.session.client.clone(), transfer.session.peer.clone());
@@ -295,9 +295,9 @@ impl Offered {
             let (sid_of, mut description, mut stream) =
                 (|it: &Element| it.attribute("sid").unwrap_or_default().to_owned(), Some(description), None);
             if transport.namespace() == SOCKS5 {
-                let (sid, own) = (
+                let (sid, own_hosts) = (
                     sid_of(&transport),
-                    OwnHosts::gather(
+                    OfferedHosts::gather(
                         &client,
                         &peer,
                         &sid_of(&transport),
@@ -307,12 +307,12 @@ impl Offered {
                     .await?,
                 );
                 transfer
-                    .send("session-accept", description.take().into_iter().chain([socks5_transport(&sid, &own)]))
+                    .send("session-accept", description.take().into_iter().chain([socks5_transport(&sid, &own_hosts)]))
                     .await?;
                 stream =
-                    transfer.negotiate(&sid, own, Some(&transport).filter(|_| !options.in_band_only), false).await?;
+                    transfer.negotiate(&sid, own_hosts, Some(&transport).filter(|_| !options.in_band_only), false).await?;
                 if stream.is_none() {
-                    let replacement = unless_stalled(transfer.expect(&["transport-replace"])).await??;
+                    let replacement = with_stall_timeout(transfer.wait_for_action(&["transport-replace"])).await??;
                     transport = transport_of(&replacement)
                         .filter(|it| it.namespace() == IN_BAND)
                         .ok_or_else(|| malformed("an unknown transport"))?
@@ -320,10 +320,10 @@ impl Offered {
                 }
             }
             if let Some(mut stream) = stream {
-                transfer.during(sink.read_from(&mut stream)).await?;
+                transfer.run_until_terminated(sink.read_from(&mut stream)).await?;
             } else {
                 let (mut in_band, action) = (
-                    InBand::new(&client, &peer, &sid_of(&transport)),
+                    InBandStream::new(&client, &peer, &sid_of(&transport)),
                     if description.is_some() { "session-accept" } else { "transport-accept" },
                 );
                 transfer
@@ -331,22 +331,22 @@ impl Offered {
                         action,
                         description
                             .into_iter()
-                            .chain([in_band_transport(&sid_of(&transport), block_bytes(Some(&transport)))]),
+                            .chain([in_band_transport(&sid_of(&transport), negotiated_block_bytes(Some(&transport)))]),
                     )
                     .await?;
-                transfer.during(in_band.receive(None, &mut sink)).await?;
+                transfer.run_until_terminated(in_band.receive(None, &mut sink)).await?;
             }
             while sink.is_complete()
                 && let Some((algorithm, digest)) = sink.expected.as_mut().filter(|it| it.1.is_empty())
             {
                 match transfer.checksums.iter().find(|it| it.0 == *algorithm && !it.1.is_empty()) {
                     Some((_, checksum)) => digest.clone_from(checksum),
-                    None => drop(unless_stalled(transfer.next()).await??),
+                    None => drop(with_stall_timeout(transfer.next_action()).await??),
                 }
             }
             sink.finish().await
         };
         let outcome = outcome.await;
-        transfer.end(outcome).await
+        transfer.terminate(outcome).await
     }
 }

@@ -40,9 +40,9 @@ use crate::extension::Subscription;
 use crate::{Client, Error};
 
 /// A transfer fails after this long without progress.
-const STALL: Duration = Duration::from_secs(60);
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the recipient has to accept an offer.
-const DECISION: Duration = Duration::from_secs(600);
+const OFFER_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Why a transfer has failed.
 #[derive(Debug, thiserror::Error)]
@@ -70,12 +70,12 @@ pub enum TransferError {
 
 type Result<T> = std::result::Result<T, TransferError>;
 
-async fn unless_stalled<T>(step: impl Future<Output = T>) -> Result<T> {
-    Ok(tokio::time::timeout(STALL, step).await.map_err(|_| Error::TimedOut("the transfer's next step"))?)
+async fn with_stall_timeout<T>(step: impl Future<Output = T>) -> Result<T> {
+    Ok(tokio::time::timeout(STALL_TIMEOUT, step).await.map_err(|_| Error::TimedOut("the transfer's next step"))?)
 }
 
-fn malformed(what: &str) -> TransferError {
-    Error::Malformed(what.into()).into()
+fn malformed(reason: &str) -> TransferError {
+    Error::Malformed(reason.into()).into()
 }
 
 /// The protocol that offers a file to a peer.
@@ -107,14 +107,14 @@ impl Options {
         Self { progress: Some(Arc::new(progress)), ..self }
     }
 
-    fn report(&self, bytes: u64) {
+    fn report_progress(&self, bytes: u64) {
         self.progress.iter().for_each(|progress| progress(bytes));
     }
 }
 
-enum Offered {
-    Jingle(jingle::Offered),
-    StreamInitiation(stream_initiation::Offered),
+enum ProtocolOffer {
+    Jingle(jingle::JingleOffer),
+    StreamInitiation(stream_initiation::SiOffer),
 }
 
 /// An incoming file offer. Dropping the offer declines it.
@@ -123,7 +123,7 @@ pub struct Offer {
     pub from: Jid,
     /// The file's metadata, as the sender announced it.
     pub file: FileInfo,
-    offered: Offered,
+    inner: ProtocolOffer,
 }
 
 impl Offer {
@@ -134,9 +134,9 @@ impl Offer {
     pub async fn accept(self, writer: impl AsyncWrite + Send + Unpin, options: &Options) -> Result<()> {
         let mut writer = writer;
         let sink = Sink::new(&mut writer, &self.file, options);
-        match self.offered {
-            Offered::Jingle(offered) => Box::pin(offered.receive(sink, options)).await,
-            Offered::StreamInitiation(offered) => Box::pin(offered.receive(sink, options)).await,
+        match self.inner {
+            ProtocolOffer::Jingle(offered) => Box::pin(offered.receive(sink, options)).await,
+            ProtocolOffer::StreamInitiation(offered) => Box::pin(offered.receive(sink, options)).await,
         }
     }
 
@@ -162,10 +162,10 @@ impl Client {
                 .chain([bytestreams::NAMESPACE, in_band::NAMESPACE]),
         );
         let client = self.clone();
-        Subscription::taking(self, move |request, feed| {
-            let offer = match crate::jingle::initiation(&request, jingle::FILE_TRANSFER) {
-                Some(initiation) => jingle::offer(&client, request, &initiation),
-                None if request.is(stream_initiation::FEATURES[0], "si") => stream_initiation::offer(&client, request),
+        Subscription::intercepting(self, move |request, feed| {
+            let offer = match crate::jingle::parse_session_initiate(&request, jingle::FILE_TRANSFER) {
+                Some(initiation) => jingle::parse_offer(&client, request, &initiation),
+                None if request.is(stream_initiation::FEATURES[0], "si") => stream_initiation::parse_offer(&client, request),
                 None => return Some(request),
             };
             feed.push(offer?);

@@ -12,7 +12,7 @@ use tokio_socks::tcp::Socks5Stream;
 use vesta_xmpp::bytestreams::{self, NAMESPACE};
 use vesta_xmpp::{Element, Jid};
 
-use super::{Options, Result, malformed, unless_stalled};
+use super::{Options, Result, malformed, with_stall_timeout};
 use crate::{Client, Error, random};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -20,7 +20,7 @@ const HOSTS_MAX: usize = 8;
 
 /// A SOCKS5 stream host: a proxy, or a client that accepts direct connections.
 #[derive(Clone)]
-pub(super) struct Host {
+pub(super) struct StreamHost {
     pub(super) jid: Jid,
     pub(super) host: String,
     pub(super) port: u16,
@@ -30,7 +30,7 @@ pub(super) struct Host {
     pub(super) priority: u32,
 }
 
-impl Host {
+impl StreamHost {
     /// Reads a `<streamhost/>` or a Jingle `<candidate/>`.
     pub(super) fn parse(element: &Element) -> Option<Self> {
         Some(Self {
@@ -64,7 +64,7 @@ impl Host {
 }
 
 /// Connects to the hosts concurrently, and returns the first one in list order that succeeds.
-pub(super) async fn connect_to_any(client: &Client, hosts: Vec<Host>, address: &str) -> Option<(Host, TcpStream)> {
+pub(super) async fn connect_to_any(client: &Client, hosts: Vec<StreamHost>, address: &str) -> Option<(StreamHost, TcpStream)> {
     let mut attempts: FuturesOrdered<_> = hosts
         .into_iter()
         .take(HOSTS_MAX)
@@ -80,8 +80,8 @@ pub(super) async fn connect_to_any(client: &Client, hosts: Vec<Host>, address: &
 }
 
 /// The hosts that this side offers for one stream.
-pub(super) struct OwnHosts {
-    pub(super) hosts: Vec<Host>,
+pub(super) struct OfferedHosts {
+    pub(super) hosts: Vec<StreamHost>,
     sid: String,
     peer: Jid,
     address: String,
@@ -89,7 +89,7 @@ pub(super) struct OwnHosts {
     _listener: JoinSet<()>,
 }
 
-impl OwnHosts {
+impl OfferedHosts {
     /// Collects the hosts to offer: the direct address from `options`, if any, and the server's proxies if `wants_proxies` is set.
     pub(super) async fn gather(
         client: &Client,
@@ -98,13 +98,13 @@ impl OwnHosts {
         options: &Options,
         wants_proxies: bool,
     ) -> Result<Self> {
-        let own = Jid::from(client.own_jid()?);
+        let own_jid = Jid::from(client.own_jid()?);
         let ((sender, accepted), mut listener, mut hosts) = (oneshot::channel(), JoinSet::new(), Vec::new());
-        let address = bytestreams::address(sid, &own, peer);
+        let address = bytestreams::address(sid, &own_jid, peer);
         if let Some(ip) = options.direct_address.filter(|_| !options.in_band_only) {
             let socket = TcpListener::bind((ip, 0)).await?;
-            hosts.push(Host {
-                jid: own.clone(),
+            hosts.push(StreamHost {
+                jid: own_jid.clone(),
                 host: ip.to_string(),
                 port: socket.local_addr()?.port(),
                 is_proxy: false,
@@ -112,14 +112,14 @@ impl OwnHosts {
                 priority: 126 << 16,
             });
             // Jingle implementations disagree on the order of the two JIDs.
-            listener.spawn(accept(socket, [address.clone(), bytestreams::address(sid, peer, &own)], sender));
+            listener.spawn(accept_direct_connection(socket, [address.clone(), bytestreams::address(sid, peer, &own_jid)], sender));
         }
         let proxies =
             if wants_proxies && !options.in_band_only { client.find_services(NAMESPACE).await? } else { Vec::new() };
         for (proxy, _) in proxies {
             match client.get(Some(proxy.clone()), &Element::new(NAMESPACE, "query")).await {
                 Ok(answer) => {
-                    hosts.extend(answer.iter().flat_map(Element::children).filter_map(Host::parse).map(|it| Host {
+                    hosts.extend(answer.iter().flat_map(Element::children).filter_map(StreamHost::parse).map(|it| StreamHost {
                         is_proxy: true,
                         priority: 10 << 16,
                         ..it
@@ -132,9 +132,9 @@ impl OwnHosts {
     }
 
     /// Opens the bytestream through the host that the peer has connected to, and activates it if the host is a proxy.
-    pub(super) async fn open(&mut self, client: &Client, host: &Host) -> Result<TcpStream> {
+    pub(super) async fn open(&mut self, client: &Client, host: &StreamHost) -> Result<TcpStream> {
         if !host.is_proxy {
-            return unless_stalled(&mut self.accepted).await?.map_err(|_| malformed("the peer has not connected"));
+            return with_stall_timeout(&mut self.accepted).await?.map_err(|_| malformed("the peer has not connected"));
         }
         let stream = host.connect(client, &self.address).await?;
         let activate = Element::new(NAMESPACE, "activate").with_text(self.peer.as_str());
@@ -146,9 +146,9 @@ impl OwnHosts {
 }
 
 /// Serves SOCKS5 handshakes on `socket`, and sends the first connection that requests one of `addresses` to `accepted`.
-async fn accept(socket: TcpListener, addresses: [String; 2], accepted: oneshot::Sender<TcpStream>) {
+async fn accept_direct_connection(socket: TcpListener, addresses: [String; 2], accepted: oneshot::Sender<TcpStream>) {
     let addresses = &addresses;
-    let greet = |mut stream: TcpStream| async move {
+    let handshake = |mut stream: TcpStream| async move {
         let (mut greeting, mut request) = ([0; 2], [0; bytestreams::REQUEST_BYTES]);
         stream.read_exact(&mut greeting).await.ok()?;
         stream.read_exact(&mut vec![0; greeting[1].into()]).await.ok()?;
@@ -160,7 +160,7 @@ async fn accept(socket: TcpListener, addresses: [String; 2], accepted: oneshot::
     let mut handshakes = FuturesUnordered::new();
     loop {
         tokio::select! {
-            Ok((stream, _)) = socket.accept(), if handshakes.len() < HOSTS_MAX => handshakes.push(tokio::time::timeout(CONNECT_TIMEOUT, greet(stream))),
+            Ok((stream, _)) = socket.accept(), if handshakes.len() < HOSTS_MAX => handshakes.push(tokio::time::timeout(CONNECT_TIMEOUT, handshake(stream))),
             Some(outcome) = handshakes.next() => if let Ok(Some(stream)) = outcome { return drop(accepted.send(stream)) },
             else => return,
         }

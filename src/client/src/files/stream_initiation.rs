@@ -5,39 +5,39 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, bytestreams, ns};
 
 use super::file::Sink;
-use super::in_band::{self, InBand};
-use super::socks5::{Host, OwnHosts, connect_to_any};
-use super::{DECISION, FileInfo, Offer, Options, OutgoingFile, Result, TransferError, malformed, unless_stalled};
+use super::in_band::{self, InBandStream};
+use super::socks5::{StreamHost, OfferedHosts, connect_to_any};
+use super::{OFFER_TIMEOUT, FileInfo, Offer, Options, OutgoingFile, Result, TransferError, malformed, with_stall_timeout};
 use crate::{Client, Error, IqRequest, random, stanza};
 
 const SI: &str = "http://jabber.org/protocol/si";
 const PROFILE: &str = "http://jabber.org/protocol/si/profile/file-transfer";
 const NEGOTIATION: &str = "http://jabber.org/protocol/feature-neg";
-const FIELD: &str = "stream-method";
+const STREAM_METHOD_FIELD: &str = "stream-method";
 pub(super) const FEATURES: [&str; 2] = [SI, PROFILE];
 
 /// The stream methods that an `<si/>` element offers or selects.
-fn methods(si: &Element) -> Vec<String> {
+fn stream_methods(si: &Element) -> Vec<String> {
     let form = si
         .child(NEGOTIATION, "feature")
         .and_then(|it| it.child(ns::DATA_FORMS, "x"))
         .and_then(|it| Form::parse(it).ok());
-    let field = form.as_ref().and_then(|it| it.field(FIELD));
+    let field = form.as_ref().and_then(|it| it.field(STREAM_METHOD_FIELD));
     field.into_iter().flat_map(|it| it.values.iter().chain(it.options.iter().map(|it| &it.value))).cloned().collect()
 }
 
-fn negotiation(kind: FormKind, field: Field) -> Element {
+fn feature_negotiation(kind: FormKind, field: Field) -> Element {
     Element::new(NEGOTIATION, "feature").with_child(Form::new(kind).with(field).to_element())
 }
 
 pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, options: &Options) -> Result<()> {
     let (sid, info) = (random::id(), &file.info);
-    let mut own = OwnHosts::gather(client, &to, &sid, options, true).await?;
-    let offered = (!own.hosts.is_empty()).then_some(bytestreams::NAMESPACE).into_iter().chain([in_band::NAMESPACE]);
+    let mut own_hosts = OfferedHosts::gather(client, &to, &sid, options, true).await?;
+    let offered = (!own_hosts.hosts.is_empty()).then_some(bytestreams::NAMESPACE).into_iter().chain([in_band::NAMESPACE]);
     let field = Field {
         kind: Some(FieldKind::ListSingle),
         options: offered.map(|it| FieldOption { label: None, value: it.into() }).collect(),
-        ..Field::new(FIELD, [""; 0])
+        ..Field::new(STREAM_METHOD_FIELD, [""; 0])
     };
     let description = Element::new(PROFILE, "file")
         .with("name", &info.name)
@@ -47,37 +47,37 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
         .with("id", &sid)
         .with("profile", PROFILE)
         .with("mime-type", info.media_type.as_deref().unwrap_or("application/octet-stream"));
-    let si = si.with_children([description, negotiation(FormKind::Form, field)]);
+    let si = si.with_children([description, feature_negotiation(FormKind::Form, field)]);
     let answer =
-        client.request(Envelope::iq(IqType::Set, &random::id(), Some(&si)).with_to(to.clone()), DECISION).await?;
+        client.request(Envelope::iq(IqType::Set, &random::id(), Some(&si)).with_to(to.clone()), OFFER_TIMEOUT).await?;
     if answer
         .payload_element()
         .map_err(Error::from)?
-        .is_some_and(|it| methods(&it).iter().any(|it| it == bytestreams::NAMESPACE))
+        .is_some_and(|it| stream_methods(&it).iter().any(|it| it == bytestreams::NAMESPACE))
     {
-        let hosts = own.hosts.iter().map(|it| it.to_element(bytestreams::NAMESPACE, "streamhost"));
+        let hosts = own_hosts.hosts.iter().map(|it| it.to_element(bytestreams::NAMESPACE, "streamhost"));
         let query =
             Element::new(bytestreams::NAMESPACE, "query").with("sid", &sid).with("mode", "tcp").with_children(hosts);
         match client.set(Some(to.clone()), &query).await {
             Ok(used) => {
                 let used = used.as_ref().and_then(|it| it.children().next()?.attribute("jid"));
-                let host = own
+                let host = own_hosts
                     .hosts
                     .iter()
                     .find(|it| Some(it.jid.as_str()) == used)
                     .cloned()
                     .ok_or_else(|| malformed("the peer has used an unknown stream host"))?;
-                return file.write_to(&mut own.open(client, &host).await?, options).await;
+                return file.write_to(&mut own_hosts.open(client, &host).await?, options).await;
             }
             // The peer could not connect to any stream host. Most implementations then accept an in-band stream.
             Err(Error::Refused(_)) => {}
             Err(error) => return Err(error.into()),
         }
     }
-    InBand::new(client, &to, &sid).send(&mut file, in_band::BLOCK_BYTES, options).await
+    InBandStream::new(client, &to, &sid).send(&mut file, in_band::BLOCK_BYTES, options).await
 }
 
-pub(super) struct Offered {
+pub(super) struct SiOffer {
     client: Client,
     request: Option<IqRequest>,
     from: Jid,
@@ -85,7 +85,7 @@ pub(super) struct Offered {
     methods: Vec<String>,
 }
 
-pub(super) fn offer(client: &Client, request: IqRequest) -> Option<Offer> {
+pub(super) fn parse_offer(client: &Client, request: IqRequest) -> Option<Offer> {
     let (si, from) = (request.payload()?, request.stanza().from.clone()?);
     let description = si.child(PROFILE, "file")?;
     let decode = |hex: &str| {
@@ -103,43 +103,43 @@ pub(super) fn offer(client: &Client, request: IqRequest) -> Option<Offer> {
             .into_iter()
             .collect(),
     };
-    let offered = Offered {
+    let offered = SiOffer {
         client: client.clone(),
         request: Some(request),
         from: from.clone(),
         sid: si.attribute("id")?.into(),
-        methods: methods(&si),
+        methods: stream_methods(&si),
     };
-    Some(Offer { from, file, offered: super::Offered::StreamInitiation(offered) })
+    Some(Offer { from, file, inner: super::ProtocolOffer::StreamInitiation(offered) })
 }
 
-impl Drop for Offered {
+impl Drop for SiOffer {
     fn drop(&mut self) {
         self.request.take().into_iter().for_each(|request| request.refuse(&Condition::Forbidden.into()));
     }
 }
 
-impl Offered {
+impl SiOffer {
     pub(super) async fn receive(mut self, mut sink: Sink<'_>, options: &Options) -> Result<()> {
         let usable = (!options.in_band_only).then_some(bytestreams::NAMESPACE).into_iter().chain([in_band::NAMESPACE]);
         let method = usable.into_iter().find(|it| self.methods.iter().any(|offered| offered == it));
         let method =
             method.ok_or_else(|| TransferError::Unsupported("the sender offers no usable stream method".into()))?;
         let (mut in_band, mut queries) = (
-            InBand::new(&self.client, &self.from, &self.sid),
-            in_band::requests(&self.client, bytestreams::NAMESPACE, &self.from, &self.sid),
+            InBandStream::new(&self.client, &self.from, &self.sid),
+            in_band::subscribe_to_requests(&self.client, bytestreams::NAMESPACE, &self.from, &self.sid),
         );
-        let choice = Element::new(SI, "si").with_child(negotiation(FormKind::Submit, Field::new(FIELD, [method])));
+        let choice = Element::new(SI, "si").with_child(feature_negotiation(FormKind::Submit, Field::new(STREAM_METHOD_FIELD, [method])));
         self.request.take().into_iter().for_each(|request| request.answer(Some(&choice)));
         loop {
             let query = tokio::select! {
                 Some(query) = queries.next(), if !options.in_band_only => query,
-                open = unless_stalled(in_band.requests.next()) => {
+                open = with_stall_timeout(in_band.requests.next()) => {
                     in_band.receive(Some(open?.ok_or(Error::Closed)?), &mut sink).await?;
                     return sink.finish().await;
                 }
             };
-            let hosts = query.payload().iter().flat_map(Element::children).filter_map(Host::parse).collect();
+            let hosts = query.payload().iter().flat_map(Element::children).filter_map(StreamHost::parse).collect();
             let address = bytestreams::address(&self.sid, &self.from, &self.client.own_jid()?.into());
             let Some((host, mut stream)) = connect_to_any(&self.client, hosts, &address).await else {
                 query.refuse(&Condition::ItemNotFound.into());

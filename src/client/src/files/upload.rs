@@ -8,12 +8,12 @@ use tokio::sync::watch;
 use vesta_xmpp::{Element, ns};
 
 use super::file::CHUNK_BYTES;
-use super::{Options, OutgoingFile, Result, TransferError, malformed, unless_stalled};
+use super::{Options, OutgoingFile, Result, TransferError, malformed, with_stall_timeout};
 use crate::Client;
-use crate::transport::http::{failed, parse_url};
+use crate::transport::http::{connect_error, parse_url};
 
 /// The only HTTP headers that an upload slot may add to the PUT request.
-const HEADERS: [&str; 3] = ["authorization", "cookie", "expires"];
+const ALLOWED_HEADERS: [&str; 3] = ["authorization", "cookie", "expires"];
 
 impl Client {
     /// Uploads a file to the account's server, and returns its URL, for [`message::attachment`](crate::message::attachment).
@@ -39,18 +39,18 @@ impl Client {
                 .ok_or_else(|| malformed("the slot has no URL"))
         };
         let (put, get) = (parse_url(url_of("put")?)?, url_of("get")?);
-        let asked = slot
+        let slot_headers = slot
             .child(ns::HTTP_UPLOAD, "put")
             .into_iter()
             .flat_map(Element::children)
             .filter_map(|it| Some((it.attribute("name")?, it.text().replace(['\r', '\n'], ""))));
-        let asked: Vec<_> = asked.filter(|(name, _)| HEADERS.iter().any(|it| it.eq_ignore_ascii_case(name))).collect();
-        let headers: Vec<_> = asked
+        let slot_headers: Vec<_> = slot_headers.filter(|(name, _)| ALLOWED_HEADERS.iter().any(|it| it.eq_ignore_ascii_case(name))).collect();
+        let headers: Vec<_> = slot_headers
             .iter()
             .map(|(name, value)| (*name, value.as_str()))
             .chain([("content-length", &*size), ("content-type", &*media_type)])
             .collect();
-        let (progress, mut moved) = watch::channel(());
+        let (progress, mut progress_rx) = watch::channel(());
         let chunks = futures_util::stream::try_unfold(
             (file, options.clone(), progress.clone()),
             |(mut file, options, progress)| async move {
@@ -61,15 +61,15 @@ impl Client {
                     .map(|chunk| (Frame::data(chunk.into()), (file, options, progress))))
             },
         );
-        let (mut connection, _) = Box::pin(self.network.http(&put)).await?;
+        let (mut connection, _) = Box::pin(self.network.connect_http(&put)).await?;
         let response = tokio::select! {
             response = connection.send(Method::PUT, &put, &headers, StreamBody::new(chunks).boxed_unsync()) => response?,
-            stalled = async { loop { if let Err(stalled) = unless_stalled(moved.changed()).await { break stalled } } } => return Err(stalled),
+            stalled = async { loop { if let Err(stalled) = with_stall_timeout(progress_rx.changed()).await { break stalled } } } => return Err(stalled),
         };
         if !response.status().is_success() {
-            return Err(failed(&put, format!("HTTP {}", response.status())).into());
+            return Err(connect_error(&put, format!("HTTP {}", response.status())).into());
         }
-        options.report(size.parse().unwrap_or_default());
+        options.report_progress(size.parse().unwrap_or_default());
         Ok(get.into())
     }
 
@@ -86,13 +86,13 @@ impl Client {
     ) -> Result<u64> {
         let (url, mut size) = (parse_url(url)?, 0);
         let (_connection, mut response) = Box::pin(self.network.get(url.clone())).await?;
-        while let Some(frame) = unless_stalled(response.frame()).await? {
-            let chunk = frame.map_err(|error| failed(&url, error))?.into_data().unwrap_or_default();
+        while let Some(frame) = with_stall_timeout(response.frame()).await? {
+            let chunk = frame.map_err(|error| connect_error(&url, error))?.into_data().unwrap_or_default();
             size = Some(size + chunk.len() as u64)
                 .filter(|it| *it <= bytes_max)
-                .ok_or_else(|| failed(&url, format!("the file is larger than {bytes_max} bytes")))?;
+                .ok_or_else(|| connect_error(&url, format!("the file is larger than {bytes_max} bytes")))?;
             writer.write_all(&chunk).await?;
-            options.report(size);
+            options.report_progress(size);
         }
         writer.flush().await?;
         Ok(size)

@@ -5,7 +5,7 @@
 //! the same nickname and fetches the missed messages from the room's archive, so the application sees no gaps or duplicates.
 
 mod administration;
-mod missed;
+mod catch_up;
 mod tracking;
 
 use vesta_xmpp::payload::data_form::{Form, FormKind};
@@ -17,10 +17,10 @@ use vesta_xmpp::payload::muc::user::{Invitation, User};
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
-use crate::connection::{Command, Entering};
+use crate::connection::{Command, JoinRequest};
 use crate::{Archive, Client, Error, stanza};
 
-pub(crate) use tracking::{Rooms, Told};
+pub(crate) use tracking::{Rooms, AddressedEvent};
 
 /// An event in a joined room.
 #[derive(Clone, Debug, PartialEq)]
@@ -134,10 +134,10 @@ impl Client {
     /// `registration-required` for a non-member, or `forbidden` for a banned user. Otherwise as [`Client::request`].
     pub async fn join(&self, room: &BareJid, nick: &str, join: Join) -> Result<Room, Error> {
         let address = room.with_resource(nick).map_err(|error| Error::Malformed(error.to_string()))?;
-        let (reply, entered) = tokio::sync::oneshot::channel();
-        self.command(Command::Enter(Entering { address, join, reply })).await?;
-        let limit = self.timeouts().request;
-        let outcome = tokio::time::timeout(limit, entered).await.map_err(|_| Error::TimedOut("joining the room"))?;
+        let (reply, joined) = tokio::sync::oneshot::channel();
+        self.send_command(Command::Join(JoinRequest { address, join, reply })).await?;
+        let time_limit = self.timeouts().request;
+        let outcome = tokio::time::timeout(time_limit, joined).await.map_err(|_| Error::TimedOut("joining the room"))?;
         outcome.map_err(|_| Error::Closed)??;
         Ok(Room { client: self.clone(), jid: room.clone() })
     }
@@ -207,9 +207,9 @@ impl Room {
     ///
     /// # Errors
     /// As [`Client::send`].
-    pub async fn invite(&self, whom: impl Into<Jid>, reason: Option<&str>) -> Result<(), Error> {
+    pub async fn invite(&self, invitee: impl Into<Jid>, reason: Option<&str>) -> Result<(), Error> {
         let reason = reason.map(str::to_owned);
-        let invitation = Invitation { to: Some(whom.into()), reason, ..Invitation::default() };
+        let invitation = Invitation { to: Some(invitee.into()), reason, ..Invitation::default() };
         let mut message = Envelope::new(StanzaType::Message(MessageType::Normal)).with_to(self.jid.clone());
         message.append(&User { invitations: vec![invitation], ..User::default() }.to_element());
         self.client.send(message).await
@@ -220,7 +220,7 @@ impl Room {
     /// # Errors
     /// As [`Client::set`].
     pub async fn set_role(&self, nick: &str, role: Role, reason: Option<&str>) -> Result<(), Error> {
-        self.change(Item {
+        self.send_admin_item(Item {
             role: Some(role),
             nick: Some(nick.into()),
             reason: reason.map(Into::into),
@@ -240,10 +240,10 @@ impl Room {
         reason: Option<&str>,
     ) -> Result<(), Error> {
         let (jid, reason) = (Some(account.clone().into()), reason.map(Into::into));
-        self.change(Item { affiliation: Some(affiliation), jid, reason, ..Item::default() }).await
+        self.send_admin_item(Item { affiliation: Some(affiliation), jid, reason, ..Item::default() }).await
     }
 
-    async fn change(&self, item: Item) -> Result<(), Error> {
+    async fn send_admin_item(&self, item: Item) -> Result<(), Error> {
         let query = admin::Query { items: vec![item] };
         self.client.set(Some(self.jid.clone().into()), &query.to_element()).await.map(drop)
     }

@@ -8,63 +8,63 @@ use super::Session;
 use crate::Error;
 use crate::event::{Event, IqRequest};
 use crate::extension::lock;
-use crate::rooms::Told;
+use crate::rooms::AddressedEvent;
 
 impl Session<'_> {
     /// Reports a stanza as an event, answers it, or passes it to the request that awaits it.
     pub(super) fn dispatch(&mut self, stanza: Envelope) -> Result<(), Error> {
         if !matches!(stanza.kind, StanzaType::Iq(_)) {
-            let is_own = |from: &Jid| from.as_str() == self.own.as_str() || self.connection.rooms.is_own(from);
+            let is_own = |from: &Jid| from.as_str() == self.own_jid.as_str() || self.connection.rooms.is_own_occupant_jid(from);
             self.connection.registry.observe(&stanza, stanza.from.as_ref().is_some_and(is_own));
         }
         match stanza.kind {
-            StanzaType::Message(_) => return self.message(stanza),
-            StanzaType::Presence(_) => match self.connection.rooms.presence(&stanza) {
+            StanzaType::Message(_) => return self.on_message(stanza),
+            StanzaType::Presence(_) => match self.connection.rooms.on_presence(&stanza) {
                 Some((room, event)) => {
-                    self.tell(Event::Room { room: room.clone(), event });
-                    return self.ask_what_was_missed(&room);
+                    self.emit(Event::Room { room: room.clone(), event });
+                    return self.query_missed_messages(&room);
                 }
-                None => self.tell(Event::Presence(stanza)),
+                None => self.emit(Event::Presence(stanza)),
             },
-            StanzaType::Iq(IqType::Result | IqType::Error) => match self.connection.rooms.answered(&stanza) {
-                Some((room, told)) => {
-                    self.tell_of_rooms(told);
-                    return self.ask_what_was_missed(&room);
+            StanzaType::Iq(IqType::Result | IqType::Error) => match self.connection.rooms.on_archive_response(&stanza) {
+                Some((room, events)) => {
+                    self.emit_room_events(events);
+                    return self.query_missed_messages(&room);
                 }
-                None => self.connection.pending.resolve(stanza, &self.own),
+                None => self.connection.pending.resolve(stanza, &self.own_jid),
             },
-            StanzaType::Iq(IqType::Get | IqType::Set) => return self.asked(stanza),
+            StanzaType::Iq(IqType::Get | IqType::Set) => return self.on_iq_request(stanza),
         }
         Ok(())
     }
 
-    fn ask_what_was_missed(&mut self, room: &BareJid) -> Result<(), Error> {
-        self.connection.rooms.asks(room).map_or(Ok(()), |question| self.send(question))
+    fn query_missed_messages(&mut self, room: &BareJid) -> Result<(), Error> {
+        self.connection.rooms.next_archive_query(room).map_or(Ok(()), |query| self.send(query))
     }
 
-    pub(super) fn tell_of_rooms(&mut self, told: impl IntoIterator<Item = Told>) {
-        told.into_iter().for_each(|(room, event)| self.tell(Event::Room { room, event }));
+    pub(super) fn emit_room_events(&mut self, events: impl IntoIterator<Item = AddressedEvent>) {
+        events.into_iter().for_each(|(room, event)| self.emit(Event::Room { room, event }));
     }
 
-    pub(super) fn tell(&mut self, event: Event) {
+    pub(super) fn emit(&mut self, event: Event) {
         self.connection.undelivered.push_back(event);
     }
 
-    fn asked(&mut self, request: Envelope) -> Result<(), Error> {
-        let is = |namespace: &str| request.payload.as_ref().is_some_and(|it| *it.namespace == *namespace);
+    fn on_iq_request(&mut self, request: Envelope) -> Result<(), Error> {
+        let has_namespace = |namespace: &str| request.payload.as_ref().is_some_and(|it| *it.namespace == *namespace);
         match request.kind {
-            StanzaType::Iq(IqType::Get) if is(ns::PING) => self.send(request.result(None)),
-            StanzaType::Iq(IqType::Set) if is(ns::ROSTER) => self.roster_push(&request),
+            StanzaType::Iq(IqType::Get) if has_namespace(ns::PING) => self.send(request.result(None)),
+            StanzaType::Iq(IqType::Set) if has_namespace(ns::ROSTER) => self.on_roster_push(&request),
             StanzaType::Iq(IqType::Get)
-                if is(ns::DISCO_INFO)
-                    && let Some(answer) = self.own_info(&request) =>
+                if has_namespace(ns::DISCO_INFO)
+                    && let Some(answer) = self.disco_info_response(&request) =>
             {
                 self.send(answer)
             }
-            _ => match self.connection.answers.clone().try_reserve_owned() {
+            _ => match self.connection.answers_tx.clone().try_reserve_owned() {
                 Ok(permit) => {
-                    if let Some(request) = self.connection.registry.offer(IqRequest::new(request, permit)) {
-                        self.tell(Event::Request(request));
+                    if let Some(request) = self.connection.registry.dispatch_request(IqRequest::new(request, permit)) {
+                        self.emit(Event::Request(request));
                     }
                     Ok(())
                 }
@@ -73,7 +73,7 @@ impl Session<'_> {
         }
     }
 
-    fn own_info(&self, request: &Envelope) -> Option<Envelope> {
+    fn disco_info_response(&self, request: &Envelope) -> Option<Envelope> {
         lock(&self.connection.registry.discovery).answer(request)
     }
 
@@ -83,15 +83,15 @@ impl Session<'_> {
 
     /// Handles a roster push. RFC 6121 §2.1.6: a push from anyone but the client's own account is ignored, so the roster cannot be forged
     /// (threat T23).
-    fn roster_push(&mut self, push: &Envelope) -> Result<(), Error> {
-        if push.from.as_ref().is_some_and(|from| from.as_str() != self.own.bare_str()) {
+    fn on_roster_push(&mut self, push: &Envelope) -> Result<(), Error> {
+        if push.from.as_ref().is_some_and(|from| from.as_str() != self.own_jid.bare_str()) {
             tracing::debug!(from = ?push.from, "a forged roster push");
             return Ok(());
         }
         let roster = push.payload_element().ok().flatten().and_then(|query| Roster::parse(&query).ok());
         match roster.map(|roster| (roster.version, <[_; 1]>::try_from(roster.items))) {
             Some((version, Ok([item]))) => {
-                self.tell(Event::RosterPush { version, item });
+                self.emit(Event::RosterPush { version, item });
                 self.send(push.result(None))
             }
             _ => self.refuse(push, &StanzaError::new(Condition::BadRequest)),

@@ -10,60 +10,60 @@ use crate::{Error, stanza};
 
 impl Session<'_> {
     /// Reports a message, or the carbon, receipt or archive result that it carries.
-    pub(super) fn message(&mut self, message: Envelope) -> Result<(), Error> {
-        if let Some(told) = self.connection.rooms.message(&message) {
-            self.tell_of_rooms(told);
+    pub(super) fn on_message(&mut self, on_message: Envelope) -> Result<(), Error> {
+        if let Some(events) = self.connection.rooms.on_message(&on_message) {
+            self.emit_room_events(events);
             return Ok(());
         }
-        let is_error = message.kind == StanzaType::Message(MessageType::Error);
+        let is_error = on_message.kind == StanzaType::Message(MessageType::Error);
         // A message without a relevant extension element is reported unchanged. So is an error, whose children only echo the sent message.
-        let element = (!is_error && may_concern_the_session(&message)).then(|| message.to_element().ok()).flatten();
+        let element = (!is_error && may_have_session_payload(&on_message)).then(|| on_message.to_element().ok()).flatten();
         let Some(element) = element else {
-            self.tell(Event::Message(message));
+            self.emit(Event::Message(on_message));
             return Ok(());
         };
         if let Some(result) = element.child(ns::ARCHIVE, "result") {
-            self.archived(&message, result);
+            self.on_archive_result(&on_message, result);
             return Ok(());
         }
-        if let Some(copy) = element.children().find(|child| child.namespace() == ns::CARBONS && is_copy(child)) {
-            self.carbon(&message, copy);
+        if let Some(copy) = element.children().find(|child| child.namespace() == ns::CARBONS && is_carbon(child)) {
+            self.on_carbon(&on_message, copy);
             return Ok(());
         }
-        self.plain(message, &element)
+        self.on_ordinary_message(on_message, &element)
     }
 
     /// Collects an archive result if it matches an outstanding query and comes from that query's recipient.
-    fn archived(&mut self, message: &Envelope, result: &Element) {
+    fn on_archive_result(&mut self, message: &Envelope, result: &Element) {
         let from = message.from.as_ref();
-        let taken = ArchiveResult::parse(result).is_ok_and(|result| {
-            self.connection.rooms.collects(from, &result) || self.connection.pending.collect(from, result, &self.own)
+        let is_collected = ArchiveResult::parse(result).is_ok_and(|result| {
+            self.connection.rooms.collect_archive_result(from, &result) || self.connection.pending.collect_archive_result(from, result, &self.own_jid)
         });
-        if !taken {
-            self.forged("dropping an unsolicited archive result", message);
+        if !is_collected {
+            self.count_forged("dropping an unsolicited archive result", message);
         }
     }
 
     /// Handles a carbon. XEP-0280 §11: one from anyone but the client's own account is ignored, so conversations cannot be forged (threat
     /// T24).
-    fn carbon(&mut self, message: &Envelope, copy: &Element) {
-        let is_own = message.from.as_ref().is_none_or(|from| from.as_str() == self.own.bare_str());
+    fn on_carbon(&mut self, message: &Envelope, copy: &Element) {
+        let is_own = message.from.as_ref().is_none_or(|from| from.as_str() == self.own_jid.bare_str());
         match Carbon::parse(copy) {
             Ok(Carbon { direction, forwarded }) if is_own => {
                 let stamp = forwarded.delay.map(|delay| delay.stamp);
-                self.tell(Event::Carbon { direction, message: forwarded.stanza, stamp });
+                self.emit(Event::Carbon { direction, message: forwarded.stanza, stamp });
             }
-            _ => self.forged("dropping a forged or invalid carbon", message),
+            _ => self.count_forged("dropping a forged or invalid carbon", message),
         }
     }
 
-    fn forged(&mut self, what: &str, message: &Envelope) {
-        tracing::debug!(from = ?message.from, "{what}");
+    fn count_forged(&mut self, reason: &str, message: &Envelope) {
+        tracing::debug!(from = ?message.from, "{reason}");
         self.connection.forged.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     }
 
     /// Handles an ordinary message, which may request or carry a receipt (XEP-0184).
-    fn plain(&mut self, message: Envelope, element: &Element) -> Result<(), Error> {
+    fn on_ordinary_message(&mut self, message: Envelope, element: &Element) -> Result<(), Error> {
         let receipt = element.child(ns::RECEIPTS, "received").and_then(|it| it.attribute("id"));
         let receipt = receipt.zip(message.from.clone());
         let wants_receipt = self.connection.config.answer_receipts
@@ -72,10 +72,10 @@ impl Session<'_> {
         let answer = wants_receipt.then(|| stanza::receipt(&message)).flatten();
         let is_receipt_alone = receipt.is_some() && !message.flags.has(Flags::BODY);
         if let Some((id, from)) = receipt {
-            self.tell(Event::Delivered { id: id.to_owned(), from });
+            self.emit(Event::Delivered { id: id.to_owned(), from });
         }
         if !is_receipt_alone {
-            self.tell(Event::Message(message));
+            self.emit(Event::Message(message));
         }
         answer.map_or(Ok(()), |answer| self.send(answer))
     }
@@ -83,13 +83,13 @@ impl Session<'_> {
 
 /// Whether any element is named like an archive result, a carbon or a receipt. Most messages have none, so they need no parsing.
 /// `<private/>` (§9) does not count, because it appears in messages that are not carbons.
-fn may_concern_the_session(message: &Envelope) -> bool {
+fn may_have_session_payload(message: &Envelope) -> bool {
     message.content.split(|&byte| byte == b'<').any(|tag| {
         let name = tag.split(|byte| byte.is_ascii_whitespace() || b"/>".contains(byte)).next().unwrap_or_default();
         matches!(name.rsplit(|&byte| byte == b':').next(), Some(b"result" | b"received" | b"sent" | b"request"))
     })
 }
 
-fn is_copy(child: &Element) -> bool {
+fn is_carbon(child: &Element) -> bool {
     matches!(child.name(), "received" | "sent")
 }

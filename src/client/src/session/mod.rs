@@ -18,8 +18,8 @@ use crate::connection::{Command, Connection, EVENTS_MAX, Request};
 use crate::event::Event;
 use crate::extension::{QUEUED_AWAITING_MAX, QUEUED_MAX};
 use crate::management::{Input, Output};
-use crate::pending::Pending;
-use crate::stream::{Beginning, Reader, Stream, Writer};
+use crate::pending::PendingRequests;
+use crate::stream::{SessionStart, Reader, Stream, Writer};
 use crate::tls::TlsInfo;
 use crate::{Error, random};
 
@@ -28,9 +28,9 @@ use crate::{Error, random};
 const AWAITING_EVENTS_MAX: usize = 16 * 1024;
 
 /// How a connection ended.
-pub(crate) enum End {
+pub(crate) enum ConnectionEnd {
     /// The application closed the client.
-    Asked,
+    ClosedByApplication,
     /// The server or the network ended the connection.
     Lost(Error),
 }
@@ -38,113 +38,113 @@ pub(crate) enum End {
 /// A session with an established stream.
 pub(crate) struct Session<'a> {
     connection: &'a mut Connection,
-    own: FullJid,
+    own_jid: FullJid,
     reader: Reader,
     writer: Writer,
     tls: Option<TlsInfo>,
-    watch: Watch,
+    liveness: Liveness,
     /// Whether the server has ended the stream, other than by closing the connection.
     has_server_ended: bool,
 }
 
 /// Detects that the server has stopped responding.
 #[derive(Default)]
-struct Watch {
+struct Liveness {
     /// Whether anything arrived since the last tick.
-    heard: bool,
+    has_received: bool,
     /// Whether a ping is unanswered.
-    asked: bool,
+    is_ping_pending: bool,
 }
 
 impl<'a> Session<'a> {
-    pub(crate) fn new(connection: &'a mut Connection, stream: Stream, own: FullJid) -> Self {
+    pub(crate) fn new(connection: &'a mut Connection, stream: Stream, own_jid: FullJid) -> Self {
         let tls = stream.tls().cloned();
         let (reader, writer) = stream.split();
-        Self { connection, own, reader, writer, tls, watch: Watch::default(), has_server_ended: false }
+        Self { connection, own_jid, reader, writer, tls, liveness: Liveness::default(), has_server_ended: false }
     }
 
     /// Runs until the connection ends.
-    pub(crate) async fn run(mut self, beginning: Beginning) -> End {
-        let mut ticks = ticks(self.connection.config.keepalive);
-        let mut outcome = self.begin(beginning).map(|()| true);
+    pub(crate) async fn run(mut self, start: SessionStart) -> ConnectionEnd {
+        let mut ticks = keepalive_interval(self.connection.config.keepalive);
+        let mut outcome = self.begin(start).map(|()| true);
         loop {
             match outcome {
                 Ok(true) => outcome = self.step(&mut ticks).await,
                 Ok(false) => {
-                    self.farewell().await;
-                    return End::Asked;
+                    self.close_gracefully().await;
+                    return ConnectionEnd::ClosedByApplication;
                 }
                 Err(error) => {
-                    self.part(&error).await;
-                    return End::Lost(error);
+                    self.close_after_error(&error).await;
+                    return ConnectionEnd::Lost(error);
                 }
             }
         }
     }
 
     /// Publishes the session's state and sends the stream's initial stanzas.
-    fn begin(&mut self, beginning: Beginning) -> Result<(), Error> {
-        match beginning {
-            Beginning::Resumed { handled, features } => {
+    fn begin(&mut self, start: SessionStart) -> Result<(), Error> {
+        match start {
+            SessionStart::Resumed { handled, features } => {
                 // SASL2 sends no features with a resumption.
-                let earlier = self
+                let previous_features = self
                     .connection
                     .session
                     .borrow()
                     .as_ref()
                     .filter(|_| features.nodes().is_empty())
                     .map(|it| it.features.clone());
-                self.know(earlier.unwrap_or(features));
-                self.tell(Event::Resumed);
+                self.publish_session_info(previous_features.unwrap_or(features));
+                self.emit(Event::Resumed);
                 self.step_management(Input::Resumed(handled))
             }
-            Beginning::Bound(established, refusal) => {
+            SessionStart::Bound(established, refusal) => {
                 // Discard the previous session's outstanding requests and unsent responses.
-                self.connection.pending = Pending::default();
-                while self.connection.answered.try_recv().is_ok() {}
+                self.connection.pending = PendingRequests::default();
+                while self.connection.answers_rx.try_recv().is_ok() {}
                 if let Some(failed) = refusal {
                     tracing::info!(reason = ?failed.condition, "the session could not be resumed");
                     self.step_management(Input::NotResumed(failed))?;
                 }
-                let offered = established.offers_management();
-                self.know(established.features);
+                let offered = established.offers_stream_management();
+                self.publish_session_info(established.features);
                 self.step_management(Input::Bound { offered })
             }
         }
     }
 
-    fn know(&mut self, features: Element) {
-        let info = SessionInfo { jid: self.own.clone(), features, tls: self.tls.take() };
+    fn publish_session_info(&mut self, features: Element) {
+        let info = SessionInfo { jid: self.own_jid.clone(), features, tls: self.tls.take() };
         self.connection.session.send_replace(Some(info.into()));
     }
 
     /// Waits for the next event and handles it. Returns `Ok(false)` if the client must close.
     async fn step(&mut self, ticks: &mut Option<Interval>) -> Result<bool, Error> {
         let may_read = self.may_read();
-        let has_room = self.writer.has_room() && self.connection.management.has_room();
+        let has_capacity = self.writer.has_capacity() && self.connection.management.has_capacity();
         let undelivered = !self.connection.undelivered.is_empty();
-        if !has_room || self.connection.commands.is_empty() {
-            self.step_management(Input::Paused)?;
+        if !has_capacity || self.connection.commands.is_empty() {
+            self.step_management(Input::SendQueueEmpty)?;
         }
         tokio::select! {
             item = self.reader.next(), if may_read => {
-                self.take(item?)?;
+                self.handle_item(item?)?;
                 // Handle the items that are already buffered without another `select!`.
-                while self.may_read() && let Some(item) = self.reader.buffered()? {
-                    self.take(item)?;
+                while self.may_read() && let Some(item) = self.reader.next_buffered()? {
+                    self.handle_item(item)?;
                 }
-                self.connection.deliver();
+                self.connection.flush_events();
             }
-            outcome = self.writer.write(), if !self.writer.is_done() => outcome?,
-            Some(command) = self.connection.commands.recv(), if has_room => self.obey(*command)?,
-            Some(answer) = self.connection.answered.recv(), if has_room => self.send(*answer)?,
-            () = Connection::room(&self.connection.events), if undelivered => self.connection.deliver(),
+            outcome = self.writer.write(), if !self.writer.is_flushed() => outcome?,
+            Some(command) = self.connection.commands.recv(), if has_capacity => self.handle_command(*command)?,
+            Some(answer) = self.connection.answers_rx.recv(), if has_capacity => self.send(*answer)?,
+            () = Connection::wait_for_capacity(&self.connection.events), if undelivered => self.connection.flush_events(),
             () = self.connection.registry.drained.notified(), if !may_read => {}
-            () = tick(ticks) => {
+            () = next_tick(ticks) => {
                 // If this process was paused, both a tick and data from the server may be ready. Read first, or the server would seem
                 // silent.
                 if may_read && let Some(item) = self.reader.next().now_or_never() {
-                    self.take(item?)?;
+                    self.handle_item(item?)?;
                 }
                 self.keep_alive(may_read)?;
             }
@@ -156,14 +156,14 @@ impl<'a> Session<'a> {
 
     /// Whether the queues have capacity for more incoming stanzas (guarantee P7).
     fn may_read(&mut self) -> bool {
-        let (events, items) = (self.connection.undelivered.len(), self.connection.registry.unread());
+        let (events, items) = (self.connection.undelivered.len(), self.connection.registry.max_unread());
         (events < EVENTS_MAX && items < QUEUED_MAX)
             || (events < AWAITING_EVENTS_MAX
                 && items < QUEUED_AWAITING_MAX
-                && (self.connection.pending.is_awaited() || !self.connection.management.has_room()))
+                && (self.connection.pending.has_waiters() || !self.connection.management.has_capacity()))
     }
 
-    fn obey(&mut self, command: Command) -> Result<(), Error> {
+    fn handle_command(&mut self, command: Command) -> Result<(), Error> {
         match command {
             Command::Send(stanza) => {
                 match (stanza.kind, &stanza.to) {
@@ -175,8 +175,8 @@ impl<'a> Session<'a> {
                 }
                 self.send(stanza)
             }
-            Command::Enter(entering) => {
-                let presence = self.connection.rooms.enter(entering);
+            Command::Join(entering) => {
+                let presence = self.connection.rooms.join(entering);
                 self.send(presence)
             }
             // The caller has stopped waiting.
@@ -199,18 +199,18 @@ impl<'a> Session<'a> {
     }
 
     fn step_management(&mut self, input: Input) -> Result<(), Error> {
-        let is_first = self.connection.is_first;
+        let is_first = self.connection.is_first_session;
         for output in self.connection.management.handle(input) {
             match output {
                 Output::Write(element) => self.writer.push(&element.to_bytes(ns::CLIENT)),
                 Output::Send(stanza) => self.writer.push_stanza(&stanza),
                 Output::Acknowledged(stanza) if matches!(stanza.kind, StanzaType::Iq(_)) => {}
-                Output::Acknowledged(stanza) => self.tell(Event::Acknowledged(stanza)),
-                Output::NewSession { .. } if is_first => self.connection.is_first = false,
+                Output::Acknowledged(stanza) => self.emit(Event::Acknowledged(stanza)),
+                Output::NewSession { .. } if is_first => self.connection.is_first_session = false,
                 Output::NewSession { unacknowledged, resent } => {
-                    self.tell(Event::NewSession { jid: self.own.clone(), unacknowledged, resent: resent.clone() });
+                    self.emit(Event::NewSession { jid: self.own_jid.clone(), unacknowledged, resent: resent.clone() });
                     self.connection.presence.clone().map_or(Ok(()), |presence| self.send(*presence))?;
-                    self.enter_rooms_again()?;
+                    self.rejoin_rooms()?;
                     resent.into_iter().try_for_each(|stanza| self.send(stanza))?;
                 }
                 Output::Fail(error) => {
@@ -225,14 +225,14 @@ impl<'a> Session<'a> {
     }
 
     /// Rejoins the rooms of the lost session.
-    fn enter_rooms_again(&mut self) -> Result<(), Error> {
-        let (told, presences) = self.connection.rooms.enter_again();
-        self.tell_of_rooms(told);
+    fn rejoin_rooms(&mut self) -> Result<(), Error> {
+        let (events, presences) = self.connection.rooms.rejoin_all();
+        self.emit_room_events(events);
         presences.into_iter().try_for_each(|presence| self.send(presence))
     }
 
-    fn take(&mut self, item: Item) -> Result<(), Error> {
-        self.watch = Watch { heard: true, asked: false };
+    fn handle_item(&mut self, item: Item) -> Result<(), Error> {
+        self.liveness = Liveness { has_received: true, is_ping_pending: false };
         match item {
             Item::Stanza(stanza) => {
                 self.step_management(Input::Received)?;
@@ -246,7 +246,7 @@ impl<'a> Session<'a> {
                 return Err(StreamError::from_element(&element).into());
             }
             Item::Element(element) => match Notice::read(&element) {
-                Ok(Some(notice)) => self.step_management(Input::Heard(notice))?,
+                Ok(Some(notice)) => self.step_management(Input::ServerNotice(notice))?,
                 Ok(None) => {}
                 Err(condition) => tracing::debug!(?condition, "ignoring a malformed stream management element"),
             },
@@ -256,75 +256,75 @@ impl<'a> Session<'a> {
             }
             Item::Open(_) => {}
         }
-        match self.connection.management.is_overrun() {
+        match self.connection.management.exceeds_hard_limit() {
             true => Err(Error::Unacknowledged),
             false => Ok(()),
         }
     }
 
     /// Handles a keepalive tick. Silence indicates a dead server only while the client is reading (`is_reading`).
-    fn keep_alive(&mut self, listening: bool) -> Result<(), Error> {
+    fn keep_alive(&mut self, is_reading: bool) -> Result<(), Error> {
         if matches!(self.connection.config.keepalive, Keepalive::Whitespace(_)) {
             self.writer.push(b" ");
             return Ok(());
         }
-        if !listening || std::mem::take(&mut self.watch.heard) {
+        if !is_reading || std::mem::take(&mut self.liveness.has_received) {
             return Ok(());
         }
-        if self.watch.asked {
+        if self.liveness.is_ping_pending {
             return Err(Error::TimedOut("the server's answer to a ping"));
         }
-        self.watch.asked = true;
+        self.liveness.is_ping_pending = true;
         match self.connection.management.is_managed() {
-            true => self.step_management(Input::Silence),
+            true => self.step_management(Input::KeepaliveDue),
             false => self.send(Envelope::iq(IqType::Get, &random::id(), Some(&Ping.to_element()))),
         }
     }
 
     /// Sends the queued stanzas and waits for their acknowledgement, then closes the stream and waits for the server to close its own (RFC
     /// 6120 §4.4).
-    async fn farewell(&mut self) {
+    async fn close_gracefully(&mut self) {
         let limit = self.connection.config.timeouts.close;
         // Errors and timeouts are ignored, because the connection is closing anyway.
-        let _ = timeout(limit, self.settle()).await;
+        let _ = timeout(limit, self.flush_and_await_acks()).await;
         let _ = self.step_management(Input::Closing);
         self.writer.push_end();
-        let _ = timeout(limit, self.until_the_end()).await;
+        let _ = timeout(limit, self.run_until_closed()).await;
         self.writer.shutdown().await;
     }
 
-    async fn settle(&mut self) -> Result<(), Error> {
+    async fn flush_and_await_acks(&mut self) -> Result<(), Error> {
         self.connection.commands.close();
         while let Ok(command) = self.connection.commands.try_recv() {
-            self.obey(*command)?;
+            self.handle_command(*command)?;
         }
-        while !self.connection.management.is_settled() {
-            self.step_management(Input::Paused)?;
-            self.exchange().await?;
+        while !self.connection.management.is_fully_acked() {
+            self.step_management(Input::SendQueueEmpty)?;
+            self.read_or_write().await?;
         }
         Ok(())
     }
 
     /// Keeps writing and reading until the stream has ended.
-    async fn until_the_end(&mut self) -> Result<(), Error> {
+    async fn run_until_closed(&mut self) -> Result<(), Error> {
         loop {
-            self.exchange().await?;
+            self.read_or_write().await?;
         }
     }
 
     /// Writes some buffered output or handles one incoming item, ignoring the limit on buffered events.
-    async fn exchange(&mut self) -> Result<(), Error> {
+    async fn read_or_write(&mut self) -> Result<(), Error> {
         tokio::select! {
-            outcome = self.writer.write(), if !self.writer.is_done() => outcome?,
-            item = self.reader.next() => self.take(item?)?,
+            outcome = self.writer.write(), if !self.writer.is_flushed() => outcome?,
+            item = self.reader.next() => self.handle_item(item?)?,
         }
-        self.connection.deliver();
+        self.connection.flush_events();
         Ok(())
     }
 
     /// Closes the client's side of a stream that the server has ended or that has failed. A lost stream gets no closing tag: if the tag
     /// got through, it would end the session that the client wants to resume (XEP-0198 §5).
-    async fn part(&mut self, error: &Error) {
+    async fn close_after_error(&mut self, error: &Error) {
         let is_lost = match error {
             Error::Io(_) | Error::TimedOut(_) => true,
             Error::Closed => !self.has_server_ended,
@@ -336,7 +336,7 @@ impl<'a> Session<'a> {
         let limit = self.connection.config.timeouts.close;
         self.writer.push_end();
         let write_all = async {
-            while !self.writer.is_done() {
+            while !self.writer.is_flushed() {
                 self.writer.write().await?;
             }
             Ok::<_, Error>(())
@@ -347,7 +347,7 @@ impl<'a> Session<'a> {
     }
 }
 
-fn ticks(keepalive: Keepalive) -> Option<Interval> {
+fn keepalive_interval(keepalive: Keepalive) -> Option<Interval> {
     let period = match keepalive {
         Keepalive::Off => return None,
         Keepalive::Whitespace(period) | Keepalive::Ping(period) => period.max(Duration::from_millis(1)),
@@ -357,7 +357,7 @@ fn ticks(keepalive: Keepalive) -> Option<Interval> {
     Some(ticks)
 }
 
-async fn tick(ticks: &mut Option<Interval>) {
+async fn next_tick(ticks: &mut Option<Interval>) {
     match ticks {
         Some(ticks) => drop(ticks.tick().await),
         None => std::future::pending().await,

@@ -5,19 +5,19 @@ use vesta_xmpp::Jid;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::server::{Script, config};
+use super::server::{ScriptedServer, config};
 use crate::{Archived, Error, History, stanza};
 
 /// Reads a page query from the client and returns its id.
-async fn hear_query(server: &mut Script, expected: &str) -> String {
-    let heard = server.hear("</iq>").await;
-    assert!(heard.contains(expected), "{heard}");
-    let id = heard.split(" id='").nth(1).and_then(|rest| rest.split('\'').next()).expect("an id");
-    assert!(heard.contains(&format!("<query xmlns='urn:xmpp:mam:2' queryid='{id}'>")), "{heard}");
+async fn expect_query(server: &mut ScriptedServer, expected: &str) -> String {
+    let received = server.read_until("</iq>").await;
+    assert!(received.contains(expected), "{received}");
+    let id = received.split(" id='").nth(1).and_then(|rest| rest.split('\'').next()).expect("an id");
+    assert!(received.contains(&format!("<query xmlns='urn:xmpp:mam:2' queryid='{id}'>")), "{received}");
     id.to_owned()
 }
 
-fn result(from: &str, query: &str, id: &str) -> String {
+fn result_xml(from: &str, query: &str, id: &str) -> String {
     format!(
         "<message {from}><result xmlns='urn:xmpp:mam:2' queryid='{query}' id='{id}'><forwarded xmlns='urn:xmpp:forward:0'>\
          <delay xmlns='urn:xmpp:delay' stamp='2010-07-10T23:08:25Z'/>\
@@ -27,9 +27,9 @@ fn result(from: &str, query: &str, id: &str) -> String {
 }
 
 /// Answers a query with a page.
-async fn say_page(server: &mut Script, query: &str, ids: &[&str], is_complete: bool) {
+async fn send_page(server: &mut ScriptedServer, query: &str, ids: &[&str], is_complete: bool) {
     for id in ids {
-        server.say(&result("from='juliet@capulet.example'", query, id)).await;
+        server.send(&result_xml("from='juliet@capulet.example'", query, id)).await;
     }
     let complete = if is_complete { "complete='true'" } else { "" };
     let (first, last) = (ids.first().unwrap_or(&""), ids.last().unwrap_or(&""));
@@ -38,7 +38,7 @@ async fn say_page(server: &mut Script, query: &str, ids: &[&str], is_complete: b
         _ => format!("<set xmlns='http://jabber.org/protocol/rsm'><first>{first}</first><last>{last}</last></set>"),
     };
     server
-        .say(&format!("<iq type='result' id='{query}'><fin xmlns='urn:xmpp:mam:2' {complete}>{set}</fin></iq>"))
+        .send(&format!("<iq type='result' id='{query}'><fin xmlns='urn:xmpp:mam:2' {complete}>{set}</fin></iq>"))
         .await;
 }
 
@@ -56,12 +56,12 @@ async fn read_all(history: &mut History) -> Result<Vec<String>, Error> {
 /// One call fetches all missed messages, page by page, from the last known message to the end.
 #[tokio::test]
 async fn catch_up_returns_missed_messages_in_order_across_pages() {
-    let (client, _events, mut server) = Script::with_client(config()).await;
-    let mut history = client.archive().pages_of(2).catch_up(Some("m"));
+    let (client, _events, mut server) = ScriptedServer::with_client(config()).await;
+    let mut history = client.archive().page_size(2).catch_up(Some("m"));
     let answering = async {
         for (after, ids, is_complete) in [("m", ["n", "o"], false), ("o", ["p", "q"], true)] {
-            let query = hear_query(&mut server, &format!("<max>2</max><after>{after}</after>")).await;
-            say_page(&mut server, &query, &ids, is_complete).await;
+            let query = expect_query(&mut server, &format!("<max>2</max><after>{after}</after>")).await;
+            send_page(&mut server, &query, &ids, is_complete).await;
         }
     };
     let (ids, ()) = tokio::join!(read_all(&mut history), answering);
@@ -70,13 +70,13 @@ async fn catch_up_returns_missed_messages_in_order_across_pages() {
 
 #[tokio::test]
 async fn backward_paging_returns_newest_messages_first() {
-    let (client, _events, mut server) = Script::with_client(config()).await;
+    let (client, _events, mut server) = ScriptedServer::with_client(config()).await;
     let history = client.archive().backwards(None);
     let answering = async {
-        let query = hear_query(&mut server, "<max>100</max><before/>").await;
-        say_page(&mut server, &query, &["c", "d"], false).await;
-        let query = hear_query(&mut server, "<max>100</max><before>c</before>").await;
-        say_page(&mut server, &query, &["a", "b"], true).await;
+        let query = expect_query(&mut server, "<max>100</max><before/>").await;
+        send_page(&mut server, &query, &["c", "d"], false).await;
+        let query = expect_query(&mut server, "<max>100</max><before>c</before>").await;
+        send_page(&mut server, &query, &["a", "b"], true).await;
     };
     let reading = history.into_stream().map_ok(|message| message.id).try_collect::<Vec<_>>();
     let (ids, ()) = tokio::join!(reading, answering);
@@ -86,7 +86,7 @@ async fn backward_paging_returns_newest_messages_first() {
 /// XEP-0313 §4.1: a query can filter by address and time. Results of a room's archive are accepted only from that room (threat T23).
 #[tokio::test]
 async fn archive_query_filters_by_jid_and_time() {
-    let (client, _events, mut server) = Script::with_client(config()).await;
+    let (client, _events, mut server) = ScriptedServer::with_client(config()).await;
     let jid = |text| Jid::parse(text).expect("a JID");
     let time = |text| DateTime::parse(text).expect("a time");
     let mut history = client
@@ -97,10 +97,10 @@ async fn archive_query_filters_by_jid_and_time() {
         .end(time("2010-07-11T00:00:00Z"))
         .catch_up(None);
     let answering = async {
-        let query = hear_query(&mut server, "<iq to='room@chat.example' type='set'").await;
-        server.say(&result("from='juliet@capulet.example'", &query, "forged")).await;
-        server.say(&result("from='room@chat.example'", &query, "true")).await;
-        server.say(&format!("<iq type='result' from='room@chat.example' id='{query}'><fin xmlns='urn:xmpp:mam:2' complete='true'><set xmlns='http://jabber.org/protocol/rsm'><last>true</last></set></fin></iq>")).await;
+        let query = expect_query(&mut server, "<iq to='room@chat.example' type='set'").await;
+        server.send(&result_xml("from='juliet@capulet.example'", &query, "forged")).await;
+        server.send(&result_xml("from='room@chat.example'", &query, "true")).await;
+        server.send(&format!("<iq type='result' from='room@chat.example' id='{query}'><fin xmlns='urn:xmpp:mam:2' complete='true'><set xmlns='http://jabber.org/protocol/rsm'><last>true</last></set></fin></iq>")).await;
     };
     let (ids, ()) = tokio::join!(read_all(&mut history), answering);
     assert_eq!(ids.expect("an archive"), ["true"]);
@@ -109,15 +109,15 @@ async fn archive_query_filters_by_jid_and_time() {
 
 #[tokio::test]
 async fn archive_query_form_contains_the_filters() {
-    let (client, _events, mut server) = Script::with_client(config()).await;
+    let (client, _events, mut server) = ScriptedServer::with_client(config()).await;
     let with = Jid::parse("romeo@montague.example").expect("a JID");
     let mut history = client.archive().with(with).start(DateTime(0)).catch_up(None);
     let answering = async {
-        let heard = server.hear("</iq>").await;
-        assert!(heard.contains("<field var='with'><value>romeo@montague.example</value></field>"), "{heard}");
-        assert!(heard.contains("<field var='start'><value>1970-01-01T00:00:00Z</value></field>"), "{heard}");
-        let id = heard.split(" id='").nth(1).and_then(|rest| rest.split('\'').next()).expect("an id");
-        say_page(&mut server, id, &[], true).await;
+        let received = server.read_until("</iq>").await;
+        assert!(received.contains("<field var='with'><value>romeo@montague.example</value></field>"), "{received}");
+        assert!(received.contains("<field var='start'><value>1970-01-01T00:00:00Z</value></field>"), "{received}");
+        let id = received.split(" id='").nth(1).and_then(|rest| rest.split('\'').next()).expect("an id");
+        send_page(&mut server, id, &[], true).await;
     };
     let (ids, ()) = tokio::join!(read_all(&mut history), answering);
     assert_eq!(ids.expect("an archive"), [""; 0]);
@@ -125,20 +125,20 @@ async fn archive_query_form_contains_the_filters() {
 
 #[tokio::test]
 async fn repeated_page_or_refused_query_is_an_error() {
-    let (client, _events, mut server) = Script::with_client(config()).await;
+    let (client, _events, mut server) = ScriptedServer::with_client(config()).await;
     let mut history = client.archive().catch_up(None);
     let answering = async {
-        let query = hear_query(&mut server, "<max>100</max>").await;
-        say_page(&mut server, &query, &["a"], false).await;
-        let query = hear_query(&mut server, "<after>a</after>").await;
-        say_page(&mut server, &query, &["a"], false).await;
+        let query = expect_query(&mut server, "<max>100</max>").await;
+        send_page(&mut server, &query, &["a"], false).await;
+        let query = expect_query(&mut server, "<after>a</after>").await;
+        send_page(&mut server, &query, &["a"], false).await;
     };
     let (ids, ()) = tokio::join!(read_all(&mut history), answering);
     assert!(matches!(ids, Err(Error::Malformed(_))), "{ids:?}");
 
     let refusing = async {
-        let query = hear_query(&mut server, "<after>a</after>").await;
-        server.say(&format!("<iq type='error' id='{query}'><error type='cancel'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>")).await;
+        let query = expect_query(&mut server, "<after>a</after>").await;
+        server.send(&format!("<iq type='error' id='{query}'><error type='cancel'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>")).await;
     };
     let (next, ()) = tokio::join!(history.next(), refusing);
     assert!(matches!(next, Err(Error::Refused(error)) if error.condition == Condition::ItemNotFound));
@@ -147,17 +147,17 @@ async fn repeated_page_or_refused_query_is_an_error() {
 /// Threat T23: forged archive results reach neither the history nor the events, and a page is limited to the requested size.
 #[tokio::test]
 async fn unsolicited_archive_results_are_dropped() {
-    let (client, mut events, mut server) = Script::with_client(config()).await;
-    server.say(&result("from='juliet@capulet.example'", "unknown", "x")).await;
-    let mut history = client.archive().pages_of(1).catch_up(None);
+    let (client, mut events, mut server) = ScriptedServer::with_client(config()).await;
+    server.send(&result_xml("from='juliet@capulet.example'", "unknown", "x")).await;
+    let mut history = client.archive().page_size(1).catch_up(None);
     let answering = async {
-        let query = hear_query(&mut server, "<max>1</max>").await;
-        server.say(&result("from='tybalt@capulet.example'", &query, "forged")).await;
-        say_page(&mut server, &query, &["a", "b"], true).await;
+        let query = expect_query(&mut server, "<max>1</max>").await;
+        server.send(&result_xml("from='tybalt@capulet.example'", &query, "forged")).await;
+        send_page(&mut server, &query, &["a", "b"], true).await;
     };
     let (ids, ()) = tokio::join!(read_all(&mut history), answering);
     assert_eq!(ids.expect("an archive"), ["a"]);
     assert_eq!(client.forged(), 3);
-    server.say("<presence/>").await;
+    server.send("<presence/>").await;
     assert!(matches!(events.next().await, Some(crate::Event::Presence(_))), "no message event was reported");
 }

@@ -14,10 +14,10 @@ use crate::{Backoff, Client, Config, Error, Established, Event, Stream};
 
 /// Logs in over a pipe against a server with this certificate.
 async fn log_in(server: LoginServer, config: Config, direct: bool) -> Result<(Stream, Established), Error> {
-    let (near, far) = duplex(64 * 1024);
+    let (client_end, server_end) = duplex(64 * 1024);
     let mut tasks = JoinSet::new();
-    tasks.spawn(async move { drop(server.serve(far, direct).await) });
-    let mut stream = Stream::over(near, &config);
+    tasks.spawn(async move { drop(server.serve(server_end, direct).await) });
+    let mut stream = Stream::from_transport(client_end, &config);
     if direct {
         stream.secure(&config, true).await?;
     }
@@ -25,22 +25,22 @@ async fn log_in(server: LoginServer, config: Config, direct: bool) -> Result<(St
     Ok((stream, established))
 }
 
-fn trusting(identity: &Identity) -> Config {
+fn config_trusting(identity: &Identity) -> Config {
     config().with_trust(Trust::Only(vec![identity.certificate.clone()]))
 }
 
 fn server(identity: Identity) -> LoginServer {
-    LoginServer { identity: Some(identity), behind_proceed: "", features: "" }
+    LoginServer { identity: Some(identity), injected_plaintext: "", features: "" }
 }
 
-fn failure<T>(outcome: Result<T, Error>) -> Error {
+fn expect_error<T>(outcome: Result<T, Error>) -> Error {
     outcome.err().expect("the login fails")
 }
 
 #[tokio::test]
 async fn direct_tls_negotiates_alpn_and_post_quantum_key_exchange() {
     let identity = Identity::new("capulet.example");
-    let config = trusting(&identity).with_resource("balcony");
+    let config = config_trusting(&identity).with_resource("balcony");
     let (stream, established) = log_in(server(identity), config, true).await.expect("logs in");
     assert_eq!(established.jid.as_str(), "juliet@capulet.example/balcony");
     let tls = stream.tls().expect("TLS");
@@ -54,7 +54,7 @@ async fn starttls_and_every_scram_with_channel_binding() {
     for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
         let identity = Identity::new("capulet.example");
         let mechanisms = vec![Mechanism::Scram { hash, plus: true }];
-        let config = Config { mechanisms, ..trusting(&identity) };
+        let config = Config { mechanisms, ..config_trusting(&identity) };
         let (stream, established) = log_in(server(identity), config, false).await.expect("logs in");
         assert_eq!(established.jid.as_str(), "juliet@capulet.example/given");
         assert!(stream.channel_bindings().tls_exporter.is_some());
@@ -65,8 +65,8 @@ async fn starttls_and_every_scram_with_channel_binding() {
 #[tokio::test]
 async fn wrong_password_is_a_permanent_not_authorized_error() {
     let identity = Identity::new("capulet.example");
-    let config = Config { password: "wrong".into(), ..trusting(&identity) };
-    let error = failure(log_in(server(identity), config, true).await);
+    let config = Config { password: "wrong".into(), ..config_trusting(&identity) };
+    let error = expect_error(log_in(server(identity), config, true).await);
     let Error::Negotiation(Failure::Authentication(refusal)) = &error else { panic!("{error}") };
     assert_eq!(refusal.condition, SaslCondition::NotAuthorized);
     assert!(!error.is_transient());
@@ -75,10 +75,10 @@ async fn wrong_password_is_a_permanent_not_authorized_error() {
 /// RFC 5802 §5.1. The cached salted password does not let a different password log in.
 #[tokio::test]
 async fn salted_password_is_cached_for_the_next_login() {
-    let server = || LoginServer { identity: None, behind_proceed: "", features: "" };
+    let server = || LoginServer { identity: None, injected_plaintext: "", features: "" };
     let config = Config { require_tls: false, ..config() };
     assert!(log_in(server(), config.clone(), false).await.is_ok());
-    assert!(config.known.salted(&config.password).is_some());
+    assert!(config.known.salted_password(&config.password).is_some());
     assert!(log_in(server(), config.clone(), false).await.is_ok());
     let wrong = Config { password: "wrong".into(), ..config };
     assert!(log_in(server(), wrong, false).await.is_err());
@@ -87,12 +87,12 @@ async fn salted_password_is_cached_for_the_next_login() {
 #[tokio::test]
 async fn certificate_for_another_domain_or_from_another_ca_is_rejected() {
     let other_domain = Identity::new("montague.example");
-    let config = trusting(&other_domain);
-    let error = failure(log_in(server(other_domain), config, true).await);
+    let config = config_trusting(&other_domain);
+    let error = expect_error(log_in(server(other_domain), config, true).await);
     assert!(matches!(error, Error::Connect { .. }), "{error}");
 
-    let trusted = trusting(&Identity::new("capulet.example"));
-    let error = failure(log_in(server(Identity::new("capulet.example")), trusted, true).await);
+    let trusted = config_trusting(&Identity::new("capulet.example"));
+    let error = expect_error(log_in(server(Identity::new("capulet.example")), trusted, true).await);
     assert!(matches!(error, Error::Connect { .. }), "{error}");
 }
 
@@ -109,7 +109,7 @@ async fn only_the_pinned_certificate_is_trusted() {
 #[tokio::test]
 async fn login_fails_if_the_server_offers_no_tls() {
     let error =
-        failure(log_in(LoginServer { identity: None, behind_proceed: "", features: "" }, config(), false).await);
+        expect_error(log_in(LoginServer { identity: None, injected_plaintext: "", features: "" }, config(), false).await);
     assert!(matches!(error, Error::Negotiation(Failure::TlsNotOffered)), "{error}");
 }
 
@@ -117,36 +117,36 @@ async fn login_fails_if_the_server_offers_no_tls() {
 #[tokio::test]
 async fn plaintext_after_starttls_proceed_aborts_the_login() {
     let identity = Identity::new("capulet.example");
-    let config = trusting(&identity);
-    let server = LoginServer { identity: Some(identity), behind_proceed: "<stream:features/>", features: "" };
-    let (near, far) = duplex(64 * 1024);
+    let config = config_trusting(&identity);
+    let server = LoginServer { identity: Some(identity), injected_plaintext: "<stream:features/>", features: "" };
+    let (client_end, server_end) = duplex(64 * 1024);
     let mut tasks = JoinSet::new();
     // The proxy buffers `<proceed/>` and the injected data, so that the client gets both in one read.
     let (relayed, back) = duplex(64 * 1024);
     tasks.spawn(async move { drop(server.serve(back, false).await) });
-    tasks.spawn(hold_back_proceed(far, relayed));
-    let error = failure(Stream::over(near, &config).negotiate(&config).await);
+    tasks.spawn(delay_proceed(server_end, relayed));
+    let error = expect_error(Stream::from_transport(client_end, &config).negotiate(&config).await);
     assert!(matches!(error, Error::DataBeforeTls), "{error}");
 }
 
-async fn hold_back_proceed(client: tokio::io::DuplexStream, server: tokio::io::DuplexStream) {
+async fn delay_proceed(client: tokio::io::DuplexStream, server: tokio::io::DuplexStream) {
     let (mut from_client, mut to_client) = tokio::io::split(client);
     let (mut from_server, mut to_server) = tokio::io::split(server);
-    let upward = tokio::io::copy(&mut from_client, &mut to_server);
-    let downward = async {
-        let mut held = Vec::new();
-        while matches!(from_server.read_buf(&mut held).await, Ok(1..)) {
-            let text = String::from_utf8_lossy(&held);
+    let client_to_server = tokio::io::copy(&mut from_client, &mut to_server);
+    let server_to_client = async {
+        let mut buffered = Vec::new();
+        while matches!(from_server.read_buf(&mut buffered).await, Ok(1..)) {
+            let text = String::from_utf8_lossy(&buffered);
             if text.contains("<proceed") && !text.contains("<stream:features/>") {
                 continue;
             }
-            to_client.write_all(&held).await?;
-            held.clear();
+            to_client.write_all(&buffered).await?;
+            buffered.clear();
         }
         Ok::<_, std::io::Error>(())
     };
     // Ends when either side does.
-    let _ = tokio::join!(upward, downward);
+    let _ = tokio::join!(client_to_server, server_to_client);
 }
 
 #[tokio::test]
@@ -161,7 +161,7 @@ async fn client_reconnects_after_connection_loss() {
     );
     let mut tasks = JoinSet::new();
     tasks.spawn(async move {
-        let server = LoginServer { identity: None, behind_proceed: "", features: "" };
+        let server = LoginServer { identity: None, injected_plaintext: "", features: "" };
         for _ in 0..2 {
             let (connection, _) = listener.accept().await.expect("a connection");
             let mut connection = server.serve(connection, false).await;

@@ -6,4 +6,4 @@ mod messages;
 mod resumption;
 mod server;
 mod session;
-mod silence;
+mod keepalive;

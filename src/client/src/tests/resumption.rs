@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use vesta_xmpp::Jid;
 
-use super::server::{LoginServer, Script, config};
+use super::server::{LoginServer, ScriptedServer, config};
 use crate::{Backoff, Client, Config, Error, Event, Events, Keepalive, Management, Security, stanza};
 
 /// Two endpoints of a server.
@@ -28,36 +28,36 @@ impl Endpoints {
     }
 
     /// Logs a client in at the first endpoint and enables stream management with the id `one`.
-    async fn log_in(&self, config: Config) -> (Client, Events, Script) {
+    async fn log_in(&self, config: Config) -> (Client, Events, ScriptedServer) {
         let (client, server) = tokio::join!(Client::connect(config), accept(&self.one));
         let (client, events) = client.expect("logs in");
-        (client, events, managed(server, "").await)
+        (client, events, enable_stream_management(server, "").await)
     }
 
     /// Closes the first endpoint and returns the second.
-    fn only_second(self) -> TcpListener {
+    fn close_first(self) -> TcpListener {
         self.two
     }
 }
 
 /// Accepts a connection and serves it until the client binds or requests resumption.
-async fn accept(listener: &TcpListener) -> Script {
+async fn accept(listener: &TcpListener) -> ScriptedServer {
     let (connection, _) = listener.accept().await.expect("a connection");
-    Script::over(LoginServer::MANAGING.serve(connection, false).await)
+    ScriptedServer::from_transport(LoginServer::WITH_STREAM_MANAGEMENT.serve(connection, false).await)
 }
 
-async fn managed(mut server: Script, location: &str) -> Script {
-    assert_eq!(server.hear("/>").await, "<enable xmlns='urn:xmpp:sm:3' resume='true'/>");
-    server.say(&format!("<enabled xmlns='urn:xmpp:sm:3' id='one' resume='true' {location}/>")).await;
-    settle(&mut server).await;
+async fn enable_stream_management(mut server: ScriptedServer, location: &str) -> ScriptedServer {
+    assert_eq!(server.read_until("/>").await, "<enable xmlns='urn:xmpp:sm:3' resume='true'/>");
+    server.send(&format!("<enabled xmlns='urn:xmpp:sm:3' id='one' resume='true' {location}/>")).await;
+    wait_until_handled(&mut server).await;
     server
 }
 
 /// Waits until the client has handled everything that the server has sent.
-async fn settle(server: &mut Script) {
-    server.say("<r xmlns='urn:xmpp:sm:3'/>").await;
-    server.hear("<a ").await;
-    server.hear("/>").await;
+async fn wait_until_handled(server: &mut ScriptedServer) {
+    server.send("<r xmlns='urn:xmpp:sm:3'/>").await;
+    server.read_until("<a ").await;
+    server.read_until("/>").await;
 }
 
 fn romeo() -> Jid {
@@ -69,13 +69,13 @@ async fn chat(client: &Client, body: &str) {
 }
 
 /// Expects a message with this body from the client.
-async fn hear_chat(server: &mut Script, body: &str) {
-    let heard = server.hear("</message>").await;
-    assert!(heard.contains(&format!("<body>{body}</body>")), "{heard}");
+async fn expect_chat(server: &mut ScriptedServer, body: &str) {
+    let received = server.read_until("</message>").await;
+    assert!(received.contains(&format!("<body>{body}</body>")), "{received}");
 }
 
 /// Returns a short description of the next event.
-async fn next(events: &mut Events) -> String {
+async fn next_event(events: &mut Events) -> String {
     let bodies =
         |stanzas: &[vesta_xmpp::Envelope]| stanzas.iter().filter_map(stanza::body).collect::<Vec<_>>().join(",");
     match events.next().await {
@@ -96,32 +96,32 @@ async fn next(events: &mut Events) -> String {
 async fn session_resumes_at_another_endpoint() {
     let (endpoints, config) = Endpoints::open().await;
     let (client, mut events, mut server) = endpoints.log_in(config).await;
-    server.say("<message from='romeo@montague.example/garden'><body>Hist!</body></message>").await;
-    assert_eq!(next(&mut events).await, "message Hist!");
+    server.send("<message from='romeo@montague.example/garden'><body>Hist!</body></message>").await;
+    assert_eq!(next_event(&mut events).await, "message Hist!");
     for body in ["a", "b"] {
         chat(&client, body).await;
-        hear_chat(&mut server, body).await;
+        expect_chat(&mut server, body).await;
     }
-    let second = endpoints.only_second();
+    let second = endpoints.close_first();
     drop(server);
-    assert_eq!(next(&mut events).await, "disconnected");
+    assert_eq!(next_event(&mut events).await, "disconnected");
     assert!(client.jid().is_some(), "the session lives");
     // A stanza sent while disconnected is queued.
     chat(&client, "c").await;
 
     let mut server = accept(&second).await;
-    server.say("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='1'/>").await;
-    assert_eq!(next(&mut events).await, "resumed");
-    assert_eq!(next(&mut events).await, "acknowledged a");
+    server.send("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='1'/>").await;
+    assert_eq!(next_event(&mut events).await, "resumed");
+    assert_eq!(next_event(&mut events).await, "acknowledged a");
     for body in ["b", "c"] {
-        hear_chat(&mut server, body).await;
+        expect_chat(&mut server, body).await;
     }
-    server.say("<a xmlns='urn:xmpp:sm:3' h='3'/>").await;
-    assert_eq!(next(&mut events).await, "acknowledged b");
-    assert_eq!(next(&mut events).await, "acknowledged c");
+    server.send("<a xmlns='urn:xmpp:sm:3' h='3'/>").await;
+    assert_eq!(next_event(&mut events).await, "acknowledged b");
+    assert_eq!(next_event(&mut events).await, "acknowledged c");
     // The count of received stanzas continues from the previous stream.
-    server.say("<message><body>again</body></message><r xmlns='urn:xmpp:sm:3'/>").await;
-    server.hear("<a xmlns='urn:xmpp:sm:3' h='2'/>").await;
+    server.send("<message><body>again</body></message><r xmlns='urn:xmpp:sm:3'/>").await;
+    server.read_until("<a xmlns='urn:xmpp:sm:3' h='2'/>").await;
 }
 
 /// §5: the server may name its preferred endpoint for resumption.
@@ -131,12 +131,12 @@ async fn the_location_that_the_server_names_is_tried_first() {
     let (client, server) = tokio::join!(Client::connect(config), accept(&endpoints.one));
     let (_client, mut events) = client.expect("logs in");
     let port = endpoints.two.local_addr().expect("an address").port();
-    let server = managed(server, &format!("location='127.0.0.1:{port}'")).await;
+    let server = enable_stream_management(server, &format!("location='127.0.0.1:{port}'")).await;
     drop(server);
     let mut server = accept(&endpoints.two).await;
-    server.say("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='0'/>").await;
-    assert_eq!(next(&mut events).await, "disconnected");
-    assert_eq!(next(&mut events).await, "resumed");
+    server.send("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='0'/>").await;
+    assert_eq!(next_event(&mut events).await, "disconnected");
+    assert_eq!(next_event(&mut events).await, "resumed");
 }
 
 /// After an endpoint stops responding, the client tries the other one first.
@@ -145,13 +145,13 @@ async fn unresponsive_endpoint_is_tried_last() {
     let (endpoints, config) = Endpoints::open().await;
     let keepalive = Keepalive::Ping(Duration::from_secs(1));
     let (_client, mut events, server) = endpoints.log_in(Config { keepalive, ..config }).await;
-    assert_eq!(next(&mut events).await, "disconnected");
+    assert_eq!(next_event(&mut events).await, "disconnected");
     let mut second = accept(&endpoints.two).await;
-    second.say("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='0'/>").await;
-    assert_eq!(next(&mut events).await, "resumed");
+    second.send("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='0'/>").await;
+    assert_eq!(next_event(&mut events).await, "resumed");
     // The client sent no closing tag, which would have ended the session.
-    let heard = server.hear_all().await;
-    assert!(!heard.contains("</stream:stream>"), "{heard}");
+    let received = server.read_to_end().await;
+    assert!(!received.contains("</stream:stream>"), "{received}");
 }
 
 /// An outstanding request survives the resumption of its session.
@@ -160,12 +160,12 @@ async fn a_request_is_answered_after_its_session_was_resumed() {
     let (endpoints, config) = Endpoints::open().await;
     let (client, _events, mut server) = endpoints.log_in(config).await;
     let answering = async {
-        let heard = server.hear("</iq>").await;
+        let received = server.read_until("</iq>").await;
         drop(server);
         let mut server = accept(&endpoints.one).await;
-        server.say("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='1'/>").await;
-        let id = heard.split(" id='").nth(1).and_then(|rest| rest.split('\'').next()).expect("an id");
-        server.say(&format!("<iq type='result' id='{id}'/>")).await;
+        server.send("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='1'/>").await;
+        let id = received.split(" id='").nth(1).and_then(|rest| rest.split('\'').next()).expect("an id");
+        server.send(&format!("<iq type='result' id='{id}'/>")).await;
         server
     };
     let (answer, _server) = tokio::join!(client.ping(None), answering);
@@ -179,35 +179,35 @@ async fn a_session_that_can_not_be_resumed_is_followed_by_a_new_one() {
     let (client, mut events, mut server) = endpoints.log_in(config).await;
     for body in ["a", "b"] {
         chat(&client, body).await;
-        hear_chat(&mut server, body).await;
+        expect_chat(&mut server, body).await;
     }
     let ping = client.ping(None);
     let refusing = async {
-        server.hear("</iq>").await;
+        server.read_until("</iq>").await;
         drop(server);
         let mut server = accept(&endpoints.one).await;
-        server.say(FAILED).await;
+        server.send(RESUME_FAILED).await;
         answer_bind(&mut server).await;
-        managed(server, "").await
+        enable_stream_management(server, "").await
     };
     let (answer, mut server) = tokio::join!(ping, refusing);
     assert!(matches!(answer, Err(Error::NotConnected)), "{answer:?}");
-    assert_eq!(next(&mut events).await, "disconnected");
-    assert_eq!(next(&mut events).await, "acknowledged a");
-    assert_eq!(next(&mut events).await, "new session juliet@capulet.example/other open [b] resent []");
+    assert_eq!(next_event(&mut events).await, "disconnected");
+    assert_eq!(next_event(&mut events).await, "acknowledged a");
+    assert_eq!(next_event(&mut events).await, "new session juliet@capulet.example/other open [b] resent []");
     assert_eq!(client.jid().map(|jid| jid.to_string()).as_deref(), Some("juliet@capulet.example/other"));
     chat(&client, "c").await;
-    hear_chat(&mut server, "c").await;
+    expect_chat(&mut server, "c").await;
 }
 
-const FAILED: &str =
+const RESUME_FAILED: &str =
     "<failed xmlns='urn:xmpp:sm:3' h='1'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
 
-async fn answer_bind(server: &mut Script) {
-    let heard = server.hear("</iq>").await;
-    let id = heard.split(" id='").nth(1).and_then(|rest| rest.split('\'').next()).expect("an id");
+async fn answer_bind(server: &mut ScriptedServer) {
+    let received = server.read_until("</iq>").await;
+    let id = received.split(" id='").nth(1).and_then(|rest| rest.split('\'').next()).expect("an id");
     let bound = "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><jid>juliet@capulet.example/other</jid></bind>";
-    server.say(&format!("<iq type='result' id='{id}'>{bound}</iq>")).await;
+    server.send(&format!("<iq type='result' id='{id}'>{bound}</iq>")).await;
 }
 
 /// XEP-0359: a resent message keeps its origin-id.
@@ -218,19 +218,19 @@ async fn messages_resent_in_a_new_session_keep_their_origin_id() {
     let (client, mut events, mut server) = endpoints.log_in(Config { management, ..config }).await;
     chat(&client, "a").await;
     chat(&client, "b").await;
-    server.hear("</message>").await;
-    server.hear("<message").await;
-    let first = server.hear("</message>").await;
+    server.read_until("</message>").await;
+    server.read_until("<message").await;
+    let first = server.read_until("</message>").await;
     drop(server);
     let mut server = accept(&endpoints.one).await;
-    server.say(FAILED).await;
+    server.send(RESUME_FAILED).await;
     answer_bind(&mut server).await;
-    server.hear("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
-    server.hear("<message").await;
-    assert_eq!(server.hear("</message>").await, first);
-    assert_eq!(next(&mut events).await, "disconnected");
-    assert_eq!(next(&mut events).await, "acknowledged a");
-    assert_eq!(next(&mut events).await, "new session juliet@capulet.example/other open [] resent [b]");
+    server.read_until("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
+    server.read_until("<message").await;
+    assert_eq!(server.read_until("</message>").await, first);
+    assert_eq!(next_event(&mut events).await, "disconnected");
+    assert_eq!(next_event(&mut events).await, "acknowledged a");
+    assert_eq!(next_event(&mut events).await, "new session juliet@capulet.example/other open [] resent [b]");
 }
 
 /// §4: a server whose count is too high gets a stream error, and the session ends.
@@ -239,12 +239,12 @@ async fn ack_count_too_high_causes_a_stream_error() {
     let (endpoints, config) = Endpoints::open().await;
     let (client, mut events, mut server) = endpoints.log_in(Config { reconnect: None, ..config }).await;
     chat(&client, "a").await;
-    hear_chat(&mut server, "a").await;
-    server.say("<a xmlns='urn:xmpp:sm:3' h='2'/>").await;
-    let heard = server.hear_all().await;
-    assert!(heard.contains("<handled-count-too-high xmlns='urn:xmpp:sm:3' h='2' send-count='1'/>"), "{heard}");
-    assert!(heard.ends_with("</stream:stream>"), "{heard}");
-    assert_eq!(next(&mut events).await, "ended: the peer acknowledged 2 stanzas, of 1 sent, open [a]");
+    expect_chat(&mut server, "a").await;
+    server.send("<a xmlns='urn:xmpp:sm:3' h='2'/>").await;
+    let received = server.read_to_end().await;
+    assert!(received.contains("<handled-count-too-high xmlns='urn:xmpp:sm:3' h='2' send-count='1'/>"), "{received}");
+    assert!(received.ends_with("</stream:stream>"), "{received}");
+    assert_eq!(next_event(&mut events).await, "ended: the peer acknowledged 2 stanzas, of 1 sent, open [a]");
 }
 
 /// Guarantee P7: a server that acknowledges nothing makes senders wait.
@@ -256,16 +256,16 @@ async fn full_unacked_queue_blocks_the_sender() {
     for body in ["a", "b", "c"] {
         chat(&client, body).await;
     }
-    hear_chat(&mut server, "a").await;
-    hear_chat(&mut server, "b").await;
+    expect_chat(&mut server, "a").await;
+    expect_chat(&mut server, "b").await;
     // The third message is not sent: the client's next output is the response to the ack request.
-    server.say("<message/><r xmlns='urn:xmpp:sm:3'/>").await;
-    let heard = server.hear("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
-    assert!(!heard.contains("<message"), "{heard}");
-    server.say("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
-    hear_chat(&mut server, "c").await;
-    assert_eq!(next(&mut events).await, "message ");
-    assert_eq!(next(&mut events).await, "acknowledged a");
+    server.send("<message/><r xmlns='urn:xmpp:sm:3'/>").await;
+    let received = server.read_until("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
+    assert!(!received.contains("<message"), "{received}");
+    server.send("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
+    expect_chat(&mut server, "c").await;
+    assert_eq!(next_event(&mut events).await, "message ");
+    assert_eq!(next_event(&mut events).await, "acknowledged a");
 }
 
 /// A blocked sender may be the task that reads events, so the client must read past a full event queue to find the ack.
@@ -281,11 +281,11 @@ async fn ack_is_processed_when_the_event_queue_is_full() {
     };
     let serving = async {
         for _ in 0..2000 {
-            server.say("<presence from='nurse@capulet.example/kitchen'/>").await;
+            server.send("<presence from='nurse@capulet.example/kitchen'/>").await;
         }
         for handled in 1..=100 {
-            hear_chat(&mut server, "a").await;
-            server.say(&format!("<a xmlns='urn:xmpp:sm:3' h='{handled}'/>")).await;
+            expect_chat(&mut server, "a").await;
+            server.send(&format!("<a xmlns='urn:xmpp:sm:3' h='{handled}'/>")).await;
         }
     };
     tokio::join!(sending, serving);
@@ -300,15 +300,15 @@ async fn close_waits_for_outstanding_acks() {
     let (endpoints, config) = Endpoints::open().await;
     let (client, mut events, mut server) = endpoints.log_in(config).await;
     chat(&client, "a").await;
-    let goodbye = async {
-        hear_chat(&mut server, "a").await;
-        assert_eq!(server.hear("/>").await, "<r xmlns='urn:xmpp:sm:3'/>");
-        server.say("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
-        assert_eq!(server.hear("</stream:stream>").await, "<a xmlns='urn:xmpp:sm:3' h='0'/></stream:stream>");
-        server.say("</stream:stream>").await;
+    let server_close = async {
+        expect_chat(&mut server, "a").await;
+        assert_eq!(server.read_until("/>").await, "<r xmlns='urn:xmpp:sm:3'/>");
+        server.send("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
+        assert_eq!(server.read_until("</stream:stream>").await, "<a xmlns='urn:xmpp:sm:3' h='0'/></stream:stream>");
+        server.send("</stream:stream>").await;
     };
-    tokio::join!(client.close(), goodbye);
-    assert_eq!(next(&mut events).await, "acknowledged a");
+    tokio::join!(client.close(), server_close);
+    assert_eq!(next_event(&mut events).await, "acknowledged a");
     assert!(events.next().await.is_none());
 }
 
@@ -319,11 +319,11 @@ async fn client_reports_unacked_stanzas_when_it_stops_reconnecting() {
     let reconnect = Some(Backoff { first: Duration::from_millis(1), attempts_max: Some(2), ..Backoff::default() });
     let (client, mut events, mut server) = endpoints.log_in(Config { reconnect, ..config }).await;
     chat(&client, "a").await;
-    hear_chat(&mut server, "a").await;
+    expect_chat(&mut server, "a").await;
     drop(endpoints);
     drop(server);
-    assert_eq!(next(&mut events).await, "disconnected");
-    let last = next(&mut events).await;
+    assert_eq!(next_event(&mut events).await, "disconnected");
+    let last = next_event(&mut events).await;
     assert!(last.starts_with("ended: no connection to") && last.ends_with("open [a]"), "{last}");
     assert!(events.next().await.is_none());
 }

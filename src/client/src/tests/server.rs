@@ -25,57 +25,57 @@ pub fn config() -> Config {
 }
 
 /// A server whose reads and writes the test scripts.
-pub struct Script {
+pub struct ScriptedServer {
     pipe: Box<dyn Transport>,
-    heard: Vec<u8>,
+    received: Vec<u8>,
 }
 
-impl Script {
+impl ScriptedServer {
     /// Creates a client with an established session, and the scripted server at the other end.
-    pub async fn with_client(config: Config) -> (Client, Events, Script) {
-        let (near, far) = duplex(64 * 1024);
-        let mut script = Script::over(Box::new(far));
+    pub async fn with_client(config: Config) -> (Client, Events, ScriptedServer) {
+        let (client_end, server_end) = duplex(64 * 1024);
+        let mut script = ScriptedServer::from_transport(Box::new(server_end));
         script
-            .say("<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>")
+            .send("<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>")
             .await;
         let established = Established {
             jid: FullJid::parse("juliet@capulet.example/balcony").expect("a JID"),
             features: Element::new(ns::STREAM, "features"),
         };
-        let (client, events) = Client::over(Stream::over(near, &config), established, config);
+        let (client, events) = Client::from_stream(Stream::from_transport(client_end, &config), established, config);
         (client, events, script)
     }
 
     /// Creates a scripted server on an established stream.
-    pub fn over(pipe: Box<dyn Transport>) -> Self {
-        Self { pipe, heard: Vec::new() }
+    pub fn from_transport(pipe: Box<dyn Transport>) -> Self {
+        Self { pipe, received: Vec::new() }
     }
 
-    pub async fn say(&mut self, xml: &str) {
+    pub async fn send(&mut self, xml: &str) {
         self.pipe.write_all(xml.as_bytes()).await.expect("the client reads");
     }
 
     /// Reads and returns the client's output up to and including `end`.
-    pub async fn hear(&mut self, end: &str) -> String {
+    pub async fn read_until(&mut self, end: &str) -> String {
         loop {
-            if let Some(at) = self.heard.windows(end.len()).position(|window| window == end.as_bytes()) {
-                let heard: Vec<u8> = self.heard.drain(..at + end.len()).collect();
-                return String::from_utf8(heard).expect("clients write UTF-8");
+            if let Some(at) = self.received.windows(end.len()).position(|window| window == end.as_bytes()) {
+                let received: Vec<u8> = self.received.drain(..at + end.len()).collect();
+                return String::from_utf8(received).expect("clients write UTF-8");
             }
-            let read = self.pipe.read_buf(&mut self.heard).await.expect("the pipe is readable");
-            assert_ne!(read, 0, "the client closed after {:?}", String::from_utf8_lossy(&self.heard));
+            let read = self.pipe.read_buf(&mut self.received).await.expect("the pipe is readable");
+            assert_ne!(read, 0, "the client closed after {:?}", String::from_utf8_lossy(&self.received));
         }
     }
 
     /// Reads the client's next stanza, which must be an empty element.
-    pub async fn hear_empty(&mut self) -> String {
-        self.hear("/>").await
+    pub async fn read_empty_element(&mut self) -> String {
+        self.read_until("/>").await
     }
 
     /// Reads the client's remaining output until it closes the connection.
-    pub async fn hear_all(mut self) -> String {
-        self.pipe.read_to_end(&mut self.heard).await.expect("the pipe is readable");
-        String::from_utf8(self.heard).expect("clients write UTF-8")
+    pub async fn read_to_end(mut self) -> String {
+        self.pipe.read_to_end(&mut self.received).await.expect("the pipe is readable");
+        String::from_utf8(self.received).expect("clients write UTF-8")
     }
 }
 
@@ -110,15 +110,15 @@ impl Identity {
 pub struct LoginServer {
     pub identity: Option<Identity>,
     /// Plaintext that the server injects after `<proceed/>`.
-    pub behind_proceed: &'static str,
+    pub injected_plaintext: &'static str,
     /// The features offered after authentication in addition to resource binding.
     pub features: &'static str,
 }
 
 impl LoginServer {
     /// A plaintext server that offers stream management.
-    pub const MANAGING: LoginServer =
-        LoginServer { identity: None, behind_proceed: "", features: "<sm xmlns='urn:xmpp:sm:3'/>" };
+    pub const WITH_STREAM_MANAGEMENT: LoginServer =
+        LoginServer { identity: None, injected_plaintext: "", features: "<sm xmlns='urn:xmpp:sm:3'/>" };
 
     /// Serves a login until the client binds, requests resumption or fails. Returns the connection with no unread input.
     pub async fn serve(&self, transport: impl Transport + 'static, direct_tls: bool) -> Box<dyn Transport> {
@@ -137,17 +137,17 @@ impl LoginServer {
                     Action::Send(bytes) => {
                         transport.write_all(&bytes).await.expect("the client reads");
                         if bytes.starts_with(b"<proceed") {
-                            transport.write_all(self.behind_proceed.as_bytes()).await.expect("the client reads");
+                            transport.write_all(self.injected_plaintext.as_bytes()).await.expect("the client reads");
                         }
                         transport.flush().await.expect("the client reads");
                     }
-                    Action::StartTls if !self.behind_proceed.is_empty() => return transport,
+                    Action::StartTls if !self.injected_plaintext.is_empty() => return transport,
                     Action::StartTls => {
                         scanner = self::scanner();
                         next = Some(Event::TlsEstablished(self.accept_tls(&mut transport).await));
                     }
                     Action::Restart => scanner = self::scanner(),
-                    Action::Ask(question) => next = Some(Event::Answered(answer(&question))),
+                    Action::Ask(question) => next = Some(Event::Answered(answer_sasl(&question))),
                     Action::Bind { account, resource } => {
                         let resource = resource.unwrap_or_else(|| "given".into());
                         next = Some(Event::Bound(Ok(account.with_resource(&resource).expect("a resource"))));
@@ -184,8 +184,8 @@ impl LoginServer {
 
     async fn accept_tls(&self, transport: &mut Box<dyn Transport>) -> ChannelBindings {
         let identity = self.identity.as_ref().expect("a server with TLS has a certificate");
-        let clear = std::mem::replace(transport, Box::new(tokio::io::empty()));
-        let Ok(secured) = identity.acceptor().accept(clear).await else { return ChannelBindings::default() };
+        let plaintext = std::mem::replace(transport, Box::new(tokio::io::empty()));
+        let Ok(secured) = identity.acceptor().accept(plaintext).await else { return ChannelBindings::default() };
         let exporter = secured.get_ref().1.export_keying_material(vec![0; 32], b"EXPORTER-Channel-Binding", Some(b""));
         *transport = Box::new(secured);
         ChannelBindings { tls_exporter: exporter.ok(), tls_server_end_point: None }
@@ -215,7 +215,7 @@ async fn next_item(scanner: &mut Scanner, unread: &mut Vec<u8>, transport: &mut 
 const SALT: &[u8] = b"a salt of 16 byte";
 const ITERATIONS: u32 = 4096;
 
-fn answer(question: &Question) -> Answer {
+fn answer_sasl(question: &Question) -> Answer {
     let keys =
         |hash| Keys::from_salted_password(hash, &salted_password(hash, &Secret::from(PASSWORD), SALT, ITERATIONS));
     match question {

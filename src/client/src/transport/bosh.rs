@@ -18,7 +18,7 @@ use vesta_xmpp::framing::{self, Part};
 use vesta_xmpp::{Element, ns};
 
 use super::Network;
-use super::http::{self, Connection, failed};
+use super::http::{self, Connection, connect_error};
 use super::web::read_body;
 use crate::{Config, Error, TlsInfo, Transport, random};
 
@@ -37,13 +37,13 @@ pub(super) async fn connect(
     url: Url,
     config: &Config,
 ) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
-    let ((connection, tls), (pipe, far), mut task) =
-        (network.http(&url).await?, tokio::io::duplex(PIPE_BYTES), JoinSet::new());
+    let ((connection, tls), (pipe, task_end), mut task) =
+        (network.connect_http(&url).await?, tokio::io::duplex(PIPE_BYTES), JoinSet::new());
     let target = Target { network, url, bytes_max: 8 * config.stanza_bytes_max };
     // Request ids must stay below 2^53.
     let session =
         Session { domain: config.account.domain().into(), sid: None, rid: random::number() >> 16, is_ending: false };
-    task.spawn(async move { session.run(&target, connection, far).await });
+    task.spawn(async move { session.run(&target, connection, task_end).await });
     Ok((Box::new(Bosh { pipe, task }), tls))
 }
 
@@ -56,7 +56,7 @@ struct Target {
 impl Target {
     async fn post(&self, idle: Option<Connection>, request: Bytes) -> Result<(Connection, Bytes), Error> {
         let attempt = async |idle: Option<Connection>| {
-            let mut connection = if let Some(idle) = idle { idle } else { self.network.http(&self.url).await?.0 };
+            let mut connection = if let Some(idle) = idle { idle } else { self.network.connect_http(&self.url).await?.0 };
             let response = connection
                 .send(
                     Method::POST,
@@ -66,7 +66,7 @@ impl Target {
                 )
                 .await?;
             if !response.status().is_success() {
-                return Err(failed(&self.url, format!("HTTP {}", response.status())));
+                return Err(connect_error(&self.url, format!("HTTP {}", response.status())));
             }
             Ok((connection, read_body(&self.url, response, self.bytes_max).await?))
         };
@@ -156,7 +156,7 @@ impl Session {
     /// Appends the response's content to `input`. Returns `Some` if the BOSH session has ended cleanly.
     fn on_response(&mut self, url: &Url, body: &[u8], input: &mut Vec<u8>) -> Result<Option<()>, Error> {
         let (body, malformed) =
-            (framing::without_declaration(body.trim_ascii()), || failed(url, "the response is not BOSH"));
+            (framing::without_declaration(body.trim_ascii()), || connect_error(url, "the response is not BOSH"));
         let (tag, rest) = body.split_at(framing::tag_length(body).ok_or_else(malformed)?);
         let header = Element::parse(&if tag.ends_with(b"/>") { tag.to_vec() } else { [tag, b"</body>"].concat() })
             .map_err(|_| malformed())?;
@@ -165,7 +165,7 @@ impl Session {
             if let Some(condition) =
                 header.attribute("condition").filter(|it| !self.is_ending && *it != "remote-stream-error")
             {
-                return Err(failed(url, format!("the BOSH session has ended: {condition}")));
+                return Err(connect_error(url, format!("the BOSH session has ended: {condition}")));
             }
             input.extend_from_slice(framing::STREAM_END);
             return Ok(Some(()));

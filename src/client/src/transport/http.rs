@@ -22,7 +22,7 @@ pub(crate) fn body(bytes: impl Into<Bytes>) -> Body {
 }
 
 /// Builds a connection error. It names only the URL's origin, because the path may be secret.
-pub(crate) fn failed(url: &Url, reason: impl std::fmt::Display) -> Error {
+pub(crate) fn connect_error(url: &Url, reason: impl std::fmt::Display) -> Error {
     Error::Connect { address: url.origin().ascii_serialization(), reason: reason.to_string() }
 }
 
@@ -40,7 +40,7 @@ pub(crate) struct Connection {
 impl Network {
     /// Connects to a URL's host, with TLS for `https` and `wss`.
     pub(crate) async fn open(&self, url: &Url) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
-        let ((known, trust, requires_tls), is_secure) = (&self.tls, ["https", "wss"].contains(&url.scheme()));
+        let ((cache, trust, requires_tls), is_secure) = (&self.tls, ["https", "wss"].contains(&url.scheme()));
         if *requires_tls && !is_secure {
             return Err(Error::Tls(format!(
                 "{} has no TLS, which the configuration requires",
@@ -52,19 +52,19 @@ impl Network {
         if !is_secure {
             return Ok((Box::new(connection), None));
         }
-        let name = ServerName::try_from(host.to_owned()).map_err(|error| failed(url, error))?;
+        let name = ServerName::try_from(host.to_owned()).map_err(|error| connect_error(url, error))?;
         let handshake =
-            tokio::time::timeout(self.timeout, TlsConnector::from(known.tls(trust, false)?).connect(name, connection));
+            tokio::time::timeout(self.timeout, TlsConnector::from(cache.tls_config(trust, false)?).connect(name, connection));
         let secured =
-            handshake.await.map_err(|_| Error::TimedOut("the TLS handshake"))?.map_err(|error| failed(url, error))?;
-        let tls = TlsInfo::of(secured.get_ref().1);
+            handshake.await.map_err(|_| Error::TimedOut("the TLS handshake"))?.map_err(|error| connect_error(url, error))?;
+        let tls = TlsInfo::from_connection(secured.get_ref().1);
         Ok((Box::new(secured), tls))
     }
 
-    pub(crate) async fn http(&self, url: &Url) -> Result<(Connection, Option<TlsInfo>), Error> {
+    pub(crate) async fn connect_http(&self, url: &Url) -> Result<(Connection, Option<TlsInfo>), Error> {
         let (transport, tls) = self.open(url).await?;
         let ((sender, connection), mut driver) =
-            (handshake(TokioIo::new(transport)).await.map_err(|error| failed(url, error))?, JoinSet::new());
+            (handshake(TokioIo::new(transport)).await.map_err(|error| connect_error(url, error))?, JoinSet::new());
         driver.spawn(connection);
         Ok((Connection { sender, _driver: driver }, tls))
     }
@@ -72,17 +72,17 @@ impl Network {
     /// Sends a GET request and follows up to five redirects. Keep the returned connection alive while reading the body.
     pub(crate) async fn get(&self, mut url: Url) -> Result<(Connection, Response<Incoming>), Error> {
         for _ in 0..=5 {
-            let (mut connection, _) = self.http(&url).await?;
+            let (mut connection, _) = self.connect_http(&url).await?;
             let response =
                 tokio::time::timeout(3 * self.timeout, connection.send(Method::GET, &url, &[], body(""))).await;
             let response = response.map_err(|_| Error::TimedOut("the HTTP response"))??;
             match response.headers().get("location").and_then(|it| url.join(it.to_str().ok()?).ok()) {
                 Some(next) if response.status().is_redirection() => url = parse_url(next.as_str())?,
                 _ if response.status().is_success() => return Ok((connection, response)),
-                _ => return Err(failed(&url, format!("HTTP {}", response.status()))),
+                _ => return Err(connect_error(&url, format!("HTTP {}", response.status()))),
             }
         }
-        Err(failed(&url, "too many redirects"))
+        Err(connect_error(&url, "too many redirects"))
     }
 }
 
@@ -97,8 +97,8 @@ impl Connection {
         let request = Request::builder().method(method).uri(&url[Position::BeforePath..Position::AfterQuery]);
         let request = request.header("host", &url[Position::BeforeHost..Position::AfterPort]);
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value)).body(body);
-        let request = request.map_err(|error| failed(url, error))?;
-        self.sender.ready().await.map_err(|error| failed(url, error))?;
-        self.sender.send_request(request).await.map_err(|error| failed(url, error))
+        let request = request.map_err(|error| connect_error(url, error))?;
+        self.sender.ready().await.map_err(|error| connect_error(url, error))?;
+        self.sender.send_request(request).await.map_err(|error| connect_error(url, error))
     }
 }

@@ -23,7 +23,7 @@ pub(crate) struct Settings {
     #[cfg(feature = "proxy")]
     proxy: Option<std::sync::Arc<proxy::Proxy>>,
     #[cfg(any(feature = "websocket", feature = "bosh"))]
-    pub(crate) web: Option<web::Choice>,
+    pub(crate) web: Option<web::UrlSource>,
 }
 
 impl Settings {
@@ -43,11 +43,11 @@ pub(crate) struct Network {
     #[cfg(feature = "proxy")]
     proxy: Option<std::sync::Arc<proxy::Proxy>>,
     #[cfg(any(feature = "websocket", feature = "bosh", feature = "files"))]
-    tls: (crate::Known, crate::Trust, bool),
+    tls: (crate::LoginCache, crate::Trust, bool),
 }
 
 impl Network {
-    pub(crate) fn of(config: &Config) -> Self {
+    pub(crate) fn from_config(config: &Config) -> Self {
         Self {
             timeout: config.timeouts.connect,
             #[cfg(feature = "proxy")]

@@ -7,7 +7,7 @@ use url::Url;
 use vesta_xmpp::{Element, framing};
 
 use super::Network;
-use super::http::{failed, parse_url};
+use super::http::{connect_error, parse_url};
 use crate::discovery::ascii_domain;
 use crate::{Config, Endpoint, Error, Security, TlsInfo, Transport};
 
@@ -19,7 +19,7 @@ const RELATIONS: [(&str, bool); 2] = [
 ];
 
 #[derive(Clone, Debug)]
-pub(crate) enum Choice {
+pub(crate) enum UrlSource {
     Urls(Vec<String>),
     Discover,
 }
@@ -30,8 +30,8 @@ impl Config {
     #[must_use]
     pub fn with_url(mut self, url: impl Into<String>) -> Self {
         match &mut self.known.transport.web {
-            Some(Choice::Urls(urls)) => urls.push(url.into()),
-            choice => *choice = Some(Choice::Urls(vec![url.into()])),
+            Some(UrlSource::Urls(urls)) => urls.push(url.into()),
+            choice => *choice = Some(UrlSource::Urls(vec![url.into()])),
         }
         self
     }
@@ -39,7 +39,7 @@ impl Config {
     /// Connects at the URLs in `https://DOMAIN/.well-known/host-meta` (XEP-0156), WebSocket first.
     #[must_use]
     pub fn with_web_discovery(mut self) -> Self {
-        self.known.transport.web = Some(Choice::Discover);
+        self.known.transport.web = Some(UrlSource::Discover);
         self
     }
 }
@@ -49,10 +49,10 @@ pub(crate) fn url_of(endpoint: &Endpoint) -> Option<String> {
     (endpoint.port == 0 && endpoint.host.contains("://")).then(|| endpoint.host.clone())
 }
 
-pub(crate) async fn endpoints(config: &Config, choice: &Choice) -> Result<Vec<Endpoint>, Error> {
+pub(crate) async fn endpoints(config: &Config, choice: &UrlSource) -> Result<Vec<Endpoint>, Error> {
     let urls = match choice {
-        Choice::Urls(urls) => urls.clone(),
-        Choice::Discover => discover(config).await?,
+        UrlSource::Urls(urls) => urls.clone(),
+        UrlSource::Discover => discover(config).await?,
     };
     Ok(urls.into_iter().map(|host| Endpoint { host, port: 0, security: Security::DirectTls }).collect())
 }
@@ -62,11 +62,11 @@ pub(super) async fn read_body(
     response: Response<Incoming>,
     bytes_max: usize,
 ) -> Result<bytes::Bytes, Error> {
-    Ok(Limited::new(response.into_body(), bytes_max).collect().await.map_err(|error| failed(url, error))?.to_bytes())
+    Ok(Limited::new(response.into_body(), bytes_max).collect().await.map_err(|error| connect_error(url, error))?.to_bytes())
 }
 
 async fn discover(config: &Config) -> Result<Vec<String>, Error> {
-    let (domain, network) = (ascii_domain(config.account.domain())?, Network::of(config));
+    let (domain, network) = (ascii_domain(config.account.domain())?, Network::from_config(config));
     let fetch = async |name: &str| {
         let url = parse_url(&format!("https://{domain}/.well-known/{name}"))?;
         let (_connection, response) = network.get(url.clone()).await?;
@@ -109,7 +109,7 @@ async fn discover(config: &Config) -> Result<Vec<String>, Error> {
 }
 
 pub(crate) async fn connect(config: &Config, url: &str) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
-    let (url, network) = (parse_url(url)?, Network::of(config));
+    let (url, network) = (parse_url(url)?, Network::from_config(config));
     match url.scheme() {
         #[cfg(feature = "websocket")]
         "ws" | "wss" => {
@@ -123,13 +123,13 @@ pub(crate) async fn connect(config: &Config, url: &str) -> Result<(Box<dyn Trans
                     upgrade
                         .await
                         .map_err(|_| Error::TimedOut("the WebSocket handshake"))?
-                        .map_err(|error| failed(&url, error))?,
+                        .map_err(|error| connect_error(&url, error))?,
                 ),
                 tls,
             ))
         }
         #[cfg(feature = "bosh")]
         "http" | "https" => super::bosh::connect(network, url, config).await,
-        _ => Err(failed(&url, "vesta-client was built without the feature for this transport")),
+        _ => Err(connect_error(&url, "vesta-client was built without the feature for this transport")),
     }
 }

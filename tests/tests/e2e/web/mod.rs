@@ -46,7 +46,7 @@ async fn online(access: &Access, name: &str) -> Player {
 
 /// Connects a WebSocket, without opening an XMPP stream on it.
 async fn websocket(address: SocketAddr, config: &Config, is_secure: bool) -> Stream {
-    let mut stream = Stream::over(TcpStream::connect(address).await.expect("the listener is open"), config);
+    let mut stream = Stream::from_transport(TcpStream::connect(address).await.expect("the listener is open"), config);
     if is_secure {
         stream.secure(config, false).await.expect("the TLS handshake");
     }

@@ -114,7 +114,7 @@ fn session_resumes_at_another_manager_and_over_tcp() {
         }
 
         juliet.send(&chat("romeo", "3")).await;
-        romeo = Stream::over(TcpStream::connect(cluster.access.direct_tls[1]).await.unwrap(), &config);
+        romeo = Stream::from_transport(TcpStream::connect(cluster.access.direct_tls[1]).await.unwrap(), &config);
         romeo.secure(&config, true).await.unwrap();
         resume(&mut romeo, &id, 3).await;
         assert_eq!(body(&next(&mut romeo, "message").await), "3");

@@ -17,52 +17,52 @@ use crate::{Error, tls};
 /// The cache also carries the settings that have no field in [`Config`](crate::Config), such as those of [`login`](crate::login). Clones do
 /// not share these settings, so assign a shared cache to the configuration before you set them.
 #[derive(Clone, Debug, Default)]
-pub struct Known {
-    left: Arc<Mutex<Left>>,
-    pub(crate) login: crate::login::Login,
+pub struct LoginCache {
+    cached: Arc<Mutex<Cached>>,
+    pub(crate) login: crate::login::LoginSettings,
     pub(crate) transport: crate::transport::Settings,
 }
 
 // The settings hold trait objects, which suppress these auto traits. That is safe, because a client never modifies its settings.
-impl std::panic::UnwindSafe for Known {}
-impl std::panic::RefUnwindSafe for Known {}
+impl std::panic::UnwindSafe for LoginCache {}
+impl std::panic::RefUnwindSafe for LoginCache {}
 
 #[derive(Debug, Default)]
-struct Left {
+struct Cached {
     /// The password as typed, and its salted form.
     salted: Option<(Secret, Salted)>,
     /// The TLS configurations for STARTTLS and direct TLS, each with the trust setting that it was built from.
     tls: [Option<(Trust, Arc<ClientConfig>)>; 2],
 }
 
-impl Known {
-    fn left(&self) -> MutexGuard<'_, Left> {
-        self.left.lock().unwrap_or_else(PoisonError::into_inner)
+impl LoginCache {
+    fn lock(&self) -> MutexGuard<'_, Cached> {
+        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the cached salted form of this password.
-    pub(crate) fn salted(&self, password: &Secret) -> Option<Salted> {
-        let left = self.left();
-        let (of, salted) = left.salted.as_ref()?;
-        of.matches(password.expose()).then(|| salted.clone())
+    pub(crate) fn salted_password(&self, password: &Secret) -> Option<Salted> {
+        let cached = self.lock();
+        let (cached_password, salted) = cached.salted.as_ref()?;
+        cached_password.matches(password.expose()).then(|| salted.clone())
     }
 
     /// Caches the salted form of a password that the server has accepted.
-    pub(crate) fn keep_salted(&self, password: &Secret, salted: Option<&Salted>) {
+    pub(crate) fn cache_salted_password(&self, password: &Secret, salted: Option<&Salted>) {
         if let Some(salted) = salted {
-            self.left().salted = Some((password.clone(), salted.clone()));
+            self.lock().salted = Some((password.clone(), salted.clone()));
         }
     }
 
     /// Returns the TLS configuration for `trust`, building it if it is not cached. `direct` is as in [`tls::client_config`].
-    pub(crate) fn tls(&self, trust: &Trust, direct: bool) -> Result<Arc<ClientConfig>, Error> {
-        let mut left = self.left();
-        let kept = &mut left.tls[usize::from(direct)];
-        if let Some((_, settings)) = kept.as_ref().filter(|(of, _)| of == trust) {
+    pub(crate) fn tls_config(&self, trust: &Trust, direct: bool) -> Result<Arc<ClientConfig>, Error> {
+        let mut cached = self.lock();
+        let slot = &mut cached.tls[usize::from(direct)];
+        if let Some((_, settings)) = slot.as_ref().filter(|(cached_trust, _)| cached_trust == trust) {
             return Ok(settings.clone());
         }
         let settings = tls::client_config(trust, direct)?;
-        *kept = Some((trust.clone(), settings.clone()));
+        *slot = Some((trust.clone(), settings.clone()));
         Ok(settings)
     }
 }
@@ -73,9 +73,9 @@ mod tests {
 
     #[test]
     fn tls_config_is_cached_per_trust_setting_and_alpn() {
-        let known = Known::default();
+        let cache = LoginCache::default();
         let pinned = |byte| Trust::Pinned(vec![[byte; 32]]);
-        let settings = |byte, direct| known.tls(&pinned(byte), direct).expect("settings");
+        let settings = |byte, direct| cache.tls_config(&pinned(byte), direct).expect("settings");
         let first = settings(1, false);
         assert!(Arc::ptr_eq(&first, &settings(1, false)));
         assert!(!Arc::ptr_eq(&first, &settings(1, true)), "another ALPN");

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::server::{Script, config};
+use super::server::{ScriptedServer, config};
 use crate::{Config, Error, Event, Keepalive};
 
 const PERIOD: Duration = Duration::from_secs(60);
@@ -10,18 +10,18 @@ const PERIOD: Duration = Duration::from_secs(60);
 #[tokio::test(start_paused = true)]
 async fn idle_server_is_pinged_and_any_response_keeps_the_connection() {
     let (_client, _events, mut server) =
-        Script::with_client(Config { keepalive: Keepalive::Ping(PERIOD), ..config() }).await;
+        ScriptedServer::with_client(Config { keepalive: Keepalive::Ping(PERIOD), ..config() }).await;
     for _ in 0..3 {
-        let ping = server.hear("</iq>").await;
+        let ping = server.read_until("</iq>").await;
         assert!(ping.contains("<ping xmlns='urn:xmpp:ping'/>"), "{ping}");
-        server.say("<iq type='error' id='x'/>").await;
+        server.send("<iq type='error' id='x'/>").await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn unanswered_ping_times_out_the_connection() {
     let keepalive = Keepalive::Ping(PERIOD);
-    let (_client, mut events, _server) = Script::with_client(Config { keepalive, ..config() }).await;
+    let (_client, mut events, _server) = ScriptedServer::with_client(Config { keepalive, ..config() }).await;
     assert!(matches!(events.next().await, Some(Event::Ended { reason: Error::TimedOut(_), .. })));
 }
 
@@ -31,15 +31,15 @@ async fn ping_response_read_late_does_not_cause_a_timeout() {
     // Repeat, because `select!` polls its branches in random order.
     for _ in 0..16 {
         let keepalive = Keepalive::Ping(PERIOD);
-        let (_client, _events, mut server) = Script::with_client(Config { keepalive, ..config() }).await;
-        server.hear("</iq>").await;
+        let (_client, _events, mut server) = ScriptedServer::with_client(Config { keepalive, ..config() }).await;
+        server.read_until("</iq>").await;
         let answering = async {
             // One clock advance wakes both the server and the client, the server first.
             tokio::time::sleep(PERIOD - Duration::from_secs(1)).await;
-            server.say("<iq type='error' id='x'/>").await;
+            server.send("<iq type='error' id='x'/>").await;
         };
         tokio::join!(answering, tokio::time::advance(PERIOD + Duration::from_secs(1)));
-        server.hear("</iq>").await;
+        server.read_until("</iq>").await;
     }
 }
 
@@ -47,13 +47,13 @@ async fn ping_response_read_late_does_not_cause_a_timeout() {
 #[tokio::test(start_paused = true)]
 async fn whitespace_keepalive_is_sent_periodically() {
     let keepalive = Keepalive::Whitespace(PERIOD);
-    let (_client, _events, mut server) = Script::with_client(Config { keepalive, ..config() }).await;
-    assert_eq!(server.hear("   ").await, "   ");
+    let (_client, _events, mut server) = ScriptedServer::with_client(Config { keepalive, ..config() }).await;
+    assert_eq!(server.read_until("   ").await, "   ");
 }
 
 #[tokio::test(start_paused = true)]
 async fn close_times_out_if_the_server_does_not_close_its_stream() {
-    let (client, _events, server) = Script::with_client(config()).await;
+    let (client, _events, server) = ScriptedServer::with_client(config()).await;
     client.close().await;
-    assert_eq!(server.hear_all().await, "</stream:stream>");
+    assert_eq!(server.read_to_end().await, "</stream:stream>");
 }
