@@ -11,7 +11,7 @@ use vesta_xmpp::{BareJid, Element, Secret};
 
 use crate::error::{ErrorKind, Result, missing};
 use crate::nodes::{Nodes, Warning};
-use crate::settings::{Configuration, Current};
+use crate::settings::{Configuration, AppliedSettings};
 
 /// The settings of the administration layer.
 #[derive(Clone, Debug, Default)]
@@ -57,7 +57,7 @@ pub struct Admin {
     pub(crate) store: Arc<SqlStore>,
     pub(crate) configuration: Arc<dyn Configuration>,
     pub(crate) warnings: fn() -> Vec<Warning>,
-    pub(crate) settings: Current,
+    pub(crate) settings: AppliedSettings,
     pub(crate) nodes: Nodes,
     pub(crate) hub: Arc<vesta_plugins::Hub>,
     pub(crate) files: vesta_migration::personal::Files,
@@ -83,7 +83,7 @@ impl Admin {
         });
         let handler: Weak<Self> = Arc::downgrade(&admin);
         admin.router.inspection.set_handler(handler);
-        admin.router.spawn(crate::settings::follow(admin.clone()));
+        admin.router.spawn(crate::settings::poll_settings(admin.clone()));
         admin.router.spawn(crate::statistics::run(admin.clone()));
         admin.router.spawn(crate::directory::run(admin.clone()));
         crate::jobs::start(&admin);
@@ -91,7 +91,7 @@ impl Admin {
         admin
     }
 
-    pub(crate) fn stop(&self) -> CancellationToken {
+    pub(crate) fn stop_token(&self) -> CancellationToken {
         self.router.cancel.clone()
     }
 
@@ -124,19 +124,19 @@ impl Admin {
         self.router.engine().routes().is_host(domain).then_some(()).ok_or_else(|| missing(format!("domain {domain}")))
     }
 
-    pub(crate) async fn act(&self, account: &BareJid, action: AccountAction) -> Result<Outcome> {
+    pub(crate) async fn run_account_action(&self, account: &BareJid, action: AccountAction) -> Result<Outcome> {
         Ok(self.backend.administer(AccountCommand { account: account.clone(), action }).await?)
     }
 
     /// Revokes all grants to a removed account now, instead of waiting for the next pass over pending removals.
     pub(crate) async fn finish_removal(&self, account: &BareJid) -> Result<()> {
         self.store.mark_removal_pending(account).await?;
-        self.ask(account, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
+        self.send_iq(account, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
     }
 
     /// Sends an IQ to an account, a service or one of its entities, with all rights. An empty result is an empty element.
-    pub async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
-        match self.act(to, AccountAction::Ask { is_set, payload }).await {
+    pub async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        match self.run_account_action(to, AccountAction::Ask { is_set, payload }).await {
             Ok(Outcome::Answered(answer)) => Ok(answer),
             Ok(Outcome::Done) => Ok(Element::new("", "empty")),
             Err(error) if error.kind == ErrorKind::NotFound => Err(missing(format!("such item at {to}"))),
@@ -145,8 +145,8 @@ impl Admin {
     }
 
     /// Sends an IQ to an account on behalf of the account's own user.
-    pub(crate) async fn ask_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
-        self.ask(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
+    pub(crate) async fn send_iq_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        self.send_iq(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
     }
 
     /// Sends a message from a virtual host.
@@ -154,6 +154,6 @@ impl Admin {
         let element = |name, text: &str| Element::new(admin_requests::NAMESPACE, name).with_text(text);
         let message = Element::new(admin_requests::NAMESPACE, "message").with_child(element("body", body));
         let host = BareJid::parse(host).map_err(|_| missing(format!("domain {host}")))?;
-        self.ask(&host, true, message.with_children(to.iter().map(|to| element("to", to)))).await.map(drop)
+        self.send_iq(&host, true, message.with_children(to.iter().map(|to| element("to", to)))).await.map(drop)
     }
 }

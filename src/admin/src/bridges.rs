@@ -20,7 +20,7 @@ use crate::types::{Page, Time, now, parse_document};
 const NAMESPACE: &str = "urn:vesta:bridge";
 const REPORT_BYTES_MAX: usize = 16 * 1024;
 /// A bridge is listed as `silent` after this long without a report: three report intervals.
-const SILENCE_MS: u64 = 30_000;
+const REPORT_TIMEOUT_MS: u64 = 30_000;
 
 /// The module that receives bridges' status reports. One instance serves all hosts.
 #[derive(Default)]
@@ -89,7 +89,7 @@ async fn list(call: Call, _: Nothing) -> Result<Page<Bridge>> {
         let report = parse_document(&report)?;
         let text = |name| report.attribute(name).unwrap_or_default().to_owned();
         let [received, sent, dropped] = ["received", "sent", "dropped"].map(|name| text(name).parse().unwrap_or(0));
-        let status = if now().saturating_sub(reported) > SILENCE_MS { "silent".into() } else { text("status") };
+        let status = if now().saturating_sub(reported) > REPORT_TIMEOUT_MS { "silent".into() } else { text("status") };
         if call.router.engine().routes().kind(&bridge) == Some(DomainKind::Component) {
             let (protocol, remote, reported, description) =
                 (text("protocol"), text("remote"), Time(reported), report.text());

@@ -77,11 +77,11 @@ impl Service {
 }
 
 /// Copies a request's elements and attributes without their text, which may contain a room's password.
-fn outline(element: &Element) -> Element {
+fn without_text(element: &Element) -> Element {
     let attributes = element.attributes().filter(|(namespace, ..)| namespace.is_empty());
     let copy = attributes
         .fold(Element::new(element.namespace(), element.name()), |copy, (_, name, value)| copy.with(name, value));
-    copy.with_children(element.children().map(outline))
+    copy.with_children(element.children().map(without_text))
 }
 
 #[async_trait]
@@ -101,7 +101,7 @@ impl Administration for Service {
             AccountAction::Ask { is_set: false, .. } => return self.0.backend.administer(command).await,
             // Only an older `vesta ctl` sends this action.
             AccountAction::Ask { payload, .. } => {
-                input = json!({ "to": account.as_str(), "request": String::from_utf8_lossy(&outline(payload).to_bytes("")) });
+                input = json!({ "to": account.as_str(), "request": String::from_utf8_lossy(&without_text(payload).to_bytes("")) });
                 "service.request"
             }
         };

@@ -100,7 +100,7 @@ mod tests {
         let health = Health::default();
         health.set("listeners", move || (!ready).then(|| "closed".into()));
         let stop = CancellationToken::new();
-        let asked = async {
+        let client = async {
             let mut stream = TcpStream::connect(address).await.expect("connected");
             let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
             stream.write_all(request.as_bytes()).await.expect("sent");
@@ -109,7 +109,7 @@ mod tests {
             stop.cancel();
             answer
         };
-        let (served, answer) = tokio::join!(serve(listener, health, Arc::new(registry), stop.clone()), asked);
+        let (served, answer) = tokio::join!(serve(listener, health, Arc::new(registry), stop.clone()), client);
         served.expect("served");
         answer
     }

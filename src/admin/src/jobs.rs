@@ -11,16 +11,16 @@ use crate::{Admin, registry};
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 pub(crate) fn start(admin: &Arc<Admin>) {
-    registry::modules().jobs.iter().for_each(|job| admin.router.spawn(repeat(admin.clone(), job)));
+    registry::modules().jobs.iter().for_each(|job| admin.router.spawn(run_periodically(admin.clone(), job)));
 }
 
-async fn repeat(admin: Arc<Admin>, job: &'static Job) {
+async fn run_periodically(admin: Arc<Admin>, job: &'static Job) {
     loop {
         tokio::time::sleep(job.interval.max(INTERVAL_MIN)).await;
         for host in admin.hosts().iter().filter_map(|host| BareJid::parse(host).ok()) {
             let is_enabled = admin.router.engine().hooks(host.as_str()).is_some_and(|it| it.has_module(job.module));
             if is_enabled && admin.router.leads(&host) {
-                let outcome = (job.run)(admin.own_call(), host.clone()).await;
+                let outcome = (job.run)(admin.server_call(), host.clone()).await;
                 admin.router.metrics.module_event(
                     job.module,
                     if outcome.is_ok() { "job_done" } else { "job_failed" },

@@ -9,7 +9,7 @@ pub(crate) const PSEUDONYM_PREFIX: &str = "erased:";
 /// RFC 7622 §3.3 allows 1023 bytes, and a full-width spelling takes three times as many.
 const LOCALPART_BYTES_MAX: usize = 3 * 1023;
 /// Punctuation that may precede an address, and is also valid within a localpart.
-const OPENING: [char; 8] = [',', ';', '=', '(', '[', '{', '\\', '`'];
+const LEADING_PUNCTUATION: [char; 8] = [',', ';', '=', '(', '[', '{', '\\', '`'];
 
 /// Returns the byte ranges at which the account's bare JID occurs in `text`, in ascending order.
 pub(crate) fn find(text: &str, account: &BareJid) -> Vec<Range<usize>> {
@@ -21,9 +21,9 @@ pub(crate) fn find(text: &str, account: &BareJid) -> Vec<Range<usize>> {
             continue;
         }
         let is_outside_localpart = |it: char| it.is_whitespace() || "\"&'/:<>@".contains(it);
-        let run = text[..at].rsplit(is_outside_localpart).next().unwrap_or_default();
-        let (first, end) = (at - run.len(), at + 1 + domain.len());
-        let starts = [first].into_iter().chain(run.match_indices(OPENING).map(|(offset, _)| first + offset + 1));
+        let candidate = text[..at].rsplit(is_outside_localpart).next().unwrap_or_default();
+        let (first, end) = (at - candidate.len(), at + 1 + domain.len());
+        let starts = [first].into_iter().chain(candidate.match_indices(LEADING_PUNCTUATION).map(|(offset, _)| first + offset + 1));
         let earliest = found.last().map_or(0, |last| last.end).max(at.saturating_sub(LOCALPART_BYTES_MAX));
         let start = starts
             .filter(|start| *start >= earliest && !text[..*start].ends_with(PSEUDONYM_PREFIX))

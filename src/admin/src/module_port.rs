@@ -20,24 +20,24 @@ use crate::registry::Call;
 impl Call {
     /// Converts this call to the type that modules' functions take.
     pub(crate) fn for_modules(&self) -> vesta_management::Call {
-        vesta_management::Call(Arc::new(Port { admin: self.admin.clone(), caller: self.caller.clone() }))
+        vesta_management::Call(Arc::new(ModulePort { admin: self.admin.clone(), caller: self.caller.clone() }))
     }
 }
 
 impl Admin {
     /// Returns a call for modules' functions whose caller is the server itself, with unrestricted rights.
-    pub(crate) fn own_call(self: &Arc<Self>) -> vesta_management::Call {
+    pub(crate) fn server_call(self: &Arc<Self>) -> vesta_management::Call {
         Call { admin: self.clone(), caller: Caller::unrestricted("the server", "server") }.for_modules()
     }
 }
 
-struct Port {
+struct ModulePort {
     admin: Arc<Admin>,
     caller: Caller,
 }
 
 #[async_trait]
-impl Server for Port {
+impl Server for ModulePort {
     fn engine(&self) -> Arc<Engine> {
         self.admin.router.engine().clone()
     }
@@ -63,11 +63,11 @@ impl Server for Port {
     }
 
     async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
-        self.admin.ask(to, is_set, payload).await
+        self.admin.send_iq(to, is_set, payload).await
     }
 
     async fn remove_account(&self, account: &BareJid) -> Result<()> {
-        self.admin.act(account, AccountAction::Remove).await.map(drop)
+        self.admin.run_account_action(account, AccountAction::Remove).await.map(drop)
     }
 
     /// Returns the number of deleted files. The connection managers' sweep deletes any that this router cannot.

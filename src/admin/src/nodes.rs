@@ -94,7 +94,7 @@ struct State {
 }
 
 impl State {
-    fn forget_old(&mut self) {
+    fn remove_expired(&mut self) {
         self.reports.retain(|_, (at, ..)| *at + REPORT_LIFETIME_MS > now());
     }
 
@@ -111,11 +111,11 @@ impl State {
 
 impl Nodes {
     /// Stores a report, and returns the pending order for that connection manager, if any.
-    pub(crate) fn receive(&self, manager: &str, report: Report) -> Option<Order> {
+    pub(crate) fn receive_report(&self, manager: &str, report: Report) -> Option<Order> {
         let (mut state, now) = (self.0.lock(), now());
         let order = state.reports.insert(manager.to_owned(), (now, report, None)).and_then(|(.., order)| order);
         if state.samples.back().is_none_or(|(at, _)| at + REPORT_INTERVAL.as_millis() as u64 * 9 / 10 <= now) {
-            state.forget_old();
+            state.remove_expired();
             let total = state.total();
             if state.samples.len() == SAMPLES_MAX {
                 state.samples.pop_front();
@@ -126,33 +126,33 @@ impl Nodes {
     }
 
     /// Queues an order for one manager, or for all, to be sent in the answer to its next report. Returns the number of managers.
-    pub(crate) fn order(&self, manager: Option<&str>, order: Order) -> usize {
+    pub(crate) fn queue_order(&self, manager: Option<&str>, queue_order: Order) -> usize {
         let mut state = self.0.lock();
-        state.forget_old();
-        let meant = state.reports.iter_mut().filter(|(name, _)| manager.is_none_or(|manager| manager == *name));
-        meant.fold(0, |count, (_, (.., pending))| {
-            *pending = Some(order);
+        state.remove_expired();
+        let targets = state.reports.iter_mut().filter(|(name, _)| manager.is_none_or(|manager| manager == *name));
+        targets.fold(0, |count, (_, (.., pending))| {
+            *pending = Some(queue_order);
             count + 1
         })
     }
 
     pub(crate) fn reports(&self) -> Vec<(String, Report)> {
         let mut state = self.0.lock();
-        state.forget_old();
+        state.remove_expired();
         state.reports.iter().map(|(name, (_, report, _))| (name.clone(), report.clone())).collect()
     }
 
     /// Whether a connection manager reports an active ban of this network.
     pub(crate) fn reports_ban(&self, network: &str) -> bool {
         let (mut state, now) = (self.0.lock(), now());
-        state.forget_old();
+        state.remove_expired();
         let mut bans = state.reports.values().flat_map(|(_, report, _)| &report.bans);
         bans.any(|(banned, until)| banned == network && *until > now)
     }
 
     pub(crate) fn total(&self) -> Load {
         let mut state = self.0.lock();
-        state.forget_old();
+        state.remove_expired();
         state.total()
     }
 

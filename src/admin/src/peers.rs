@@ -32,19 +32,19 @@ pub(crate) enum Request {
 
 impl Admin {
     /// Sends a request to all routers, including this one, and returns their answers.
-    pub(crate) async fn gather<T: DeserializeOwned>(&self, request: Request) -> Result<Vec<T>> {
+    pub(crate) async fn query_all_routers<T: DeserializeOwned>(&self, request: Request) -> Result<Vec<T>> {
         let unreadable = |error: serde_json::Error| {
             ErrorKind::Unavailable.with_detail(format!("cannot read a router's answer: {error}"))
         };
         let others = self.router.call_peers(json!(request).to_string().into());
-        let (own, others) = tokio::join!(self.answer(request), others);
+        let (own, others) = tokio::join!(self.answer_locally(request), others);
         let others = others.iter().map(|answer| serde_json::from_slice::<Result<T>>(answer).map_err(unreadable)?);
         [serde_json::from_value(own?).map_err(unreadable)].into_iter().chain(others).collect()
     }
 
-    async fn answer(&self, request: Request) -> Result<Value> {
+    async fn answer_locally(&self, request: Request) -> Result<Value> {
         Ok(match request {
-            Request::Sessions { filter, from, limit } => json!(sessions::local_page(self, &filter, &from, limit)),
+            Request::Sessions { filter, from, limit } => json!(sessions::local_session_page(self, &filter, &from, limit)),
             Request::CountSessions(filter) => json!(sessions::local_count(self, &filter)),
             Request::Broadcast { domain, body } => json!(sessions::local_broadcast(self, domain, &body).await?),
             Request::Trace { account, duration } => json!(self.router.inspection.tap.start(&account, duration)),
@@ -65,7 +65,7 @@ impl Handler for Admin {
     async fn peer_call(&self, request: Bytes) -> std::result::Result<Bytes, AdministrationError> {
         let request =
             serde_json::from_slice(&request).map_err(|error| AdministrationError::Invalid(error.to_string()))?;
-        Ok(json!(self.answer(request).await).to_string().into())
+        Ok(json!(self.answer_locally(request).await).to_string().into())
     }
 
     fn manager_report(&self, manager: &str, report: &[u8]) -> Bytes {
@@ -74,6 +74,6 @@ impl Handler for Admin {
         let (settings_hash, entries) = self.settings.get().unwrap_or_default();
         let settings = (!settings_hash.is_empty() && settings_hash != report.settings_hash)
             .then(|| entries.iter().filter_map(Entry::for_managers).collect());
-        json!(Directive { settings_hash, settings, order: self.nodes.receive(manager, report) }).to_string().into()
+        json!(Directive { settings_hash, settings, order: self.nodes.receive_report(manager, report) }).to_string().into()
     }
 }

@@ -139,26 +139,26 @@ pub trait Configuration: Send + Sync {
 
 /// The rows that this router has applied, and a hash of them.
 #[derive(Default)]
-pub(crate) struct Current(RwLock<Option<(String, Arc<Vec<Entry>>)>>);
+pub(crate) struct AppliedSettings(RwLock<Option<(String, Arc<Vec<Entry>>)>>);
 
-impl Current {
+impl AppliedSettings {
     pub(crate) fn get(&self) -> Option<(String, Arc<Vec<Entry>>)> {
         self.0.read().clone()
     }
 }
 
-pub(crate) async fn follow(admin: Arc<Admin>) {
-    let mut seen = None;
+pub(crate) async fn poll_settings(admin: Arc<Admin>) {
+    let mut last_summary = None;
     loop {
         let poll = async {
             let summary = Some(admin.store.settings_summary().await?);
-            if summary != seen {
+            if summary != last_summary {
                 admin.refresh_settings().await?;
             }
             Result::Ok(summary)
         };
         match poll.await {
-            Ok(summary) => seen = summary,
+            Ok(summary) => last_summary = summary,
             // The store logs a database outage itself, so debug level is enough here.
             Err(error) => tracing::debug!(%error, "cannot read the run-time settings; retrying"),
         }
@@ -205,14 +205,14 @@ impl Admin {
         entries.extend(changes.iter().filter_map(|(key, value)| {
             Some(Entry { scope: scope.into(), key: key.to_string(), value: value.as_ref()?.to_string(), changed_at: 0 })
         }));
-        let adds = entries.len() > kept;
-        if adds && entries.len() > ROWS_MAX {
+        let adds_rows = entries.len() > kept;
+        if adds_rows && entries.len() > ROWS_MAX {
             return Err(
                 ErrorKind::Conflict.with_detail(format!("there can be at most {ROWS_MAX} domains, settings and bans"))
             );
         }
         // If the stored settings are already invalid, allow any deletion, so that they can be repaired.
-        if adds || was_valid {
+        if adds_rows || was_valid {
             self.configuration.describe(&entries, None).map_err(invalid)?;
             self.configuration
                 .check_addresses(&before, &entries)

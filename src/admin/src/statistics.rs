@@ -18,7 +18,7 @@ const ROLL_UP_SECONDS: u64 = 300;
 const MEASURING_PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) async fn run(admin: Arc<Admin>) {
-    let report = |outcome: Result<()>| {
+    let log_failure = |outcome: Result<()>| {
         if let Err(error) = outcome {
             tracing::debug!(%error, "cannot update the statistics; some counts may be missing");
         }
@@ -27,14 +27,14 @@ pub(crate) async fn run(admin: Arc<Admin>) {
         let mut day = now() / DAY_MS;
         loop {
             tokio::time::sleep(FLUSH_INTERVAL).await;
-            report(flush(&admin).await);
+            log_failure(flush(&admin).await);
             // A session that stays open past midnight marks its account as active on the new day.
             if std::mem::replace(&mut day, now() / DAY_MS) != day {
                 let mut online = BTreeMap::new();
                 admin.router.visit_sessions(None, |it| {
-                    drop(online.insert(it.session.jid.bare_str().into(), client_of(it.session)))
+                    drop(online.insert(it.session.jid.bare_str().into(), client_name(it.session)))
                 });
-                report(mark_active(&admin, online).await);
+                log_failure(mark_active(&admin, online).await);
             }
         }
     };
@@ -44,24 +44,24 @@ pub(crate) async fn run(admin: Arc<Admin>) {
                 tracing::warn!(%error, "cannot delete expired audit entries; retrying in a minute");
             }
             tokio::time::sleep(Duration::from_secs(60)).await;
-            report(periodic(&admin).await);
+            log_failure(roll_up_and_prune(&admin).await);
         }
     };
     tokio::join!(counting, computing);
 }
 
-async fn periodic(admin: &Admin) -> Result<()> {
-    if admin.count("roll-up", ROLL_UP_SECONDS).await? > 1 {
+async fn roll_up_and_prune(admin: &Admin) -> Result<()> {
+    if admin.increment_counter("roll-up", ROLL_UP_SECONDS).await? > 1 {
         return Ok(());
     }
     for host in admin.hosts() {
         roll_up(admin, &host).await?;
     }
-    let old = now() - DAY_MS;
-    admin.store.delete_counters_before(old).await?;
-    admin.store.delete_tokens_before(old).await?;
-    admin.store.delete_bans_before(old).await?;
-    if admin.count(&format!("storage {}", now() / DAY_MS), DAY_MS / 1000).await? == 1 {
+    let cutoff = now() - DAY_MS;
+    admin.store.delete_counters_before(cutoff).await?;
+    admin.store.delete_tokens_before(cutoff).await?;
+    admin.store.delete_bans_before(cutoff).await?;
+    if admin.increment_counter(&format!("storage {}", now() / DAY_MS), DAY_MS / 1000).await? == 1 {
         for host in admin.hosts() {
             measure_storage(admin, &host).await?;
         }
@@ -70,7 +70,7 @@ async fn periodic(admin: &Admin) -> Result<()> {
 }
 
 /// Returns the client software's name: the node URL of its entity capabilities, or else its resource up to the first dot.
-pub(crate) fn client_of(session: &Session) -> String {
+pub(crate) fn client_name(session: &Session) -> String {
     let presence = session.available.as_ref().and_then(|available| available.stanza.to_element().ok());
     let node = presence.as_ref().and_then(|it| it.child("http://jabber.org/protocol/caps", "c")?.attribute("node"));
     let site =
@@ -97,7 +97,7 @@ pub(crate) async fn flush(admin: &Admin) -> Result<()> {
             add(account.domain(), "logins", "", count);
             let mut newest = (0, "unknown".to_owned());
             admin.router.visit_sessions(Some(&account), |it| {
-                newest = newest.clone().max((it.session.bound_at.0, client_of(it.session)))
+                newest = newest.clone().max((it.session.bound_at.0, client_name(it.session)))
             });
             active.insert(account.to_string(), newest.1);
         }

@@ -45,22 +45,22 @@ impl Roles {
 
 /// The results of a provider's connection test, one per step. The last step may have failed.
 #[derive(Debug, Default)]
-pub struct Steps(pub Vec<Result<String, String>>);
+pub struct TestSteps(pub Vec<Result<String, String>>);
 
-impl Steps {
+impl TestSteps {
     /// Records a step, and returns its value if it has succeeded.
     fn record<T>(&mut self, outcome: Result<T, String>, describe: impl FnOnce(&T) -> String) -> Option<T> {
         self.0.push(outcome.as_ref().map(describe).map_err(Clone::clone));
         outcome.ok()
     }
 
-    fn note(&mut self, text: String) {
+    fn add_info(&mut self, text: String) {
         self.0.push(Ok(text));
     }
 }
 
 /// Sanitizes the text of a vCard field to one line of at most 256 valid XML characters.
-fn field_text(value: &str) -> String {
+fn sanitize_vcard_field(value: &str) -> String {
     value.trim().chars().filter(|it| !it.is_control() && !matches!(it, '\u{fffe}' | '\u{ffff}')).take(256).collect()
 }
 
@@ -71,7 +71,7 @@ fn describe_profile(profile: &[(String, String)]) -> String {
 
 /// Maps a provider's user name to an account. Only the letter case may differ: JID preparation would also map `ａdmin`, which is another
 /// user at the provider, to `admin` (threat T29).
-fn account_named(name: &str, host: &str) -> Option<BareJid> {
+fn account_from_username(name: &str, host: &str) -> Option<BareJid> {
     let account = Jid::from_parts(Some(name), host, None).ok()?.as_bare()?;
     // The Ohm, Kelvin and Angstrom signs have ordinary letters as their lower case.
     let is_same = account.local()? == name.to_lowercase() && !name.contains(['\u{2126}', '\u{212a}', '\u{212b}']);
@@ -82,7 +82,7 @@ fn account_named(name: &str, host: &str) -> Option<BareJid> {
 mod tests {
     #[test]
     fn a_user_name_differs_from_its_localpart_only_in_case() {
-        let local = |name| super::account_named(name, "example.com").and_then(|it| it.local().map(str::to_owned));
+        let local = |name| super::account_from_username(name, "example.com").and_then(|it| it.local().map(str::to_owned));
         for (name, expected) in [("ann", "ann"), ("Ann.Müller", "ann.müller"), ("ИВАН", "иван"), ("太郎", "太郎")]
         {
             assert_eq!(local(name).as_deref(), Some(expected));

@@ -22,7 +22,7 @@ pub fn register(registry: &mut Registry) {
     );
 }
 
-pub(crate) fn count(provider: &'static str, operation: &'static str, is_ok: bool) {
+pub(crate) fn count_request(provider: &'static str, operation: &'static str, is_ok: bool) {
     REQUESTS
         .get_or_create(&[
             ("provider", provider),

@@ -18,8 +18,8 @@ use vesta_storage::import::{Row, UNFINISHED_IMPORT_KEY};
 use vesta_xmpp::sasl::{Hash, scram};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaType};
 
-use crate::writer::{Batch, Writing};
-use crate::xml::{self, Reason};
+use crate::writer::{Batch, BatchWriter};
+use crate::xml::{self, SkipReason};
 use crate::{Report, Result};
 
 const BATCH_ROWS: usize = 10_000;
@@ -64,7 +64,7 @@ pub struct Options {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum State {
+enum AccountState {
     Exists,
     BeingRemoved,
     /// Left by an interrupted run of this import, which gave it this time of creation.
@@ -72,21 +72,21 @@ enum State {
     /// Left by an interrupted import of another source.
     UnfinishedByOther,
     /// This import is writing the account.
-    Open,
+    Importing,
     /// This import has reported the account as skipped.
-    Refused,
+    Skipped,
 }
 
 /// The list that an imported message belongs to. Each list numbers its messages separately.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum List {
+pub(crate) enum MessageList {
     Archive,
     Offline,
-    RoomLog,
+    RoomHistory,
 }
 
 /// The channel to the writer thread, and the thread's handle.
-type Output = (SyncSender<Batch>, JoinHandle<std::result::Result<Writing, StoreError>>);
+type WriterHandle = (SyncSender<Batch>, JoinHandle<std::result::Result<BatchWriter, StoreError>>);
 
 /// An import in progress.
 pub struct Importer {
@@ -96,17 +96,17 @@ pub struct Importer {
     pub(crate) runtime: Handle,
     /// `None` in a dry run for a database that does not exist yet.
     pub(crate) store: Option<Arc<SqlStore>>,
-    accounts: HashMap<BareJid, State>,
+    accounts: HashMap<BareJid, AccountState>,
     batch: Batch,
     batch_bytes: usize,
     passwords: Vec<(BareJid, Secret)>,
-    output: Option<Output>,
+    writer_thread: Option<WriterHandle>,
     /// The run-time settings that the imported data needs, by domain and key.
     settings: BTreeMap<(String, &'static str), String>,
     room_key: Secret,
 }
 
-pub(crate) fn random<const N: usize>() -> [u8; N] {
+pub(crate) fn random_bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     aws_lc_rs::rand::fill(&mut bytes).expect("the system has a random number generator");
     bytes
@@ -120,17 +120,17 @@ impl Importer {
         options: Options,
         progress: Box<dyn Progress>,
     ) -> Result<Self> {
-        let (mut accounts, mut output, mut room_key) = (HashMap::new(), None, Secret::new(random::<32>()));
+        let (mut accounts, mut writer_thread, mut room_key) = (HashMap::new(), None, Secret::new(random_bytes::<32>()));
         if let Some(store) = &store {
-            accounts = runtime.block_on(existing(store, &options.source))?;
+            accounts = runtime.block_on(load_account_states(store, &options.source))?;
         }
         if let Some(store) = store.as_ref().filter(|_| !options.dry_run) {
-            room_key = runtime.block_on(store.deployment_secret("import", random()))?;
+            room_key = runtime.block_on(store.deployment_secret("import", random_bytes()))?;
             let writer = runtime.block_on(store.import_writer(options.source.clone(), options.now))?;
             let writing =
-                Writing { runtime: runtime.clone(), writer, report: Report::default(), rejected: Default::default() };
+                BatchWriter { runtime: runtime.clone(), writer, report: Report::default(), rejected: Default::default() };
             let (sender, batches) = sync_channel(1);
-            output = Some((sender, std::thread::spawn(move || writing.run(batches))));
+            writer_thread = Some((sender, std::thread::spawn(move || writing.run(batches))));
         }
         let (report, batch, batch_bytes, passwords, settings) = Default::default();
         Ok(Self {
@@ -143,7 +143,7 @@ impl Importer {
             batch,
             batch_bytes,
             passwords,
-            output,
+            writer_thread,
             settings,
             room_key,
         })
@@ -153,58 +153,58 @@ impl Importer {
     pub(crate) fn create(&mut self, kind: &'static str, jid: &BareJid, name: &str, created: Timestamp) -> Result<bool> {
         let state = self.accounts.get(jid).copied();
         let refusal = match state {
-            Some(State::Open | State::Refused) => Some("the input has it more than once"),
-            Some(State::BeingRemoved) => Some("its removal is not complete; run the import again in a few minutes"),
+            Some(AccountState::Importing | AccountState::Skipped) => Some("the input has it more than once"),
+            Some(AccountState::BeingRemoved) => Some("its removal is not complete; run the import again in a few minutes"),
             _ if self.options.overwrite => None,
-            Some(State::Exists) => Some("already there; --overwrite replaces it"),
-            Some(State::UnfinishedByOther) => {
+            Some(AccountState::Exists) => Some("already there; --overwrite replaces it"),
+            Some(AccountState::UnfinishedByOther) => {
                 Some("another import of it was interrupted; run that again, or use --overwrite")
             }
-            Some(State::Unfinished(_)) | None => None,
+            Some(AccountState::Unfinished(_)) | None => None,
         };
         if let Some(reason) = refusal {
             self.report.skipped(kind, name, reason);
-            self.accounts.insert(jid.clone(), if state == Some(State::Open) { State::Open } else { State::Refused });
+            self.accounts.insert(jid.clone(), if state == Some(AccountState::Importing) { AccountState::Importing } else { AccountState::Skipped });
             return Ok(false);
         }
-        let replaces = matches!(state, Some(State::Exists | State::UnfinishedByOther));
+        let replaces = matches!(state, Some(AccountState::Exists | AccountState::UnfinishedByOther));
         if replaces {
             self.report.changed(kind, name, "replaced the existing one");
         }
         self.report.imported(kind, 1);
-        self.accounts.insert(jid.clone(), State::Open);
-        if !matches!(state, Some(State::Unfinished(_))) {
-            self.add(jid, Row::Account { created, replaces })?;
+        self.accounts.insert(jid.clone(), AccountState::Importing);
+        if !matches!(state, Some(AccountState::Unfinished(_))) {
+            self.add_row(jid, Row::Account { created, replaces })?;
         }
         Ok(true)
     }
 
     /// The time of creation that an interrupted run has given the account.
-    pub(crate) fn created_before(&self, jid: &BareJid) -> Option<Timestamp> {
-        if let Some(State::Unfinished(created)) = self.accounts.get(jid) { Some(*created) } else { None }
+    pub(crate) fn previous_creation_time(&self, jid: &BareJid) -> Option<Timestamp> {
+        if let Some(AccountState::Unfinished(created)) = self.accounts.get(jid) { Some(*created) } else { None }
     }
 
     /// Whether this import is writing the account's data.
-    pub(crate) fn is_open(&self, jid: &BareJid) -> bool {
-        self.accounts.get(jid) == Some(&State::Open)
+    pub(crate) fn is_importing(&self, jid: &BareJid) -> bool {
+        self.accounts.get(jid) == Some(&AccountState::Importing)
     }
 
-    pub(crate) fn was_refused(&self, jid: &BareJid) -> bool {
-        self.accounts.get(jid) == Some(&State::Refused)
+    pub(crate) fn was_skipped(&self, jid: &BareJid) -> bool {
+        self.accounts.get(jid) == Some(&AccountState::Skipped)
     }
 
     /// Whether the account existed, and was complete, before this import.
     pub(crate) fn exists(&self, jid: &BareJid) -> bool {
-        self.accounts.get(jid) == Some(&State::Exists)
+        self.accounts.get(jid) == Some(&AccountState::Exists)
     }
 
     /// Whether the account is in the database or in this import.
-    pub(crate) fn knows(&self, jid: &BareJid) -> bool {
+    pub(crate) fn is_known(&self, jid: &BareJid) -> bool {
         self.accounts.contains_key(jid)
     }
 
     /// A virtual host's services. Adds the host if it is not configured.
-    pub(crate) fn host(&mut self, domain: &str) -> Host {
+    pub(crate) fn ensure_host(&mut self, domain: &str) -> Host {
         if !self.options.hosts.contains_key(domain) {
             self.options.hosts.insert(domain.into(), self.options.new_host.clone());
             self.settings.insert((domain.into(), "host"), String::new());
@@ -213,8 +213,8 @@ impl Importer {
     }
 
     /// Makes sure that the host has a room service at this subdomain.
-    pub(crate) fn room_service(&mut self, domain: &str, subdomain: &str) {
-        let mut host = self.host(domain);
+    pub(crate) fn ensure_room_service(&mut self, domain: &str, subdomain: &str) {
+        let mut host = self.ensure_host(domain);
         if !host.rooms.iter().any(|known| known == subdomain) {
             host.rooms.push(subdomain.into());
             self.settings.insert((domain.into(), "modules.muc.additional_services"), host.rooms[1..].join(","));
@@ -227,7 +227,7 @@ impl Importer {
         HEXLOWER.encode(&scram::server_signature(Hash::Sha256, &self.room_key, room.as_str().as_bytes()))
     }
 
-    pub(crate) fn add(&mut self, jid: &BareJid, row: Row) -> Result<()> {
+    pub(crate) fn add_row(&mut self, jid: &BareJid, row: Row) -> Result<()> {
         self.batch_bytes += match &row {
             Row::Change(Change::Log(entry)) => entry.stanza.len(),
             Row::Change(Change::DataPut { value, .. } | Change::ItemPut { value, .. }) => value.len(),
@@ -237,37 +237,37 @@ impl Importer {
         if self.batch.len() >= BATCH_ROWS || self.batch_bytes >= BATCH_BYTES { self.flush() } else { Ok(()) }
     }
 
-    pub(crate) fn change(&mut self, jid: &BareJid, changes: impl IntoIterator<Item = Change>) -> Result<()> {
-        changes.into_iter().try_for_each(|change| self.add(jid, Row::Change(change)))
+    pub(crate) fn add_changes(&mut self, jid: &BareJid, changes: impl IntoIterator<Item = Change>) -> Result<()> {
+        changes.into_iter().try_for_each(|change| self.add_row(jid, Row::Change(change)))
     }
 
-    pub(crate) fn password(&mut self, account: &BareJid, password: Secret) -> Result<()> {
-        self.passwords.push((account.clone(), password));
+    pub(crate) fn add_password(&mut self, account: &BareJid, add_password: Secret) -> Result<()> {
+        self.passwords.push((account.clone(), add_password));
         if self.passwords.len() >= BATCH_PASSWORDS { self.flush() } else { Ok(()) }
     }
 
-    pub(crate) fn verifiers(&mut self, account: &BareJid, credentials: Credentials) -> Result<()> {
+    pub(crate) fn add_verifiers(&mut self, account: &BareJid, credentials: Credentials) -> Result<()> {
         if credentials.verifiers.len() < 3 {
             self.report.imported("accounts without all SCRAM verifiers", 1);
             self.settings.insert((account.domain().into(), "authentication.partial_verifiers"), "true".into());
         }
-        self.add(account, Row::Credentials(credentials))
+        self.add_row(account, Row::Credentials(credentials))
     }
 
-    pub(crate) fn contact(&mut self, account: &BareJid, item: RosterItem) -> Result<()> {
+    pub(crate) fn add_contact(&mut self, account: &BareJid, item: RosterItem) -> Result<()> {
         self.report.imported("contacts", item.listed.into());
         self.report.imported("subscription requests", item.pending_in.is_some().into());
-        self.add(account, Row::Change(Change::RosterPut { version: 0, item }))
+        self.add_row(account, Row::Change(Change::RosterPut { version: 0, item }))
     }
 
     /// Imports the default privacy list as the block list.
-    pub(crate) fn privacy_list(&mut self, account: &BareJid, list: &Element, is_default: bool) -> Result<()> {
+    pub(crate) fn add_privacy_list(&mut self, account: &BareJid, list: &Element, is_default: bool) -> Result<()> {
         let subject = format!("{account} {:?}", list.attribute("name").unwrap_or_default());
         if !is_default {
             self.report.skipped("privacy lists", subject, "only the default list becomes the block list");
             return Ok(());
         }
-        let (blocked, has_other_rules): (BTreeSet<_>, _) = xml::denied(list);
+        let (blocked, has_other_rules): (BTreeSet<_>, _) = xml::denied_addresses(list);
         if has_other_rules {
             self.report.changed(
                 "privacy lists",
@@ -276,10 +276,10 @@ impl Importer {
             );
         }
         self.report.imported("blocked addresses", blocked.len());
-        self.change(account, (!blocked.is_empty()).then(|| stored::block_list(&blocked)))
+        self.add_changes(account, (!blocked.is_empty()).then(|| stored::block_list(&blocked)))
     }
 
-    pub(crate) fn personal_nodes(
+    pub(crate) fn add_pep_nodes(
         &mut self,
         account: &BareJid,
         nodes: Vec<WholeNode>,
@@ -291,11 +291,11 @@ impl Importer {
         for node in invalid {
             self.report.changed("PEP nodes", format_args!("{account} {node}"), "an unsupported option has its default");
         }
-        self.change(account, changes)
+        self.add_changes(account, changes)
     }
 
     /// The id of a message. It depends only on the input, so a message that is imported again is not duplicated.
-    pub(crate) fn message_id(&self, list: List, at: Timestamp, number: u64) -> std::result::Result<StoredId, Reason> {
+    pub(crate) fn message_id(&self, list: MessageList, at: Timestamp, number: u64) -> std::result::Result<StoredId, SkipReason> {
         // Reject future timestamps: later messages would need higher ids, and so would get the same wrong time.
         if at.0 > self.options.now.0 + DAY_MS {
             return Err("its time is in the future".into());
@@ -306,7 +306,7 @@ impl Importer {
     /// Writes the remaining rows, and marks the accounts as complete.
     pub fn finish(mut self) -> Result<Report> {
         self.flush()?;
-        if let Some(Writing { writer, report, .. }) = self.stop()? {
+        if let Some(BatchWriter { writer, report, .. }) = self.join_writer()? {
             self.report.merge(report);
             self.runtime.block_on(writer.finish())?;
         }
@@ -316,14 +316,14 @@ impl Importer {
     /// Writes the rows that were read before an error. The accounts stay marked as unfinished.
     pub fn abort(mut self) -> Result<Report> {
         self.flush()?;
-        if let Some(writing) = self.stop()? {
+        if let Some(writing) = self.join_writer()? {
             self.report.merge(writing.report);
         }
         Ok(self.report)
     }
 
-    fn stop(&mut self) -> Result<Option<Writing>> {
-        let Some((sender, thread)) = self.output.take() else { return Ok(None) };
+    fn join_writer(&mut self) -> Result<Option<BatchWriter>> {
+        let Some((sender, thread)) = self.writer_thread.take() else { return Ok(None) };
         drop(sender);
         Ok(Some(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?))
     }
@@ -332,10 +332,10 @@ impl Importer {
         let (mut batch, passwords) = (std::mem::take(&mut self.batch), std::mem::take(&mut self.passwords));
         self.batch_bytes = 0;
         self.save_settings()?;
-        let Some((sender, _)) = &self.output else { return Ok(()) };
-        batch.extend(derive(&passwords, self.options.iterations));
+        let Some((sender, _)) = &self.writer_thread else { return Ok(()) };
+        batch.extend(derive_credentials(&passwords, self.options.iterations));
         // The writer ends early only with an error.
-        if sender.send(batch).is_err() { self.stop().map(drop) } else { Ok(()) }
+        if sender.send(batch).is_err() { self.join_writer().map(drop) } else { Ok(()) }
     }
 
     fn save_settings(&mut self) -> Result<()> {
@@ -343,20 +343,20 @@ impl Importer {
             if let Some(store) = self.store.as_ref().filter(|_| !self.options.dry_run) {
                 self.runtime.block_on(store.put_setting(&domain, key, Some(&value), self.options.now.0))?;
             }
-            self.report.setting(&domain, key, &value);
+            self.report.record_setting(&domain, key, &value);
         }
         Ok(())
     }
 }
 
 /// Converts a message to an entry of `owner`'s message store, without the old server's archive id and delay.
-pub(crate) fn entry(
+pub(crate) fn message_entry(
     owner: &BareJid,
     id: StoredId,
     mut message: Envelope,
     peer: Option<Jid>,
-    list: List,
-) -> std::result::Result<MessageEntry, Reason> {
+    list: MessageList,
+) -> std::result::Result<MessageEntry, SkipReason> {
     if !matches!(message.kind, StanzaType::Message(_)) {
         return Err("not a message".into());
     }
@@ -364,23 +364,23 @@ pub(crate) fn entry(
     message.strip_impersonations(is_old_server).map_err(|error| format!("invalid XML: {error}"))?;
     // A stanza without an address is from or to the account itself.
     let is_sent = message.from.as_ref().is_none_or(|from| from.bare_str() == owner.as_str());
-    let other = if is_sent && list != List::Offline { &message.to } else { &message.from };
+    let other = if is_sent && list != MessageList::Offline { &message.to } else { &message.from };
     let peer = peer.or_else(|| other.clone()).unwrap_or_else(|| owner.clone().into());
-    let (stanza, waiting) = (xml::serialize(&message).into(), list == List::Offline);
-    Ok(MessageEntry { id, peer, ingress: None, origin: None, archived: !waiting, waiting, stanza })
+    let (stanza, is_offline) = (xml::serialize(&message).into(), list == MessageList::Offline);
+    Ok(MessageEntry { id, peer, ingress: None, origin: None, archived: !is_offline, waiting: is_offline, stanza })
 }
 
-fn derive(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch {
+fn derive_credentials(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch {
     let row = |(account, password): &(BareJid, Secret)| {
         (
             account.clone(),
-            Row::Credentials(Credentials::from_existing_password(password, [(); 3].map(|()| random::<16>().into()), iterations)),
+            Row::Credentials(Credentials::from_existing_password(password, [(); 3].map(|()| random_bytes::<16>().into()), iterations)),
         )
     };
-    let share = passwords.len().div_ceil(std::thread::available_parallelism().map_or(1, Into::into)).max(1);
+    let chunk_size = passwords.len().div_ceil(std::thread::available_parallelism().map_or(1, Into::into)).max(1);
     std::thread::scope(|scope| {
         let threads = Vec::from_iter(
-            passwords.chunks(share).map(|part| scope.spawn(move || Vec::from_iter(part.iter().map(row)))),
+            passwords.chunks(chunk_size).map(|part| scope.spawn(move || Vec::from_iter(part.iter().map(row)))),
         );
         threads
             .into_iter()
@@ -389,7 +389,7 @@ fn derive(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch {
     })
 }
 
-async fn existing(store: &SqlStore, source: &str) -> std::result::Result<HashMap<BareJid, State>, StoreError> {
+async fn load_account_states(store: &SqlStore, source: &str) -> std::result::Result<HashMap<BareJid, AccountState>, StoreError> {
     let (mut accounts, mut after) = (HashMap::new(), String::new());
     loop {
         let rows = store.all_accounts_with(UNFINISHED_IMPORT_KEY, &after).await?;
@@ -399,9 +399,9 @@ async fn existing(store: &SqlStore, source: &str) -> std::result::Result<HashMap
         for AccountValue { account, created_at, value } in rows {
             after = account;
             let state = match value {
-                other if other.is_empty() => State::Exists,
-                own if own == source.as_bytes() => State::Unfinished(Timestamp(created_at)),
-                _ => State::UnfinishedByOther,
+                other if other.is_empty() => AccountState::Exists,
+                own if own == source.as_bytes() => AccountState::Unfinished(Timestamp(created_at)),
+                _ => AccountState::UnfinishedByOther,
             };
             accounts.insert(
                 BareJid::from_prepared(&after).map_err(|error| StoreError::Broken(format!("{after}: {error}")))?,
@@ -410,7 +410,7 @@ async fn existing(store: &SqlStore, source: &str) -> std::result::Result<HashMap
         }
     }
     accounts.extend(
-        store.pending_removals(None, u32::MAX).await?.into_iter().map(|account| (account, State::BeingRemoved)),
+        store.pending_removals(None, u32::MAX).await?.into_iter().map(|account| (account, AccountState::BeingRemoved)),
     );
     Ok(accounts)
 }

@@ -42,6 +42,6 @@ pub enum Error {
 /// The result of an import or export.
 pub type Result<T> = std::result::Result<T, Error>;
 
-fn unreadable(path: &Path, reason: impl std::fmt::Display) -> Error {
+fn input_error(path: &Path, reason: impl std::fmt::Display) -> Error {
     Error::Input(format!("{}: {reason}", path.display()))
 }

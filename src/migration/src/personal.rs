@@ -18,7 +18,7 @@ use vesta_xmpp::{BareJid, Element};
 use zip::write::{SimpleFileOptions, StreamWriter, ZipWriter};
 
 use crate::Result;
-use crate::xep0227::{Exporter, OWN};
+use crate::xep0227::{Exporter, NS_VESTA};
 
 /// The file storage, or why it cannot be used.
 pub type Files = std::result::Result<std::sync::Arc<dyn ObjectStore>, String>;
@@ -38,10 +38,10 @@ pub fn export(
 ) -> Result<usize> {
     let (mut zip, options) = (ZipWriter::new_stream(out), SimpleFileOptions::default().large_file(true));
     zip.start_file("account.xml", options).map_err(std::io::Error::other)?;
-    exporter.account(&mut zip, account)?;
+    exporter.write_account(&mut zip, account)?;
     zip.start_file("elsewhere.xml", options).map_err(std::io::Error::other)?;
     let mut missing = Vec::new();
-    for upload in elsewhere(exporter, modules, account, &mut zip)? {
+    for upload in write_module_data(exporter, modules, account, &mut zip)? {
         if let Some(reason) = add_file(exporter, files, &upload, &mut zip, options)? {
             missing.push(format!("{}: {reason}\n", upload.name));
         }
@@ -82,27 +82,27 @@ fn add_file(
 }
 
 /// Writes the modules' export as XML, and returns the uploaded files that it lists.
-fn elsewhere(
+fn write_module_data(
     exporter: &Exporter<'_>,
     modules: &Declarations,
     account: &BareJid,
     out: &mut dyn Write,
 ) -> Result<Vec<Upload>> {
     let (mut parts, mut uploads) = (std::pin::pin!(modules.export(exporter.store, account)), Vec::new());
-    writeln!(out, "<elsewhere xmlns='{OWN}'>")?;
+    writeln!(out, "<elsewhere xmlns='{NS_VESTA}'>")?;
     while let Some(part) = exporter.runtime.block_on(parts.next()) {
         let element = match part.map_err(std::io::Error::other)? {
             ExportPart::Membership { kind, entity, details } => {
-                Element::new(OWN, "membership").with("kind", kind).with("in", entity).with_children(details)
+                Element::new(NS_VESTA, "membership").with("kind", kind).with("in", entity).with_children(details)
             }
-            ExportPart::Message { archive, message } => Exporter::archived(&archive, &message)?,
+            ExportPart::Message { archive, message } => Exporter::archive_result(&archive, &message)?,
             ExportPart::Element(element) => element,
             ExportPart::File { object, name } => {
                 uploads.push(Upload { object, name });
                 continue;
             }
         };
-        out.write_all(&[&element.to_bytes(OWN)[..], b"\n"].concat())?;
+        out.write_all(&[&element.to_bytes(NS_VESTA)[..], b"\n"].concat())?;
     }
     out.write_all(b"</elsewhere>\n")?;
     Ok(uploads)

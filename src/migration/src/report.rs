@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The maximum number of subjects listed for each reason. Further ones are only counted.
-const NAMED_MAX: usize = 100;
+const SUBJECTS_MAX: usize = 100;
 /// The maximum number of distinct reasons. Further ones share one line.
 const REASONS_MAX: usize = 1_000;
 
@@ -52,22 +52,22 @@ impl Report {
 
     /// Records a part that was imported in a different form.
     pub fn changed(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<String>) {
-        self.note(Outcome::Changed, kind, &subject, reason.into());
+        self.record(Outcome::Changed, kind, &subject, reason.into());
     }
 
     /// Records a part that was left out.
     pub fn skipped(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<String>) {
-        self.note(Outcome::Skipped, kind, &subject, reason.into());
+        self.record(Outcome::Skipped, kind, &subject, reason.into());
     }
 
-    fn note(&mut self, outcome: Outcome, kind: &'static str, subject: &dyn Display, reason: String) {
+    fn record(&mut self, outcome: Outcome, kind: &'static str, subject: &dyn Display, reason: String) {
         let mut key = (outcome, kind, reason);
         if self.0.len() >= REASONS_MAX && !self.0.contains_key(&key) {
             key.2 = "other reasons".into();
         }
         let (count, subjects) = self.0.entry(key).or_default();
         *count += 1;
-        if subjects.len() < NAMED_MAX {
+        if subjects.len() < SUBJECTS_MAX {
             let subject = subject.to_string().chars().take(200).collect();
             if !subjects.contains(&subject) {
                 subjects.push(subject);
@@ -76,7 +76,7 @@ impl Report {
     }
 
     /// Records a run-time setting, once.
-    pub(crate) fn setting(&mut self, domain: &str, key: &str, value: &str) {
+    pub(crate) fn record_setting(&mut self, domain: &str, key: &str, value: &str) {
         let text = if value.is_empty() {
             format!("the domain {domain} is added")
         } else {
@@ -123,7 +123,7 @@ impl Display for Report {
             }
             writeln!(out, "{count:>9} {kind}{}{}", if reason.is_empty() { "" } else { ": " }, printable(&reason))?;
             subjects.iter().try_for_each(|subject| writeln!(out, "{:12}{}", "", printable(subject)))?;
-            if subjects.len() == NAMED_MAX && count > NAMED_MAX as u64 {
+            if subjects.len() == SUBJECTS_MAX && count > SUBJECTS_MAX as u64 {
                 writeln!(out, "{:12}and more", "")?;
             }
         }

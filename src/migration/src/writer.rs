@@ -12,7 +12,7 @@ use crate::Report;
 
 pub(crate) type Batch = Vec<(BareJid, Row)>;
 
-pub(crate) struct Writing {
+pub(crate) struct BatchWriter {
     pub(crate) runtime: Handle,
     pub(crate) writer: Writer,
     /// The rows that the database has refused.
@@ -21,7 +21,7 @@ pub(crate) struct Writing {
     pub(crate) rejected: HashSet<BareJid>,
 }
 
-impl Writing {
+impl BatchWriter {
     pub(crate) fn run(mut self, batches: Receiver<Batch>) -> Result<Self, StoreError> {
         for mut batch in batches {
             self.write(&mut batch)?;

@@ -7,21 +7,21 @@ use vesta_xmpp::{Element, Envelope, Jid, ns};
 const ELEMENT_BYTES_MAX: usize = 1 << 20;
 
 /// Why a part of the input is skipped.
-pub(crate) type Reason = String;
+pub(crate) type SkipReason = String;
 
-pub(crate) fn jid(text: &str) -> Result<Jid, Reason> {
+pub(crate) fn parse_jid(text: &str) -> Result<Jid, SkipReason> {
     Jid::parse(text.trim()).map_err(|error| format!("invalid address: {error}"))
 }
 
 /// Replaces the characters that XML or PostgreSQL cannot hold.
-pub(crate) fn clean(text: &str) -> String {
+pub(crate) fn sanitize(text: &str) -> String {
     text.replace(
         |it: char| (it < ' ' && !matches!(it, '\t' | '\n' | '\r')) || matches!(it, '\u{fffe}' | '\u{ffff}'),
         "\u{fffd}",
     )
 }
 
-fn scan(bytes: &[u8]) -> Result<Envelope, Reason> {
+fn scan(bytes: &[u8]) -> Result<Envelope, SkipReason> {
     if bytes.len() > ELEMENT_BYTES_MAX {
         return Err("larger than 1 MiB".into());
     }
@@ -29,7 +29,7 @@ fn scan(bytes: &[u8]) -> Result<Envelope, Reason> {
 }
 
 /// Checks an element that will be a stanza's payload.
-pub(crate) fn check(element: &Element) -> Result<(), Reason> {
+pub(crate) fn check_payload(element: &Element) -> Result<(), SkipReason> {
     let mut bytes = Vec::from(b"<message xmlns='jabber:client'><event><items><item>");
     element.write(&mut bytes, ns::CLIENT);
     bytes.extend_from_slice(b"</item></items></event></message>");
@@ -37,31 +37,31 @@ pub(crate) fn check(element: &Element) -> Result<(), Reason> {
 }
 
 /// Parses and checks a payload.
-pub(crate) fn payload(text: &str) -> Result<Element, Reason> {
+pub(crate) fn parse_payload(text: &str) -> Result<Element, SkipReason> {
     let element = Element::parse(text.trim().as_bytes()).map_err(|error| format!("invalid XML: {error}"))?;
-    check(&element).map(|()| element)
+    check_payload(&element).map(|()| element)
 }
 
 /// Parses a stanza whose namespace may be missing or `jabber:server`.
-pub(crate) fn parse_stanza(text: &str) -> Result<Envelope, Reason> {
-    scan(text.as_bytes()).or_else(|reason| stanza(&Element::parse(text.as_bytes()).map_err(|_| reason)?))
+pub(crate) fn parse_stanza(text: &str) -> Result<Envelope, SkipReason> {
+    scan(text.as_bytes()).or_else(|reason| to_client_stanza(&Element::parse(text.as_bytes()).map_err(|_| reason)?))
 }
 
 /// Converts a stanza from any namespace to `jabber:client`, and validates it.
-pub(crate) fn stanza(element: &Element) -> Result<Envelope, Reason> {
+pub(crate) fn to_client_stanza(element: &Element) -> Result<Envelope, SkipReason> {
     match element.namespace() {
         ns::CLIENT => scan(&element.to_bytes("")),
-        other => scan(&moved(element, other).to_bytes("")),
+        other => scan(&with_client_namespace(element, other).to_bytes("")),
     }
 }
 
-fn moved(element: &Element, from: &str) -> Element {
+fn with_client_namespace(element: &Element, from: &str) -> Element {
     if element.namespace() != from {
         return element.clone();
     }
     let copy = element.without_content().with_namespace(ns::CLIENT);
     element.nodes().iter().fold(copy, |copy, node| match node {
-        Node::Element(child) => copy.with_child(moved(child, from)),
+        Node::Element(child) => copy.with_child(with_client_namespace(child, from)),
         Node::Text(text) => copy.with_text(text),
     })
 }
@@ -89,10 +89,10 @@ pub(crate) fn with_profile(mut card: Element, name: Option<&str>, email: Option<
 }
 
 /// The addresses that a privacy list (XEP-0016) denies, and whether it has other rules that deny something.
-pub(crate) fn denied(list: &Element) -> (std::collections::BTreeSet<String>, bool) {
+pub(crate) fn denied_addresses(list: &Element) -> (std::collections::BTreeSet<String>, bool) {
     let rules = Vec::from_iter(list.children().filter(|item| item.attribute("action") == Some("deny")));
     let address =
-        |item: &&Element| jid(item.attribute("value").filter(|_| item.attribute("type") == Some("jid"))?).ok();
+        |item: &&Element| parse_jid(item.attribute("value").filter(|_| item.attribute("type") == Some("jid"))?).ok();
     let has_others = rules.iter().any(|item| address(item).is_none() || item.children().next().is_some());
     (rules.iter().filter_map(address).map(|jid| jid.to_string()).collect(), has_others)
 }

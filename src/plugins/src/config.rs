@@ -183,24 +183,24 @@ impl Default for Rule {
     }
 }
 
-fn check_names<'a>(what: &str, names: impl Iterator<Item = &'a String>) -> Result<(), String> {
+fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Result<(), String> {
     let mut seen = BTreeSet::new();
     for name in names {
         let is_plain = |it: u8| it.is_ascii_lowercase() || it.is_ascii_digit() || b"-_".contains(&it);
         if !(1..=64).contains(&name.len()) || !name.bytes().all(is_plain) {
-            return Err(format!("the name of a {what} is 1 to 64 lower-case letters, digits, - and _, not {name:?}"));
+            return Err(format!("the name of a {kind} is 1 to 64 lower-case letters, digits, - and _, not {name:?}"));
         }
         if !seen.insert(name) {
-            return Err(format!("there are two of the {what} {name}"));
+            return Err(format!("there are two of the {kind} {name}"));
         }
     }
-    (seen.len() <= ENTRIES_MAX).then_some(()).ok_or_else(|| format!("there can be at most {ENTRIES_MAX} {what}s"))
+    (seen.len() <= ENTRIES_MAX).then_some(()).ok_or_else(|| format!("there can be at most {ENTRIES_MAX} {kind}s"))
 }
 
 fn check_endpoint(url: &str, events: &[String]) -> Result<url::Url, String> {
     let names = EventKind::ALL.map(EventKind::name);
-    if let Some(wrong) = events.iter().find(|it| !names.contains(&it.as_str())) {
-        return Err(format!("{wrong:?} is not an event; the events are {}", names.join(", ")));
+    if let Some(unknown) = events.iter().find(|it| !names.contains(&it.as_str())) {
+        return Err(format!("{unknown:?} is not an event; the events are {}", names.join(", ")));
     }
     let is_usable = |it: &url::Url| ["http", "https"].contains(&it.scheme()) && it.password().is_none();
     url::Url::parse(url)

@@ -4,15 +4,15 @@ use std::ops::Range;
 
 /// A changed text, with its changes in ascending order.
 #[derive(Debug, Default)]
-pub(crate) struct Edited {
+pub(crate) struct EditedText {
     pub(crate) text: String,
     /// Each change's range before and after, in characters.
     changes: Vec<[Range<usize>; 2]>,
 }
 
-impl Edited {
+impl EditedText {
     /// Replaces ascending, disjoint byte ranges. Returns `None` if the result would exceed `bytes_max`.
-    pub(crate) fn replacing(
+    pub(crate) fn from_replacements(
         original: &str,
         ranges: &[Range<usize>],
         replacement: &str,
@@ -36,7 +36,7 @@ impl Edited {
     }
 
     /// Infers the changes by comparing the old and new text. It compares line by line, because quotations end at a line break.
-    pub(crate) fn comparing(original: &str, text: String) -> Self {
+    pub(crate) fn from_diff(original: &str, text: String) -> Self {
         let lines =
             |text: &str| text.split_inclusive('\n').map(|line| line.chars().collect()).collect::<Vec<Vec<char>>>();
         let (mut old, mut new) = (lines(original), lines(&text));
@@ -60,11 +60,11 @@ impl Edited {
     }
 
     /// Maps a position in the original to the new text. A position inside a change maps to the change's start, or to its end if `is_end`.
-    pub(crate) fn position(&self, position: usize, is_end: bool) -> usize {
-        let begun = self.changes.partition_point(|[before, _]| before.start < position);
+    pub(crate) fn map_position(&self, map_position: usize, is_end: bool) -> usize {
+        let begun = self.changes.partition_point(|[before, _]| before.start < map_position);
         match self.changes[..begun].last() {
-            None => position,
-            Some([before, after]) if position >= before.end => after.end.saturating_add(position - before.end),
+            None => map_position,
+            Some([before, after]) if map_position >= before.end => after.end.saturating_add(map_position - before.end),
             Some([_, after]) if is_end => after.end,
             Some([_, after]) => after.start,
         }
@@ -78,11 +78,11 @@ mod tests {
     #[test]
     fn known_and_guessed_changes_move_positions_alike() {
         let original = "> é secret\nno secret";
-        let known = Edited::replacing(original, &[5..11, 15..21], "*", 100).unwrap();
+        let known = EditedText::from_replacements(original, &[5..11, 15..21], "*", 100).unwrap();
         assert_eq!(known.text, "> é *\nno *");
-        for edited in [Edited::comparing(original, known.text.clone()), known] {
-            assert_eq!([0, 4, 6, 11, 20].map(|position| edited.position(position, true)), [0, 4, 5, 6, 10]);
-            assert_eq!(edited.position(6, false), 4);
+        for edited in [EditedText::from_diff(original, known.text.clone()), known] {
+            assert_eq!([0, 4, 6, 11, 20].map(|position| edited.map_position(position, true)), [0, 4, 5, 6, 10]);
+            assert_eq!(edited.map_position(6, false), 4);
         }
     }
 }

@@ -15,7 +15,7 @@ use vesta_xmpp::{BareJid, Envelope, IqType, Jid, PresenceType, Secret, StanzaErr
 use crate::Hub;
 use crate::config::{Action, Config};
 use crate::grpc::{Client, PROVIDER};
-use crate::rewrite::{reject, too_large};
+use crate::rewrite::{reject, reject_too_large};
 use crate::rules::CompiledRule;
 
 /// The configured extensions, as the engine calls them through its ports.
@@ -25,7 +25,7 @@ pub struct Extensions {
     plugins: Vec<Client>,
     events: Vec<EventKind>,
     hosts: Vec<String>,
-    stanza_bytes: usize,
+    stanza_bytes_max: usize,
     hub: Arc<Hub>,
 }
 
@@ -34,7 +34,7 @@ impl Extensions {
     ///
     /// # Errors
     /// An entry, or a file that it names, is unusable.
-    pub fn new(config: &Config, hosts: Vec<String>, stanza_bytes: usize, hub: Arc<Hub>) -> Result<Arc<Self>, String> {
+    pub fn new(config: &Config, hosts: Vec<String>, stanza_bytes_max: usize, hub: Arc<Hub>) -> Result<Arc<Self>, String> {
         let enabled = || config.grpc.iter().filter(|it| it.enabled);
         let is_wanted = |kind: &EventKind| {
             config.webhooks.iter().any(|it| it.wants(*kind))
@@ -47,7 +47,7 @@ impl Extensions {
                 .collect::<Result<_, _>>()?,
             events: EventKind::ALL.into_iter().filter(is_wanted).collect(),
             hosts,
-            stanza_bytes,
+            stanza_bytes_max,
             hub,
         }))
     }
@@ -78,33 +78,33 @@ impl Extensions {
     }
 
     /// The key whose quota a stanza's plug-in calls count against: the sender's local account, or its whole remote domain.
-    fn party(&self, stanza: &Envelope) -> String {
-        let party = |from: &Jid| if self.is_host(from.domain()) { from.bare_str() } else { from.domain() }.to_owned();
-        stanza.from.as_ref().map(party).unwrap_or_default()
+    fn quota_key(&self, stanza: &Envelope) -> String {
+        let key_of = |from: &Jid| if self.is_host(from.domain()) { from.bare_str() } else { from.domain() }.to_owned();
+        stanza.from.as_ref().map(key_of).unwrap_or_default()
     }
 
     /// Applies the rules in order. `relayed_to` is set when a service relays the stanza to that account; rules that already selected the
     /// stanza then do not apply again. `real_recipients` are the accounts that a service will relay it to, which an `allow` rule may
     /// exempt.
-    fn apply_rules(&self, mut stanza: Arc<Envelope>, relayed_to: Option<&Jid>, real: &[Jid], limit: usize) -> Decision {
+    fn apply_rules(&self, mut stanza: Arc<Envelope>, relayed_to: Option<&Jid>, real_recipients: &[Jid], limit: usize) -> Decision {
         for rule in &self.rules {
             let is_direct = rule.selector.matches(&stanza, &self.hub);
-            let is_exception = || real.iter().all(|it| rule.selector.matches_to(&stanza, Some(it), &self.hub));
+            let is_exception = || real_recipients.iter().all(|it| rule.selector.matches_with_recipient(&stanza, Some(it), &self.hub));
             if rule.rule.action == Action::Allow
                 && !is_direct
-                && !real.is_empty()
+                && !real_recipients.is_empty()
                 && is_exception()
                 && rule.matched_text(&stanza).is_some()
             {
                 break;
             }
             let is_selected =
-                is_direct || (relayed_to.is_some() && rule.selector.matches_to(&stanza, relayed_to, &self.hub));
+                is_direct || (relayed_to.is_some() && rule.selector.matches_with_recipient(&stanza, relayed_to, &self.hub));
             let Some(matched) = is_selected.then(|| rule.matched_text(&stanza)).flatten() else { continue };
             let (is_applied, recipient) = (is_direct && relayed_to.is_some(), relayed_to.or(stanza.to.as_ref()));
             let recipient = recipient.map_or("", |it| it.as_str());
             if !is_applied {
-                rule.record(&stanza, recipient, &matched, &self.hub);
+                rule.record_match(&stanza, recipient, &matched, &self.hub);
             }
             match rule.rule.action {
                 Action::Allow | Action::AutoAccept => break,
@@ -146,22 +146,22 @@ impl Extensions {
 
     async fn decide(self: Arc<Self>, stanza: Arc<Envelope>) -> Decision {
         // Another server may send larger stanzas than a client.
-        let limit = self.stanza_bytes.max(stanza.size());
-        let real = match self.real_recipients(&stanza).await {
+        let limit = self.stanza_bytes_max.max(stanza.size());
+        let real_recipients = match self.real_recipients(&stanza).await {
             Ok(real) => real,
             // Reject the stanza, because it could otherwise bypass a plug-in.
             Err(error) => return reject(&stanza, &StanzaError::new(Condition::ResourceConstraint).with_text(error)),
         };
-        let mut decision = self.apply_rules(stanza, None, &real, limit);
+        let mut decision = self.apply_rules(stanza, None, &real_recipients, limit);
         for plugin in &self.plugins {
             let selects = |stanza: &Envelope| {
                 plugin.selector.matches(stanza, &self.hub)
-                    || real.iter().any(|it| plugin.selector.matches_to(stanza, Some(it), &self.hub))
+                    || real_recipients.iter().any(|it| plugin.selector.matches_with_recipient(stanza, Some(it), &self.hub))
             };
             decision = match decision {
                 Decision::Pass(stanza) if selects(&stanza) => {
-                    match Box::pin(plugin.filter(stanza.clone(), &real, self.party(&stanza))).await {
-                        Decision::Pass(changed) if changed.size() > limit => too_large(&stanza, limit),
+                    match Box::pin(plugin.filter(stanza.clone(), &real_recipients, self.quota_key(&stanza))).await {
+                        Decision::Pass(changed) if changed.size() > limit => reject_too_large(&stanza, limit),
                         decision => decision,
                     }
                 }
@@ -170,7 +170,7 @@ impl Extensions {
         }
         match &decision {
             Decision::Pass(stanza) if let Some(plugin) = self.responder(stanza) => {
-                Box::pin(plugin.answer(stanza, self.party(stanza))).await
+                Box::pin(plugin.answer(stanza, self.quota_key(stanza))).await
             }
             _ => decision,
         }
@@ -187,7 +187,7 @@ impl Inspector for Extensions {
     }
 
     fn inspect_relayed(&self, stanza: Arc<Envelope>, recipient: &Jid) -> Decision {
-        let limit = self.stanza_bytes.max(stanza.size());
+        let limit = self.stanza_bytes_max.max(stanza.size());
         self.apply_rules(stanza, Some(recipient), &[], limit)
     }
 }

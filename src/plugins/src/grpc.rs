@@ -18,8 +18,8 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, Secret, StanzaError};
 
 use self::proto::plugin_client::PluginClient;
 use crate::config::{OnFailure, Plugin};
-use crate::edits::Edited;
-use crate::rewrite::{Change, reject, with_content, with_texts};
+use crate::edits::EditedText;
+use crate::rewrite::{TextChange, reject, with_content, rewrite_texts};
 use crate::selector::Selector;
 use crate::visible::{normalized, texts};
 use crate::{Hub, metrics};
@@ -32,9 +32,9 @@ mod proto {
 /// The provider's name in `authentication.providers`.
 pub(crate) const PROVIDER: &str = "plugin";
 /// The limit on concurrent calls per plug-in and router, in total and per sender. Further calls fail immediately.
-const CALLS: Budget = Budget { capacity: 4_096, share: 1_024 };
+const CALL_BUDGET: Budget = Budget { capacity: 4_096, share: 1_024 };
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
-const REATTACH_AFTER: Duration = Duration::from_secs(1);
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 /// gRPC servers close a connection that is pinged more often.
 const PING_INTERVAL: Duration = Duration::from_secs(301);
 
@@ -51,7 +51,7 @@ pub struct Client {
     hub: Arc<Hub>,
 }
 
-fn describe(status: &Status) -> String {
+fn describe_status(status: &Status) -> String {
     match std::error::Error::source(status) {
         Some(_) => vesta_common::http::describe(status),
         None => format!("{:?}: {}", status.code(), status.message().chars().take(300).collect::<String>()),
@@ -93,20 +93,20 @@ fn parse_stanza(xml: &str) -> Result<Envelope, String> {
         .map_err(|error| format!("the plug-in's stanza is invalid: {error}"))
 }
 
-fn unavailable(stanza: &Envelope) -> Decision {
+fn reject_unavailable(stanza: &Envelope) -> Decision {
     let error = StanzaError::new(Condition::InternalServerError).with_type(vesta_xmpp::stanza_error::ErrorType::Wait);
     reject(stanza, &error.with_text("A plug-in of this server is unavailable. Try again later."))
 }
 
-fn over_share(stanza: &Envelope) -> Decision {
-    metrics::dropped("stanza", 1);
+fn reject_over_quota(stanza: &Envelope) -> Decision {
+    metrics::count_dropped("stanza", 1);
     reject(
         stanza,
         &StanzaError::new(Condition::ResourceConstraint).with_text("Too many stanzas are waiting for a plug-in."),
     )
 }
 
-fn decide(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<Decision, String> {
+fn apply_decision(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<Decision, String> {
     use proto::decision::Action;
     let changed = match decision.action {
         None | Some(Action::Drop(false)) => return Ok(Decision::Pass(stanza.clone())),
@@ -115,9 +115,9 @@ fn decide(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<Decision,
         Some(Action::Body(_)) if !stanza.flags.has(Flags::BODY) => return Ok(Decision::Pass(stanza.clone())),
         Some(Action::Body(body)) => {
             let mut body = Some(checked_text(body)?);
-            with_texts(stanza, |element, old| match element.is(vesta_xmpp::ns::CLIENT, "body") {
-                true => body.take().map_or(Change::Remove, |new| Change::Replace(Edited::comparing(old, new))),
-                false => Change::Keep,
+            rewrite_texts(stanza, |element, old| match element.is(vesta_xmpp::ns::CLIENT, "body") {
+                true => body.take().map_or(TextChange::Remove, |new| TextChange::Replace(EditedText::from_diff(old, new))),
+                false => TextChange::Keep,
             })?
         }
         Some(Action::Texts(proto::Texts { texts: new })) => {
@@ -126,10 +126,10 @@ fn decide(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<Decision,
                 return Err(format!("the plug-in has returned {} texts for {count}", new.len()));
             }
             let mut new = new.into_iter().map(checked_text).collect::<Result<Vec<_>, _>>()?.into_iter();
-            with_texts(stanza, |_, old| {
+            rewrite_texts(stanza, |_, old| {
                 new.next()
                     .filter(|new| new != old)
-                    .map_or(Change::Keep, |new| Change::Replace(Edited::comparing(old, new)))
+                    .map_or(TextChange::Keep, |new| TextChange::Replace(EditedText::from_diff(old, new)))
             })?
         }
         Some(Action::Xml(xml)) => {
@@ -172,7 +172,7 @@ impl Client {
             endpoint,
             channel: OnceLock::new(),
             token,
-            calls: Pool::new(CALLS),
+            calls: Pool::new(CALL_BUDGET),
             hub,
         })
     }
@@ -199,30 +199,30 @@ impl Client {
     ) -> Option<T> {
         let (started, timeout) = (Instant::now(), self.config.timeout.0);
         let outcome = match tokio::time::timeout(timeout, call).await {
-            Ok(response) => response.map_err(|status| describe(&status)).and_then(|it| read(it.into_inner())),
+            Ok(response) => response.map_err(|status| describe_status(&status)).and_then(|it| read(it.into_inner())),
             Err(_) => Err(format!("no answer within {timeout:?}")),
         };
-        metrics::called(&self.config.name, method, outcome.is_ok(), started.elapsed());
-        self.hub.note(&self.config.name, true, outcome.as_ref().err());
+        metrics::record_call(&self.config.name, method, outcome.is_ok(), started.elapsed());
+        self.hub.record_outcome(&self.config.name, true, outcome.as_ref().err());
         outcome.ok()
     }
 
     /// Asks the plug-in to filter a stanza. A sender over its quota is rejected regardless of `on_failure`, or a flood would bypass the
     /// filter.
-    pub(crate) async fn filter(&self, stanza: Arc<Envelope>, real_recipients: &[Jid], party: String) -> Decision {
-        let Some(_permit) = self.calls.try_take(Some(party), 1) else { return over_share(&stanza) };
+    pub(crate) async fn filter(&self, stanza: Arc<Envelope>, real_recipients: &[Jid], quota_key: String) -> Decision {
+        let Some(_permit) = self.calls.try_take(Some(quota_key), 1) else { return reject_over_quota(&stanza) };
         let real_recipients = real_recipients.iter().map(Jid::to_string).collect();
         let (mut stub, request) = (self.stub(), self.request(proto::Stanza { real_recipients, ..to_proto(&stanza) }));
-        let decision = self.call("filter", stub.filter(request), |decision| decide(&stanza, decision)).await;
+        let decision = self.call("filter", stub.filter(request), |decision| apply_decision(&stanza, decision)).await;
         decision.unwrap_or_else(|| match self.config.on_failure {
             OnFailure::Open => Decision::Pass(stanza),
-            OnFailure::Closed => unavailable(&stanza),
+            OnFailure::Closed => reject_unavailable(&stanza),
         })
     }
 
-    pub(crate) async fn answer(&self, iq: &Envelope, party: String) -> Decision {
+    pub(crate) async fn answer(&self, iq: &Envelope, quota_key: String) -> Decision {
         use proto::iq_answer::Outcome;
-        let Some(_permit) = self.calls.try_take(Some(party), 1) else { return over_share(iq) };
+        let Some(_permit) = self.calls.try_take(Some(quota_key), 1) else { return reject_over_quota(iq) };
         let result = |payload: Option<&Element>| Decision::Stop(Some(iq.result(payload).into()));
         let read = |answer: proto::IqAnswer| match answer.outcome {
             None => Ok(result(None)),
@@ -234,7 +234,7 @@ impl Client {
         };
         self.call("answer", self.stub().answer(self.request(to_proto(iq))), read)
             .await
-            .unwrap_or_else(|| unavailable(iq))
+            .unwrap_or_else(|| reject_unavailable(iq))
     }
 
     pub(crate) async fn authenticate(&self, account: &BareJid, password: &Secret) -> Outcome {
@@ -256,24 +256,24 @@ impl Client {
     }
 
     /// Keeps the stream of events and stanzas open, and reconnects it. Returns if the plug-in neither implements it nor wants events.
-    pub async fn stay_attached(self) {
+    pub async fn maintain_stream(self) {
         loop {
-            match self.attach().await {
+            match self.run_stream().await {
                 Ok(()) => {}
                 Err(status) if status.code() == Code::Unimplemented && self.config.events.is_empty() => {
-                    return self.hub.note(&self.config.name, false, None);
+                    return self.hub.record_outcome(&self.config.name, false, None);
                 }
-                Err(status) => self.hub.note(&self.config.name, false, Some(&describe(&status))),
+                Err(status) => self.hub.record_outcome(&self.config.name, false, Some(&describe_status(&status))),
             }
-            tokio::time::sleep(REATTACH_AFTER).await;
+            tokio::time::sleep(RECONNECT_DELAY).await;
         }
     }
 
     /// Runs the stream until it ends. Events are dequeued only when the connection accepts them, so none are lost while disconnected.
-    async fn attach(&self) -> Result<(), Status> {
+    async fn run_stream(&self) -> Result<(), Status> {
         let channel = self.endpoint.connect().await.map_err(|error| Status::from_error(error.into()))?;
         // Some servers send their response headers only with the first message.
-        self.hub.note(&self.config.name, false, None);
+        self.hub.record_outcome(&self.config.name, false, None);
         let ((sender, receiver), queue) = (mpsc::channel(1), self.hub.queue(&self.config.name));
         let (mut sent, mut is_unread) = (0, false);
         let send = async {
@@ -296,7 +296,7 @@ impl Client {
                 });
                 match stanza {
                     Ok(stanza) => self.hub.send_or_wait(stanza).await.map_err(Status::aborted)?,
-                    Err(error) => self.hub.note(&self.config.name, true, Some(&error)),
+                    Err(error) => self.hub.record_outcome(&self.config.name, true, Some(&error)),
                 }
             }
             Ok(())
@@ -308,7 +308,7 @@ impl Client {
         // A plug-in that rejects the stream has read none of the events sent on it.
         let refusals = [Code::Unimplemented, Code::Unauthenticated, Code::PermissionDenied];
         let is_refused = outcome.as_ref().is_err_and(|status| refusals.contains(&status.code()));
-        metrics::dropped("event", if is_refused { sent } else { u64::from(is_unread) });
+        metrics::count_dropped("event", if is_refused { sent } else { u64::from(is_unread) });
         outcome
     }
 }

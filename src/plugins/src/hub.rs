@@ -27,11 +27,11 @@ pub struct Event {
 
 /// Limits each account's events once a queue is half full, so that one account cannot fill the queue.
 #[derive(Debug, Default)]
-pub struct Reserve(HashMap<String, u32>);
+pub struct FairShare(HashMap<String, u32>);
 
-impl Reserve {
+impl FairShare {
     /// The maximum number of events from one account while a queue is more than half full.
-    const SHARE: u32 = 100;
+    const EVENTS_PER_ACCOUNT_MAX: u32 = 100;
 
     /// Whether an event may join a queue that holds `length` of `capacity`.
     pub fn admits(&mut self, event: &Event, length: usize, capacity: usize) -> bool {
@@ -39,17 +39,17 @@ impl Reserve {
             self.0.clear();
             return true;
         }
-        let field = |name| event.data.iter().find(|(its, _)| *its == name).map(|(_, value)| value.as_str());
-        let cause = ["reporter", "sender", "owner", "account"].into_iter().find_map(field).unwrap_or_default();
-        let count = self.0.entry(cause.split('/').next().unwrap_or_default().to_owned()).or_default();
+        let field = |name| event.data.iter().find(|(key, _)| *key == name).map(|(_, value)| value.as_str());
+        let account = ["reporter", "sender", "owner", "account"].into_iter().find_map(field).unwrap_or_default();
+        let count = self.0.entry(account.split('/').next().unwrap_or_default().to_owned()).or_default();
         *count = count.saturating_add(1);
-        *count <= Self::SHARE
+        *count <= Self::EVENTS_PER_ACCOUNT_MAX
     }
 }
 
 /// Asks the cluster's rooms for their occupants.
 #[async_trait::async_trait]
-pub trait Rooms: std::fmt::Debug + Send + Sync {
+pub trait OccupantResolver: std::fmt::Debug + Send + Sync {
     /// The real addresses of a stanza's [targets](vesta_engine::extension::relay_targets). There are none unless `room` is a room of
     /// this server.
     ///
@@ -79,7 +79,7 @@ pub struct Hub {
     outbox: Mutex<Option<mpsc::Receiver<Envelope>>>,
     groups: RwLock<HashMap<String, HashSet<String>>>,
     statuses: Mutex<BTreeMap<String, PluginStatus>>,
-    rooms: OnceLock<Box<dyn Rooms>>,
+    rooms: OnceLock<Box<dyn OccupantResolver>>,
 }
 
 impl Default for Hub {
@@ -101,22 +101,22 @@ impl Default for Hub {
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
     events: Mutex<VecDeque<Event>>,
-    reserve: Mutex<Reserve>,
-    filled: Notify,
+    fair_share: Mutex<FairShare>,
+    not_empty: Notify,
 }
 
 impl Queue {
     fn push(&self, event: Event) {
         let mut events = self.events.lock();
-        if !self.reserve.lock().admits(&event, events.len(), QUEUED_MAX) {
-            return metrics::dropped("event", 1);
+        if !self.fair_share.lock().admits(&event, events.len(), QUEUED_MAX) {
+            return metrics::count_dropped("event", 1);
         }
         if events.len() >= QUEUED_MAX {
             events.pop_front();
-            metrics::dropped("event", 1);
+            metrics::count_dropped("event", 1);
         }
         events.push_back(event);
-        self.filled.notify_one();
+        self.not_empty.notify_one();
     }
 
     /// Waits for the next event. This is cancel-safe.
@@ -125,7 +125,7 @@ impl Queue {
             let next = self.events.lock().pop_front();
             match next {
                 Some(event) => return event,
-                None => self.filled.notified().await,
+                None => self.not_empty.notified().await,
             }
         }
     }
@@ -139,7 +139,7 @@ impl Events {
     pub async fn next(&mut self) -> Option<Event> {
         loop {
             match self.0.recv().await {
-                Err(broadcast::error::RecvError::Lagged(count)) => metrics::dropped("event", count),
+                Err(broadcast::error::RecvError::Lagged(count)) => metrics::count_dropped("event", count),
                 received => return received.ok(),
             }
         }
@@ -164,7 +164,7 @@ impl Hub {
     /// Removes the event queue of each plug-in for which `is_enabled` returns false.
     pub fn retain_queues(&self, is_enabled: impl Fn(&str) -> bool) {
         for (_, queue) in self.queues.lock().extract_if(|plugin, _| !is_enabled(plugin)) {
-            metrics::dropped("event", queue.events.lock().len() as u64);
+            metrics::count_dropped("event", queue.events.lock().len() as u64);
         }
     }
 
@@ -176,7 +176,7 @@ impl Hub {
         let event = Event { kind, time, data };
         plugins.for_each(|plugin| self.queue(plugin).push(event.clone()));
         if self.events.send(event).is_err() {
-            metrics::dropped("event", 1);
+            metrics::count_dropped("event", 1);
         }
     }
 
@@ -187,7 +187,7 @@ impl Hub {
 
     pub(crate) fn send(&self, stanza: Envelope) {
         if self.stanzas.try_send(stanza).is_err() {
-            metrics::dropped("stanza", 1);
+            metrics::count_dropped("stanza", 1);
         }
     }
 
@@ -196,11 +196,11 @@ impl Hub {
     }
 
     /// Sets the resolver for room occupants' real JIDs. Later calls have no effect.
-    pub fn set_rooms(&self, rooms: Box<dyn Rooms>) {
+    pub fn set_rooms(&self, rooms: Box<dyn OccupantResolver>) {
         self.rooms.get_or_init(|| rooms);
     }
 
-    pub(crate) fn rooms(&self) -> Option<&dyn Rooms> {
+    pub(crate) fn rooms(&self) -> Option<&dyn OccupantResolver> {
         self.rooms.get().map(Box::as_ref)
     }
 
@@ -219,7 +219,7 @@ impl Hub {
     }
 
     /// Records the outcome of a call, or of a stream. A change between working and failing is logged.
-    pub(crate) fn note(&self, plugin: &str, is_call: bool, error: Option<&String>) {
+    pub(crate) fn record_outcome(&self, plugin: &str, is_call: bool, error: Option<&String>) {
         let mut statuses = self.statuses.lock();
         let status = statuses.entry(plugin.to_owned()).or_default();
         status.calls += u64::from(is_call);

@@ -19,7 +19,7 @@ static DROPPED: LazyLock<Family<Labels<1>, Counter>> = LazyLock::new(Family::def
 
 /// Registers the metrics of plug-ins, webhooks and rules.
 pub fn register(registry: &mut Registry) {
-    ["event", "stanza"].into_iter().for_each(|kind| dropped(kind, 0));
+    ["event", "stanza"].into_iter().for_each(|kind| count_dropped(kind, 0));
     registry.register("vesta_plugin_calls", "Calls to gRPC plug-ins, by plug-in, method and result", CALLS.clone());
     registry.register("vesta_plugin_call_seconds", "Duration of calls to gRPC plug-ins", DURATIONS.clone());
     registry.register(
@@ -38,26 +38,26 @@ pub fn register(registry: &mut Registry) {
 /// Gives each metric a sample, for the generated reference.
 #[doc(hidden)]
 pub fn add_samples(name: &str) {
-    called(name, "filter", true, Duration::ZERO);
-    rule_matched(name);
-    delivery(name, "delivered");
+    record_call(name, "filter", true, Duration::ZERO);
+    count_rule_match(name);
+    count_delivery(name, "delivered");
 }
 
-pub(crate) fn called(plugin: &str, method: &str, is_ok: bool, duration: Duration) {
+pub(crate) fn record_call(plugin: &str, method: &str, is_ok: bool, duration: Duration) {
     let result = if is_ok { "success" } else { "failure" };
     CALLS.get_or_create(&[("plugin", plugin.into()), ("method", method.into()), ("result", result.into())]).inc();
     DURATIONS.get_or_create(&[("plugin", plugin.into())]).observe(duration.as_secs_f64());
 }
 
-pub(crate) fn rule_matched(rule: &str) {
+pub(crate) fn count_rule_match(rule: &str) {
     MATCHES.get_or_create(&[("rule", rule.into())]).inc();
 }
 
-pub(crate) fn dropped(kind: &str, count: u64) {
+pub(crate) fn count_dropped(kind: &str, count: u64) {
     DROPPED.get_or_create(&[("kind", kind.into())]).inc_by(count);
 }
 
 /// Counts the outcome of one webhook request.
-pub fn delivery(webhook: &str, result: &str) {
+pub fn count_delivery(webhook: &str, result: &str) {
     DELIVERIES.get_or_create(&[("webhook", webhook.into()), ("result", result.into())]).inc();
 }

@@ -7,19 +7,19 @@ use vesta_xmpp::element::Node;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, StanzaError, ns};
 
-use crate::edits::Edited;
-use crate::visible::{all_text, is_text, is_xhtml, text_attribute, xhtml_texts};
+use crate::edits::EditedText;
+use crate::visible::{all_text, is_text_element, is_xhtml, text_attribute, xhtml_texts};
 
 const FALLBACK: &str = "urn:xmpp:fallback:0";
 /// Namespaces whose elements refer to positions in the body: references (XEP-0372), markup (XEP-0394) and fallbacks (XEP-0428).
-const WITH_POSITIONS: [&str; 3] = ["urn:xmpp:reference:0", "urn:xmpp:markup:0", FALLBACK];
+const POSITIONAL_NAMESPACES: [&str; 3] = ["urn:xmpp:reference:0", "urn:xmpp:markup:0", FALLBACK];
 
 pub(crate) fn reject(stanza: &Envelope, error: &StanzaError) -> Decision {
     Decision::Stop(stanza.error(error).map(Arc::new))
 }
 
 /// The answer to a stanza that rules or plug-ins have made larger than `limit`.
-pub(crate) fn too_large(stanza: &Envelope, limit: usize) -> Decision {
+pub(crate) fn reject_too_large(stanza: &Envelope, limit: usize) -> Decision {
     let text = format!("This server's rules would make the stanza larger than {limit} bytes.");
     reject(stanza, &StanzaError::new(Condition::PolicyViolation).with_text(text))
 }
@@ -40,21 +40,21 @@ pub(crate) fn with_content(stanza: &Envelope, replacement: &Element) -> Result<E
 }
 
 /// The change to make to one visible text.
-pub(crate) enum Change {
+pub(crate) enum TextChange {
     Keep,
-    Replace(Edited),
+    Replace(EditedText),
     Remove,
 }
 
 /// Changes the visible texts, in document order. `change` gets a text's element too. XHTML would repeat the old text, and is removed.
-pub(crate) fn with_texts(
+pub(crate) fn rewrite_texts(
     stanza: &Envelope,
-    mut change: impl FnMut(&Element, &str) -> Change,
+    mut change: impl FnMut(&Element, &str) -> TextChange,
 ) -> Result<Envelope, String> {
-    with_content(stanza, &changed(&stanza.to_element().map_err(|error| error.to_string())?, &mut change))
+    with_content(stanza, &rewrite_children(&stanza.to_element().map_err(|error| error.to_string())?, &mut change))
 }
 
-fn changed(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> Change) -> Element {
+fn rewrite_children(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> TextChange) -> Element {
     let (mut nodes, mut first) = (Vec::new(), [("body", None), ("subject", None)]);
     for node in parent.nodes() {
         let Node::Element(child) = node else {
@@ -64,11 +64,11 @@ fn changed(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> Change) -
         if is_xhtml(child) {
             // The XHTML is dropped, but `change` must still see its texts to stay in document order.
             xhtml_texts(child).iter().for_each(|text| drop(change(child, text)));
-        } else if is_text(parent, child) {
+        } else if is_text_element(parent, child) {
             let edited = match change(child, &all_text(child)) {
-                Change::Keep => None,
-                Change::Replace(edited) => Some(edited),
-                Change::Remove => continue,
+                TextChange::Keep => None,
+                TextChange::Replace(edited) => Some(edited),
+                TextChange::Remove => continue,
             };
             nodes.push(Node::Element(
                 edited.as_ref().map_or_else(|| child.clone(), |it| child.without_content().with_text(&it.text)),
@@ -78,17 +78,17 @@ fn changed(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> Change) -
             }
         } else {
             let attribute = text_attribute(child).map(|(name, text)| (name, change(child, text)));
-            let child = changed(child, change);
+            let child = rewrite_children(child, change);
             nodes.push(Node::Element(match attribute {
-                Some((name, Change::Replace(edited))) => child.with(name, edited.text),
+                Some((name, TextChange::Replace(edited))) => child.with(name, edited.text),
                 _ => child,
             }));
         }
     }
     let [body, subject] = first.map(|(_, edited)| edited.unwrap_or_default());
     nodes.into_iter().fold(parent.without_content(), |parent, node| match node {
-        Node::Element(child) if WITH_POSITIONS.contains(&child.namespace()) => {
-            parent.with_child(moved(&child, &body, &subject))
+        Node::Element(child) if POSITIONAL_NAMESPACES.contains(&child.namespace()) => {
+            parent.with_child(with_mapped_positions(&child, &body, &subject))
         }
         Node::Element(child) => parent.with_child(child),
         Node::Text(text) => parent.with_text(text),
@@ -96,15 +96,15 @@ fn changed(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> Change) -
 }
 
 /// An element with its positions adjusted to the new texts.
-fn moved(element: &Element, body: &Edited, subject: &Edited) -> Element {
+fn with_mapped_positions(element: &Element, body: &EditedText, subject: &EditedText) -> Element {
     let edited = if element.is(FALLBACK, "subject") { subject } else { body };
     let moved_start = ["start", "begin", "end"].into_iter().fold(element.without_content(), |copy, name| {
         let position = element.attribute(name).and_then(|position| position.parse().ok());
-        copy.with_optional(name, position.map(|position| edited.position(position, name == "end").to_string()))
+        copy.with_optional(name, position.map(|position| edited.map_position(position, name == "end").to_string()))
     });
     element.nodes().iter().fold(moved_start, |copy, node| match node {
         Node::Element(child) if child.namespace() == element.namespace() => {
-            copy.with_child(moved(child, body, subject))
+            copy.with_child(with_mapped_positions(child, body, subject))
         }
         Node::Element(child) => copy.with_child(child.clone()),
         Node::Text(text) => copy.with_text(&**text),

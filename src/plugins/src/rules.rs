@@ -10,8 +10,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, MessageType, StanzaError, StanzaType, ns};
 
 use crate::config::{Action, Rule};
-use crate::edits::Edited;
-use crate::rewrite::{Change, reject, too_large, with_texts};
+use crate::edits::EditedText;
+use crate::rewrite::{TextChange, reject, reject_too_large, rewrite_texts};
 use crate::selector::Selector;
 use crate::visible::{normalized, original_ranges, texts};
 use crate::{Hub, metrics};
@@ -22,7 +22,7 @@ const PATTERN_BYTES_MAX: usize = 4 << 20;
 const QUOTED_CHARS_MAX: usize = 500;
 
 /// The ascending, disjoint ranges where the pattern matches the text, either as written or after normalization.
-fn matches_in(pattern: &Regex, text: &str) -> Vec<Range<usize>> {
+fn match_ranges(pattern: &Regex, text: &str) -> Vec<Range<usize>> {
     let mut ranges: Vec<_> = pattern.find_iter(text).map(|found| found.range()).collect();
     if let Cow::Owned(normalized) = normalized(text) {
         ranges.extend(original_ranges(text, pattern.find_iter(&normalized).map(|found| found.range())));
@@ -92,8 +92,8 @@ impl CompiledRule {
     }
 
     /// Counts a match, and notifies the accounts in the rule's `notify` list.
-    pub(crate) fn record(&self, stanza: &Envelope, to: &str, matched: &str, hub: &Hub) {
-        metrics::rule_matched(&self.rule.name);
+    pub(crate) fn record_match(&self, stanza: &Envelope, to: &str, matched: &str, hub: &Hub) {
+        metrics::count_rule_match(&self.rule.name);
         for account in &self.notify {
             let quoted: String = matched.chars().take(QUOTED_CHARS_MAX).collect();
             let from = address(&stanza.from);
@@ -114,16 +114,16 @@ impl CompiledRule {
             (Action::Drop, _) => Decision::Stop(None),
             (Action::Mask, Some(pattern)) => {
                 let mut bytes_left = Some(limit);
-                let masked = with_texts(&stanza, |_, original| {
-                    let ranges = matches_in(pattern, original);
-                    let Some(left) = bytes_left.filter(|_| !ranges.is_empty()) else { return Change::Keep };
-                    let edited = Edited::replacing(original, &ranges, text.unwrap_or("***"), left);
+                let masked = rewrite_texts(&stanza, |_, original| {
+                    let ranges = match_ranges(pattern, original);
+                    let Some(left) = bytes_left.filter(|_| !ranges.is_empty()) else { return TextChange::Keep };
+                    let edited = EditedText::from_replacements(original, &ranges, text.unwrap_or("***"), left);
                     bytes_left = edited.as_ref().map(|it| left - it.text.len());
-                    edited.map_or(Change::Keep, Change::Replace)
+                    edited.map_or(TextChange::Keep, TextChange::Replace)
                 });
                 match masked {
                     Ok(masked) if bytes_left.is_some() && masked.size() <= limit => Decision::Pass(masked.into()),
-                    Ok(_) => too_large(&stanza, limit),
+                    Ok(_) => reject_too_large(&stanza, limit),
                     Err(reason) => reject(&stanza, &refusal.with_text(reason)),
                 }
             }

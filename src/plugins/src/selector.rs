@@ -17,20 +17,20 @@ const KINDS: [(&str, KindTest); 6] = [
 ];
 
 #[derive(Debug)]
-enum Party {
+enum AddressPattern {
     Account(BareJid),
     Domain(BareJid),
     Subdomains(BareJid),
     Group(String),
 }
 
-impl Party {
+impl AddressPattern {
     fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim();
-        let wrong = || format!("{text:?} is not a bare JID, a domain, *.DOMAIN or group:NAME@DOMAIN");
-        let jid = |text: &str| BareJid::parse(text).map_err(|_| wrong());
+        let syntax_error = || format!("{text:?} is not a bare JID, a domain, *.DOMAIN or group:NAME@DOMAIN");
+        let jid = |text: &str| BareJid::parse(text).map_err(|_| syntax_error());
         if let Some(group) = text.strip_prefix("group:") {
-            let (name, domain) = group.rsplit_once('@').ok_or_else(wrong)?;
+            let (name, domain) = group.rsplit_once('@').ok_or_else(syntax_error)?;
             return Ok(Self::Group(format!("{name}@{}", jid(domain)?)));
         }
         match text.strip_prefix("*.") {
@@ -50,15 +50,15 @@ impl Party {
     }
 }
 
-fn admits(parties: &[Party], jid: Option<&Jid>, hub: &Hub) -> bool {
-    parties.is_empty() || jid.is_some_and(|jid| parties.iter().any(|party| party.matches(jid, hub)))
+fn matches_any(patterns: &[AddressPattern], jid: Option<&Jid>, hub: &Hub) -> bool {
+    patterns.is_empty() || jid.is_some_and(|jid| patterns.iter().any(|pattern| pattern.matches(jid, hub)))
 }
 
 #[derive(Debug)]
 pub(crate) struct Selector {
     kinds: Vec<KindTest>,
-    senders: Vec<Party>,
-    recipients: Vec<Party>,
+    senders: Vec<AddressPattern>,
+    recipients: Vec<AddressPattern>,
 }
 
 impl Selector {
@@ -69,11 +69,11 @@ impl Selector {
                 format!("{name:?} is not a kind of stanza; the kinds are {}", KINDS.map(|it| it.0).join(", "))
             })
         };
-        let parties = |list: &[String]| list.iter().map(|it| Party::parse(it)).collect::<Result<_, _>>();
+        let parse_patterns = |list: &[String]| list.iter().map(|it| AddressPattern::parse(it)).collect::<Result<_, _>>();
         Ok(Self {
             kinds: kinds.iter().map(kind).collect::<Result<_, _>>()?,
-            senders: parties(senders)?,
-            recipients: parties(recipients)?,
+            senders: parse_patterns(senders)?,
+            recipients: parse_patterns(recipients)?,
         })
     }
 
@@ -81,21 +81,21 @@ impl Selector {
         self.senders
             .iter()
             .chain(&self.recipients)
-            .filter_map(|it| if let Party::Group(name) = it { Some(name.as_str()) } else { None })
+            .filter_map(|it| if let AddressPattern::Group(name) = it { Some(name.as_str()) } else { None })
     }
 
     /// A stanza without a recipient meets no condition on the recipient.
     pub(crate) fn matches(&self, stanza: &Envelope, hub: &Hub) -> bool {
-        self.matches_to(stanza, stanza.to.as_ref(), hub)
+        self.matches_with_recipient(stanza, stanza.to.as_ref(), hub)
     }
 
     /// Whether the stanza's kind and sender match, ignoring the recipient.
     pub(crate) fn matches_sender(&self, stanza: &Envelope, hub: &Hub) -> bool {
-        self.kinds.iter().any(|test| test(stanza.kind)) && admits(&self.senders, stanza.from.as_ref(), hub)
+        self.kinds.iter().any(|test| test(stanza.kind)) && matches_any(&self.senders, stanza.from.as_ref(), hub)
     }
 
     /// Whether the stanza matches with `recipient` in place of its `to` address.
-    pub(crate) fn matches_to(&self, stanza: &Envelope, recipient: Option<&Jid>, hub: &Hub) -> bool {
-        self.matches_sender(stanza, hub) && admits(&self.recipients, recipient, hub)
+    pub(crate) fn matches_with_recipient(&self, stanza: &Envelope, recipient: Option<&Jid>, hub: &Hub) -> bool {
+        self.matches_sender(stanza, hub) && matches_any(&self.recipients, recipient, hub)
     }
 }

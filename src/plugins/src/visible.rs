@@ -30,14 +30,14 @@ const TEXT_ATTRIBUTES: [(&str, &str, &str); 4] = [
     (ns::DATA_FORMS, "option", "label"),
 ];
 /// XHTML elements that do not break a word.
-const INLINE: [&str; 13] = ["a", "abbr", "acronym", "b", "cite", "code", "em", "i", "img", "q", "span", "strong", "u"];
+const INLINE_ELEMENTS: [&str; 13] = ["a", "abbr", "acronym", "b", "cite", "code", "em", "i", "img", "q", "span", "strong", "u"];
 
 pub(crate) fn is_xhtml(element: &Element) -> bool {
     element.is(XHTML, "html")
 }
 
 /// Whether an element's character data, taken together, is one visible text.
-pub(crate) fn is_text(parent: &Element, element: &Element) -> bool {
+pub(crate) fn is_text_element(parent: &Element, element: &Element) -> bool {
     let is_listed =
         |(namespace, names): &(&str, &[&str])| element.namespace() == *namespace && names.contains(&element.name());
     let is_shown = |kind| matches!(kind, "fixed" | "text-single" | "text-multi");
@@ -64,17 +64,17 @@ pub(crate) fn all_text(element: &Element) -> String {
 
 /// Renders XHTML as plain text, with `separator` for line breaks and between blocks. Link targets and descriptions go to `attribute_text`,
 /// so that they do not interrupt the running text.
-fn rendered(element: &Element, separator: &str, out: &mut String, aside: &mut String) {
-    let edge = if INLINE.contains(&element.name()) { "" } else { separator };
+fn render_xhtml(element: &Element, separator: &str, out: &mut String, attribute_text: &mut String) {
+    let edge = if INLINE_ELEMENTS.contains(&element.name()) { "" } else { separator };
     out.push_str(edge);
     for node in element.nodes() {
         match node {
-            Node::Element(child) => rendered(child, separator, out, aside),
+            Node::Element(child) => render_xhtml(child, separator, out, attribute_text),
             Node::Text(text) => out.push_str(text),
         }
     }
     for text in ["alt", "title", "href"].into_iter().filter_map(|name| element.attribute(name)) {
-        aside.extend([" ", text]);
+        attribute_text.extend([" ", text]);
     }
     out.push_str(edge);
 }
@@ -82,9 +82,9 @@ fn rendered(element: &Element, separator: &str, out: &mut String, aside: &mut St
 /// An XHTML body's texts. A line break can separate two words or split one, so there is a text for each reading.
 pub(crate) fn xhtml_texts(html: &Element) -> [String; 2] {
     [" ", ""].map(|separator| {
-        let (mut text, mut aside) = (String::new(), String::new());
-        rendered(html, separator, &mut text, &mut aside);
-        (text + &aside).split_ascii_whitespace().collect::<Vec<_>>().join(" ")
+        let (mut text, mut attribute_text) = (String::new(), String::new());
+        render_xhtml(html, separator, &mut text, &mut attribute_text);
+        (text + &attribute_text).split_ascii_whitespace().collect::<Vec<_>>().join(" ")
     })
 }
 
@@ -92,14 +92,14 @@ pub(crate) fn xhtml_texts(html: &Element) -> [String; 2] {
 pub(crate) fn texts(stanza: &Element) -> Vec<String> {
     let of_child = |child: &Element| match child {
         _ if is_xhtml(child) => xhtml_texts(child).into(),
-        _ if is_text(stanza, child) => vec![all_text(child)],
+        _ if is_text_element(stanza, child) => vec![all_text(child)],
         _ => text_attribute(child).map(|(_, text)| text.to_owned()).into_iter().chain(texts(child)).collect(),
     };
     stanza.children().flat_map(of_child).collect()
 }
 
 /// Maps a character to the plain character that it looks like. Returns `None` if it is invisible.
-fn appearance(character: char) -> Option<char> {
+fn normalize_char(character: char) -> Option<char> {
     match character {
         '\u{ad}'
         | '\u{34f}'
@@ -126,9 +126,9 @@ fn appearance(character: char) -> Option<char> {
 
 /// A text with ordinary spaces, hyphens, letters and digits, and without invisible characters.
 pub(crate) fn normalized(text: &str) -> Cow<'_, str> {
-    match text.chars().all(|character| appearance(character) == Some(character)) {
+    match text.chars().all(|character| normalize_char(character) == Some(character)) {
         true => text.into(),
-        false => text.chars().filter_map(appearance).collect::<String>().into(),
+        false => text.chars().filter_map(normalize_char).collect::<String>().into(),
     }
 }
 
@@ -138,7 +138,7 @@ pub(crate) fn original_ranges(text: &str, ranges: impl Iterator<Item = Range<usi
     let mut offset = 0;
     let visible = text.char_indices().filter_map(|(at, character)| {
         let start = offset;
-        offset += appearance(character)?.len_utf8();
+        offset += normalize_char(character)?.len_utf8();
         Some((start, at..at + character.len_utf8()))
     });
     let mut visible = visible.peekable();

@@ -16,14 +16,14 @@ use crate::hub::Event;
 /// How long a receiver has to respond.
 pub const TIMEOUT: Duration = Duration::from_secs(10);
 /// The prefix of a secret whose remainder is the key in base64.
-const PREFIX: &str = "whsec_";
+const SECRET_PREFIX: &str = "whsec_";
 const FIELD_BYTES_MAX: usize = 8_192;
 
 /// A new random secret.
 pub fn new_secret() -> String {
     let mut key = [0; 32];
     aws_lc_rs::rand::fill(&mut key).expect("the system has random numbers");
-    format!("{PREFIX}{}", BASE64_STANDARD.encode(key))
+    format!("{SECRET_PREFIX}{}", BASE64_STANDARD.encode(key))
 }
 
 /// The request's body for an event.
@@ -51,10 +51,10 @@ impl Sender {
     pub fn new(webhook: &Webhook, config: &Config) -> Result<Self, String> {
         let secret = vesta_common::secret::resolve(webhook.secret.as_ref(), webhook.secret_file.as_deref())?
             .ok_or("it needs a secret")?;
-        let key = match secret.strip_prefix(PREFIX) {
+        let key = match secret.strip_prefix(SECRET_PREFIX) {
             Some(encoded) => BASE64_STANDARD
                 .decode(encoded)
-                .map_err(|_| format!("what follows {PREFIX} in the secret is not base64"))?,
+                .map_err(|_| format!("what follows {SECRET_PREFIX} in the secret is not base64"))?,
             None => secret.into_bytes(),
         };
         let allowed = Allowed { ranges: config.private_ranges.iter().map(|it| it.0).collect(), host: None };

@@ -42,7 +42,7 @@ pub trait Extension: Send + Sync + 'static {
 }
 
 /// An object-safe form of [`Extension`].
-trait Installed: Send + Sync {
+trait DynExtension: Send + Sync {
     fn name(&self) -> &'static str;
     /// Parses the extension's configuration and, if `host` is given, builds that host's module.
     fn load(&self, settings: &Settings, host: Option<&Host>) -> Result<Option<Arc<dyn Module>>, ConfigError>;
@@ -51,7 +51,7 @@ trait Installed: Send + Sync {
     fn add_metrics(&self, metrics: &mut Metrics);
 }
 
-impl<E: Extension> Installed for E {
+impl<E: Extension> DynExtension for E {
     fn name(&self) -> &'static str {
         E::NAME
     }
@@ -79,15 +79,15 @@ impl<E: Extension> Installed for E {
     }
 }
 
-static INSTALLED: OnceLock<Vec<Box<dyn Installed>>> = OnceLock::new();
+static INSTALLED: OnceLock<Vec<Box<dyn DynExtension>>> = OnceLock::new();
 
-fn installed() -> &'static [Box<dyn Installed>] {
+fn installed() -> &'static [Box<dyn DynExtension>] {
     INSTALLED.get().map_or(&[], Vec::as_slice)
 }
 
 /// Builds and runs the `vesta` command line with extensions added.
 #[derive(Default)]
-pub struct Builder(Vec<Box<dyn Installed>>);
+pub struct Builder(Vec<Box<dyn DynExtension>>);
 
 impl Builder {
     /// Adds an extension. Its hooks run after those of the built-in modules that have the same order.

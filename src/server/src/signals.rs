@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Returns at the next SIGTERM or SIGINT.
-pub async fn stop() {
+pub async fn wait_for_stop() {
     let (Ok(mut terminate), Ok(mut interrupt)) = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()))
     else {
         tracing::error!("cannot install signal handlers; a signal will end the process without a graceful shutdown");
@@ -18,25 +18,25 @@ pub async fn stop() {
 }
 
 /// The stream of SIGHUP signals. From this call on, SIGHUP no longer ends the process.
-pub fn hangups() -> std::io::Result<Signal> {
+pub fn sighup_stream() -> std::io::Result<Signal> {
     signal(SignalKind::hangup())
 }
 
-static RESTART: AtomicBool = AtomicBool::new(false);
+static RESTART_REQUESTED: AtomicBool = AtomicBool::new(false);
 
 /// Shuts this process down by sending it SIGTERM, at an administrator's request.
 pub fn stop_self(then_restart: bool) {
-    RESTART.store(then_restart, Ordering::Relaxed);
+    RESTART_REQUESTED.store(then_restart, Ordering::Relaxed);
     if let Err(error) = rustix::process::kill_process(rustix::process::getpid(), rustix::process::Signal::TERM) {
         tracing::error!(%error, "cannot signal this process; stop it by other means");
     }
 }
 
 /// Re-executes the process if an administrator requested a restart.
-pub fn restart_if_ordered() -> std::io::Result<()> {
+pub fn restart_if_requested() -> std::io::Result<()> {
     use std::os::unix::process::CommandExt;
     let mut arguments = std::env::args_os();
-    match arguments.next().filter(|_| RESTART.load(Ordering::Relaxed)) {
+    match arguments.next().filter(|_| RESTART_REQUESTED.load(Ordering::Relaxed)) {
         Some(program) => Err(std::process::Command::new(program).args(arguments).exec()),
         None => Ok(()),
     }

@@ -24,7 +24,7 @@ fn write(file: &Path, content: &str) -> String {
 fn configuration_errors_state_the_remedy() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("vesta.toml");
-    for (content, told) in [
+    for (content, expected) in [
         ("limits.stanzas = \"1 MiB\"", "limits.stanza"),
         ("limits.stanza = \"lots\"", "with a unit"),
         ("[[hosts]]\ndomian = \"a.example\"", "domain"),
@@ -33,7 +33,7 @@ fn configuration_errors_state_the_remedy() {
         let refused = vesta(&["config", "check", &write(&file, content)]);
         let errors = text(&refused.stderr);
         assert_eq!(refused.status.code(), Some(78), "{content}: {errors}");
-        assert!(errors.starts_with("vesta: ") && errors.contains(told), "{content}: {errors}");
+        assert!(errors.starts_with("vesta: ") && errors.contains(expected), "{content}: {errors}");
     }
 }
 
@@ -66,7 +66,7 @@ fn ctl_asks_for_a_domain_when_an_account_has_none() {
 }
 
 #[test]
-fn the_printed_default_is_a_good_configuration() {
+fn printed_default_passes_config_check() {
     let directory = tempfile::tempdir().expect("a directory");
     let default = text(&vesta(&["config", "print-default"]).stdout);
     let checked = vesta(&["config", "check", &write(&directory.path().join("vesta.toml"), &default)]);
@@ -101,12 +101,12 @@ fn ctl_error_says_where_it_looked_for_the_server() {
 fn certificates_are_issued_by_a_ca_and_never_overwritten() {
     use std::os::unix::fs::PermissionsExt;
     let directory = tempfile::tempdir().expect("a directory");
-    let place = directory.path().to_str().expect("a plain path");
-    let authority = ["certificates", "authority", "--out", place];
-    assert_eq!(vesta(&authority).status.code(), Some(0));
-    assert_ne!(vesta(&authority).status.code(), Some(0), "an authority was overwritten");
+    let path = directory.path().to_str().expect("a plain path");
+    let create_ca = ["certificates", "authority", "--out", path];
+    assert_eq!(vesta(&create_ca).status.code(), Some(0));
+    assert_ne!(vesta(&create_ca).status.code(), Some(0), "an authority was overwritten");
     let issue =
-        ["certificates", "issue", "--role", "session-router", "--name", "r1", "--authority", place, "--out", place];
+        ["certificates", "issue", "--role", "session-router", "--name", "r1", "--authority", path, "--out", path];
     assert_eq!(vesta(&issue).status.code(), Some(0));
     let certificate = || std::fs::read(directory.path().join("r1.pem")).expect("a certificate");
     let first = certificate();

@@ -9,11 +9,11 @@ use vesta_server::compose::RedisReputation;
 use vesta_server::config::secrets::Credentials;
 use vesta_xmpp::BareJid;
 
-const HOME: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 7));
-const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 8));
+const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 7));
+const OTHER_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 8));
 const HOUR: Duration = Duration::from_secs(3600);
 /// How long failures are remembered in tests that wait for them to expire.
-const SHORT: Duration = Duration::from_millis(200);
+const SHORT_TTL: Duration = Duration::from_millis(200);
 
 fn account(localpart: &str) -> BareJid {
     BareJid::parse(&format!("{localpart}@capulet.example")).expect("a JID")
@@ -35,22 +35,22 @@ fn free_port() -> String {
         .to_string()
 }
 
-async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+async fn eventually(description: &str, mut condition: impl AsyncFnMut() -> bool) {
     let wait = async {
-        while !holds().await {
+        while !condition().await {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
     tokio::time::timeout(Duration::from_secs(60), wait)
         .await
-        .unwrap_or_else(|_| panic!("timed out waiting for {what}"));
+        .unwrap_or_else(|_| panic!("timed out waiting for {description}"));
 }
 
-async fn connect(url: &str, manager: &str, forgotten_after: Duration) -> RedisReputation {
-    let memory = RedisReputation::new(&Credentials { url: url.into(), password: None }, manager, forgotten_after)
+async fn connect(url: &str, manager: &str, failure_ttl: Duration) -> RedisReputation {
+    let reputation = RedisReputation::new(&Credentials { url: url.into(), password: None }, manager, failure_ttl)
         .expect("a URL");
-    eventually("Redis to answer", async || memory.exchange(&[]).await.is_ok()).await;
-    memory
+    eventually("Redis to answer", async || reputation.exchange(&[]).await.is_ok()).await;
+    reputation
 }
 
 impl Redis {
@@ -74,21 +74,21 @@ impl Redis {
     }
 
     /// Repeats a command until its answer contains `wanted`.
-    async fn until(&self, command: &str, wanted: &str) {
+    async fn wait_for_reply(&self, command: &str, wanted: &str) {
         eventually(command, async || self.cli(command).contains(wanted)).await;
     }
 
     /// A primary and a replica that is in sync.
-    async fn pair() -> (Self, Self) {
+    async fn primary_and_replica() -> (Self, Self) {
         let primary = Self::start_with("repl-diskless-sync no", &[]);
         let replica = Self::start_with(&format!("replicaof 127.0.0.1 {}", primary.port), &[]);
-        replica.until("INFO replication", "master_link_status:up").await;
+        replica.wait_for_reply("INFO replication", "master_link_status:up").await;
         (primary, replica)
     }
 
     /// Connects a connection manager's reputation store, and waits until Redis answers.
-    async fn memory(&self, manager: &str, forgotten_after: Duration) -> RedisReputation {
-        connect(&self.url, manager, forgotten_after).await
+    async fn reputation(&self, manager: &str, failure_ttl: Duration) -> RedisReputation {
+        connect(&self.url, manager, failure_ttl).await
     }
 }
 
@@ -100,114 +100,114 @@ impl Drop for Redis {
     }
 }
 
-async fn counts_failures(memory: &dyn ReputationStore) {
+async fn counts_failures(reputation: &dyn ReputationStore) {
     let (juliet, nurse) = (account("juliet"), account("nurse"));
-    assert_eq!(memory.failures(HOME, &juliet).await, Ok(Failures::default()));
+    assert_eq!(reputation.failures(ADDRESS, &juliet).await, Ok(Failures::default()));
     for times in 1..=3 {
-        assert_eq!(memory.record_failure(HOME, &juliet).await, Ok(Failures { per_account: times, per_address: times }));
+        assert_eq!(reputation.record_failure(ADDRESS, &juliet).await, Ok(Failures { per_account: times, per_address: times }));
     }
-    assert_eq!(memory.failures(HOME, &nurse).await, Ok(Failures { per_account: 0, per_address: 3 }));
-    assert_eq!(memory.failures(ELSEWHERE, &juliet).await, Ok(Failures::default()));
-    memory.record_success(HOME, &juliet).await.expect("it answers");
-    assert_eq!(memory.failures(HOME, &juliet).await, Ok(Failures { per_account: 0, per_address: 3 }));
+    assert_eq!(reputation.failures(ADDRESS, &nurse).await, Ok(Failures { per_account: 0, per_address: 3 }));
+    assert_eq!(reputation.failures(OTHER_ADDRESS, &juliet).await, Ok(Failures::default()));
+    reputation.record_success(ADDRESS, &juliet).await.expect("it answers");
+    assert_eq!(reputation.failures(ADDRESS, &juliet).await, Ok(Failures { per_account: 0, per_address: 3 }));
 }
 
 /// Checks that failed logins expire. `reputation` must have a short expiry time.
-async fn forgets_failures(memory: &dyn ReputationStore) {
+async fn forgets_failures(reputation: &dyn ReputationStore) {
     let juliet = account("juliet");
-    memory.record_failure(ELSEWHERE, &juliet).await.expect("it answers");
-    while memory.failures(ELSEWHERE, &juliet).await != Ok(Failures::default()) {
-        tokio::time::sleep(SHORT / 10).await;
+    reputation.record_failure(OTHER_ADDRESS, &juliet).await.expect("it answers");
+    while reputation.failures(OTHER_ADDRESS, &juliet).await != Ok(Failures::default()) {
+        tokio::time::sleep(SHORT_TTL / 10).await;
     }
 }
 
-async fn keeps_bans(memory: &dyn ReputationStore) {
-    memory.ban(HOME, HOUR).await.expect("it answers");
-    memory.ban(ELSEWHERE, SHORT).await.expect("it answers");
-    let bans = async || memory.exchange(&[]).await.expect("it answers").bans;
-    assert!(bans().await.get(&HOME).is_some_and(|left| (HOUR / 2..=HOUR).contains(left)));
-    while bans().await.contains_key(&ELSEWHERE) {
-        tokio::time::sleep(SHORT / 10).await;
+async fn keeps_bans(reputation: &dyn ReputationStore) {
+    reputation.ban(ADDRESS, HOUR).await.expect("it answers");
+    reputation.ban(OTHER_ADDRESS, SHORT_TTL).await.expect("it answers");
+    let bans = async || reputation.exchange(&[]).await.expect("it answers").bans;
+    assert!(bans().await.get(&ADDRESS).is_some_and(|left| (HOUR / 2..=HOUR).contains(left)));
+    while bans().await.contains_key(&OTHER_ADDRESS) {
+        tokio::time::sleep(SHORT_TTL / 10).await;
     }
-    memory.lift_ban(HOME).await.expect("it answers");
+    reputation.lift_ban(ADDRESS).await.expect("it answers");
     assert!(bans().await.is_empty());
 }
 
 #[tokio::test]
 async fn in_memory_reputation_tracks_failures_and_bans() {
     counts_failures(&LocalReputation::default()).await;
-    forgets_failures(&LocalReputation::new(SHORT)).await;
+    forgets_failures(&LocalReputation::new(SHORT_TTL)).await;
     keeps_bans(&LocalReputation::default()).await;
 }
 
 #[tokio::test]
 async fn redis_reputation_tracks_failures_and_bans() {
     let redis = Redis::start();
-    let memory = redis.memory("cm-1", HOUR).await;
-    counts_failures(&memory).await;
-    keeps_bans(&memory).await;
-    forgets_failures(&redis.memory("cm-2", SHORT).await).await;
+    let reputation = redis.reputation("cm-1", HOUR).await;
+    counts_failures(&reputation).await;
+    keeps_bans(&reputation).await;
+    forgets_failures(&redis.reputation("cm-2", SHORT_TTL).await).await;
 }
 
 #[tokio::test]
 async fn connection_managers_share_reputation_through_redis() {
     let redis = Redis::start();
     let (one, two, three) =
-        tokio::join!(redis.memory("cm-1", HOUR), redis.memory("cm-2", HOUR), redis.memory("cm-3", HOUR));
-    one.record_failure(HOME, &account("juliet")).await.expect("it answers");
-    assert_eq!(two.record_failure(HOME, &account("juliet")).await.map(|failures| failures.per_account), Ok(2));
+        tokio::join!(redis.reputation("cm-1", HOUR), redis.reputation("cm-2", HOUR), redis.reputation("cm-3", HOUR));
+    one.record_failure(ADDRESS, &account("juliet")).await.expect("it answers");
+    assert_eq!(two.record_failure(ADDRESS, &account("juliet")).await.map(|failures| failures.per_account), Ok(2));
 
-    one.exchange(&[(HOME, 40), (ELSEWHERE, 1)]).await.expect("it answers");
-    two.exchange(&[(HOME, 2)]).await.expect("it answers");
-    let news = three.exchange(&[(HOME, 500)]).await.expect("it answers");
-    assert_eq!(news.connections, [(HOME, 42), (ELSEWHERE, 1)].into());
+    one.exchange(&[(ADDRESS, 40), (OTHER_ADDRESS, 1)]).await.expect("it answers");
+    two.exchange(&[(ADDRESS, 2)]).await.expect("it answers");
+    let shared = three.exchange(&[(ADDRESS, 500)]).await.expect("it answers");
+    assert_eq!(shared.connections, [(ADDRESS, 42), (OTHER_ADDRESS, 1)].into());
     // A connection manager's report replaces its previous one.
     one.exchange(&[]).await.expect("it answers");
-    let news = three.exchange(&[(HOME, 500)]).await.expect("it answers");
-    assert_eq!(news.connections, [(HOME, 2)].into());
+    let shared = three.exchange(&[(ADDRESS, 500)]).await.expect("it answers");
+    assert_eq!(shared.connections, [(ADDRESS, 2)].into());
 }
 
 /// A TCP proxy simulates a managed service's DNS name: new connections reach the current primary, and open ones stay at the old one.
 #[tokio::test]
-async fn demoted_primary_is_left_for_the_new_one() {
-    let (old, new) = Redis::pair().await;
+async fn reconnects_to_new_primary_after_demotion() {
+    let (old, new) = Redis::primary_and_replica().await;
     let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let url = format!("redis://{}", listener.local_addr().unwrap());
     let (primary, current) = tokio::sync::watch::channel(old.port.clone());
-    let mut name = tokio::task::JoinSet::new();
-    name.spawn(async move {
+    let mut proxy = tokio::task::JoinSet::new();
+    proxy.spawn(async move {
         let mut connections = tokio::task::JoinSet::new();
-        while let Ok((mut near, _)) = listener.accept().await {
+        while let Ok((mut client, _)) = listener.accept().await {
             let address = format!("127.0.0.1:{}", *current.borrow());
-            let mut far = tokio::net::TcpStream::connect(address).await.unwrap();
-            connections.spawn(async move { tokio::io::copy_bidirectional(&mut near, &mut far).await });
+            let mut server = tokio::net::TcpStream::connect(address).await.unwrap();
+            connections.spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut server).await });
         }
     });
-    let memory = connect(&url, "cm-1", HOUR).await;
+    let reputation = connect(&url, "cm-1", HOUR).await;
     new.cli("REPLICAOF NO ONE");
     old.cli(&format!("REPLICAOF 127.0.0.1 {}", new.port));
     primary.send_replace(new.port.clone());
-    eventually("a ban to be stored", async || memory.ban(HOME, HOUR).await.is_ok()).await;
+    eventually("a ban to be stored", async || reputation.ban(ADDRESS, HOUR).await.is_ok()).await;
     assert_eq!(new.cli("ZCARD vesta:bans"), "1\n");
 }
 
 #[tokio::test]
-async fn sentinel_leads_to_the_primary_also_after_a_failover() {
-    let (old, new) = Redis::pair().await;
+async fn sentinel_finds_the_primary_before_and_after_failover() {
+    let (old, new) = Redis::primary_and_replica().await;
     let config = format!("sentinel monitor main 127.0.0.1 {} 1\nsentinel down-after-milliseconds main 500", old.port);
     let sentinel = Redis::start_with(&config, &["--sentinel"]);
-    sentinel.until("SENTINEL REPLICAS main", "master-link-status\nok").await;
-    let memory =
+    sentinel.wait_for_reply("SENTINEL REPLICAS main", "master-link-status\nok").await;
+    let reputation =
         connect(&format!("redis+sentinel://127.0.0.1:{},127.0.0.1:{}/main", free_port(), sentinel.port), "cm-1", HOUR)
             .await;
-    counts_failures(&memory).await;
+    counts_failures(&reputation).await;
     drop(old);
-    eventually("a ban to be stored", async || memory.ban(HOME, HOUR).await.is_ok()).await;
+    eventually("a ban to be stored", async || reputation.ban(ADDRESS, HOUR).await.is_ok()).await;
     assert_eq!(new.cli("ZCARD vesta:bans"), "1\n");
 
-    let mistaken =
+    let misconfigured =
         RedisReputation::new(&Credentials { url: sentinel.url.clone(), password: None }, "cm-1", HOUR).unwrap();
-    assert!(mistaken.ban(HOME, HOUR).await.unwrap_err().0.contains("redis+sentinel://"));
+    assert!(misconfigured.ban(ADDRESS, HOUR).await.unwrap_err().0.contains("redis+sentinel://"));
 }
 
 #[tokio::test]
@@ -217,23 +217,23 @@ async fn redis_cluster_is_detected_and_survives_the_loss_of_the_listed_node() {
     };
     let mut nodes: Vec<_> = (0..6).map(|_| Redis::start_with(&config(), &[])).collect();
     for node in &nodes {
-        node.until("PING", "PONG").await;
+        node.wait_for_reply("PING", "PONG").await;
     }
     let addresses: Vec<_> = nodes.iter().map(|node| format!("127.0.0.1:{}", node.port)).collect();
     nodes[0].cli(&format!("--cluster create {} --cluster-replicas 1 --cluster-yes", addresses.join(" ")));
     for node in &nodes {
-        node.until("CLUSTER INFO", "cluster_state:ok").await;
+        node.wait_for_reply("CLUSTER INFO", "cluster_state:ok").await;
     }
     for replica in &nodes[3..] {
-        replica.until("INFO replication", "master_link_status:up").await;
+        replica.wait_for_reply("INFO replication", "master_link_status:up").await;
     }
     let owner = nodes.iter().position(|node| node.cli("ZCARD {vesta}:bans") == "0\n").expect("one node has the slot");
-    let memory = nodes[owner].memory("cm-1", HOUR).await;
-    counts_failures(&memory).await;
-    keeps_bans(&memory).await;
+    let reputation = nodes[owner].reputation("cm-1", HOUR).await;
+    counts_failures(&reputation).await;
+    keeps_bans(&reputation).await;
     drop(nodes.remove(owner));
-    eventually("a ban to be stored", async || memory.ban(HOME, HOUR).await.is_ok()).await;
+    eventually("a ban to be stored", async || reputation.ban(ADDRESS, HOUR).await.is_ok()).await;
     // A pipeline can still be redirected while the nodes agree on the new primary.
-    let banned = async || memory.exchange(&[]).await.is_ok_and(|shared| shared.bans.contains_key(&HOME));
+    let banned = async || reputation.exchange(&[]).await.is_ok_and(|shared| shared.bans.contains_key(&ADDRESS));
     eventually("the ban to be read", banned).await;
 }

@@ -25,7 +25,7 @@ impl Admin {
         };
         let account = BareJid::parse(&address).map_err(|_| refused())?;
         let attempt = self.begin_login(client, Some(&account)).await?;
-        let generation = self.verify(&account, password.into()).await?;
+        let generation = self.verify_with_providers(&account, password.into()).await?;
         let Some((generation, grant)) = generation.zip(self.grant_of(&account).await?) else {
             tracing::warn!(%account, %client, via, "an administrator's login has failed");
             return Err(refused());
@@ -44,7 +44,7 @@ impl Admin {
     }
 
     /// Checks a password with the host's providers, as an XMPP login does. Returns the account's credential generation on success.
-    async fn verify(&self, account: &BareJid, password: Secret) -> Result<Option<Generation>> {
+    async fn verify_with_providers(&self, account: &BareJid, password: Secret) -> Result<Option<Generation>> {
         let engine = self.router.engine().clone();
         let (internal, generation) = self.verify_stored(account, password.clone()).await?;
         let Some(policy) = engine.login_policy(account.domain()) else { return Ok(None) };
@@ -52,7 +52,7 @@ impl Admin {
         let owner = access.as_ref().and_then(|access| policy.password_owner(access, engine.is_privileged(account)));
         match policy.check_owned_password(owner, account, &password, internal).await.0 {
             Outcome::Accepted(None) => self.check_access(account, generation).await,
-            Outcome::Accepted(Some(identity)) => match self.admit(&identity, None).await {
+            Outcome::Accepted(Some(identity)) => match self.provision_account(&identity, None).await {
                 Err(error) if error.kind == ErrorKind::Forbidden => Ok(None),
                 admitted => admitted.map(Some),
             },
@@ -64,20 +64,20 @@ impl Admin {
     }
 
     /// Creates, updates or takes over the local account of an identity provider's user, and returns its credential generation.
-    pub(crate) async fn admit(&self, identity: &Identity, lookup: Option<&Lookup>) -> Result<Generation> {
+    pub(crate) async fn provision_account(&self, identity: &Identity, lookup: Option<&Lookup>) -> Result<Generation> {
         let account = &identity.account;
         if self.store.is_locked(account).await? {
             return Err(ErrorKind::Forbidden.with_detail(format!("{account} is locked")));
         }
         if let Some(Lookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
             // A conflict means that the directory does not own the account. The login's own provider may still be allowed to open it.
-            match self.ask(account, true, listed.to_request()).await {
+            match self.send_iq(account, true, listed.to_request()).await {
                 Err(error) if error.kind != ErrorKind::Conflict => return Err(error),
                 _ => {}
             }
         }
         let request = lookup.iter().fold(identity.to_request(), |request, lookup| lookup.add_to(request));
-        self.ask(account, true, request).await.map_err(|error| match error.kind {
+        self.send_iq(account, true, request).await.map_err(|error| match error.kind {
             ErrorKind::Conflict => {
                 let reason = error.detail.trim_start_matches("conflict: ");
                 tracing::warn!(%account, provider = identity.provider, reason, "refused a console login; if the account is this user's, run `vesta ctl user set-provider`");
@@ -114,8 +114,8 @@ impl Admin {
             alternatives: Vec::new(),
         };
         let (hash, verifier) = verifier.unwrap_or_else(|| (Hash::Sha256, decoy()));
-        let is_right = tokio::task::spawn_blocking(move || verify_password(hash, verifier, password)).await;
-        let outcome = match is_right.map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))? {
+        let is_correct = tokio::task::spawn_blocking(move || verify_password(hash, verifier, password)).await;
+        let outcome = match is_correct.map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))? {
             _ if generation.is_none() => Outcome::Unknown,
             true => Outcome::Accepted(None),
             false => Outcome::Rejected,

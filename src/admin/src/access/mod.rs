@@ -54,7 +54,7 @@ pub struct Caller {
     /// The account's credential generation that this caller was checked against. Its new sessions and tokens record it.
     pub(crate) generation: Option<Generation>,
     /// The API token that the caller has presented.
-    pub(crate) token: Option<tokens::Parent>,
+    pub(crate) token: Option<tokens::ParentToken>,
 }
 
 impl Caller {
@@ -103,14 +103,14 @@ impl Admin {
     }
 
     /// Increments an account's credential generation, and has its shard leader end the sessions and tokens of earlier generations.
-    pub(crate) async fn end_access(&self, account: &BareJid, cause: Cause) -> Result<()> {
+    pub(crate) async fn revoke_logins(&self, account: &BareJid, cause: Cause) -> Result<()> {
         self.store.end_generation(account).await?;
         let request = Element::new(vesta_engine::admin_requests::NAMESPACE, "revoke").with("cause", cause.name());
-        self.ask(account, true, request).await.map(drop)
+        self.send_iq(account, true, request).await.map(drop)
     }
 
     /// Increments the database counter `name` and returns its new value. The counter resets after `seconds`.
-    pub(crate) async fn count(&self, name: &str, seconds: u64) -> Result<u64> {
+    pub(crate) async fn increment_counter(&self, name: &str, seconds: u64) -> Result<u64> {
         let now = crate::types::now();
         Ok(self.store.raise_counter(name, now, now + seconds * 1000).await?)
     }

@@ -33,7 +33,7 @@ impl Module for ConfiguredAdministrators {
 }
 
 /// A role that is stored for an account.
-pub(crate) struct HeldRole {
+pub(crate) struct RoleAssignment {
     pub(crate) account: BareJid,
     pub(crate) grant: Grant,
     /// The identity provider whose groups grant the role. Empty if an administrator granted it.
@@ -47,8 +47,8 @@ impl Admin {
             return Ok(Some(Grant::ALL));
         }
         // A role from single sign-on applies only to the console session of that login.
-        let granted = self.roles(Some(account), "").await?.into_iter().find(|held| held.provider != oidc::NAME);
-        Ok(granted.map(|held| held.grant))
+        let granted = self.roles(Some(account), "").await?.into_iter().find(|assignment| assignment.provider != oidc::NAME);
+        Ok(granted.map(|assignment| assignment.grant))
     }
 
     /// Whether the account's host has `provider` enabled.
@@ -57,11 +57,11 @@ impl Admin {
     }
 
     /// The stored roles of one account or of all, in one domain or in all. Omits roles from providers that the host no longer enables.
-    pub(crate) async fn roles(&self, account: Option<&BareJid>, domain: &str) -> Result<Vec<HeldRole>> {
+    pub(crate) async fn roles(&self, account: Option<&BareJid>, domain: &str) -> Result<Vec<RoleAssignment>> {
         let (stored, mut roles) = (self.store.roles(account, domain).await?, Vec::new());
         for (account, role, provider) in stored {
             if provider.is_empty() || self.has_provider(&account, &provider) {
-                roles.push(HeldRole { account, grant: Grant::from_stored(&role)?, provider });
+                roles.push(RoleAssignment { account, grant: Grant::from_stored(&role)?, provider });
             }
         }
         Ok(roles)
@@ -107,10 +107,10 @@ impl Admin {
         }
         // Revoke logins before granting, so that no earlier login gains the role even if a later step fails.
         if role.is_some() {
-            self.end_access(account, Cause::Role).await?;
+            self.revoke_logins(account, Cause::Role).await?;
             return Ok(self.store.set_role(account, role.as_ref(), source).await?);
         }
         self.store.set_role(account, None, source).await?;
-        self.end_access(account, Cause::Role).await
+        self.revoke_logins(account, Cause::Role).await
     }
 }

@@ -17,27 +17,27 @@ const FAILURES_PER_ADDRESS: u64 = 100;
 const SSO_REQUESTS_PER_ADDRESS: u64 = 200;
 
 /// A login that counts as failed until it has succeeded.
-pub(super) struct Attempt {
+pub(super) struct LoginAttempt {
     counters: Vec<String>,
 }
 
 impl Admin {
     /// Counts a login as failed before checking it, so that parallel guesses cannot exceed the limit.
-    pub(super) async fn begin_login(&self, client: IpAddr, account: Option<&BareJid>) -> Result<Attempt> {
+    pub(super) async fn begin_login(&self, client: IpAddr, account: Option<&BareJid>) -> Result<LoginAttempt> {
         let (network, limits) = (network_of(client), &self.limits);
         // An exempt address is still throttled per account, and for guesses of the shared secret, which has no account.
-        let of_address = (account.is_none() || !limits.is_exempt(client))
+        let address_counter = (account.is_none() || !limits.is_exempt(client))
             .then(|| (format!("login {network}"), FAILURES_PER_ADDRESS.min(limits.failed_logins.max(1).into())));
-        let of_account =
+        let account_counter =
             account.map(|account| (format!("login {network} {}", digest(account.as_str())), FAILURES_PER_ACCOUNT));
         let mut counters = Vec::new();
-        for (counter, limit) in of_address.into_iter().chain(of_account) {
-            if self.count(&counter, WINDOW_SECONDS).await? > limit {
+        for (counter, limit) in address_counter.into_iter().chain(account_counter) {
+            if self.increment_counter(&counter, WINDOW_SECONDS).await? > limit {
                 return Err(ErrorKind::Throttled.with_detail("too many failed logins; try again in five minutes"));
             }
             counters.push(counter);
         }
-        Ok(Attempt { counters })
+        Ok(LoginAttempt { counters })
     }
 
     /// Counts a request of the single sign-on flow.
@@ -45,13 +45,13 @@ impl Admin {
         if self.limits.is_exempt(client) {
             return Ok(());
         }
-        match self.count(&format!("sso {}", network_of(client)), WINDOW_SECONDS).await? > SSO_REQUESTS_PER_ADDRESS {
+        match self.increment_counter(&format!("sso {}", network_of(client)), WINDOW_SECONDS).await? > SSO_REQUESTS_PER_ADDRESS {
             true => Err(ErrorKind::Throttled.with_detail("too many logins; try again in five minutes")),
             false => Ok(()),
         }
     }
 
-    pub(super) async fn login_succeeded(&self, attempt: Attempt) -> Result<()> {
+    pub(super) async fn login_succeeded(&self, attempt: LoginAttempt) -> Result<()> {
         for counter in &attempt.counters {
             self.store.lower_counter(counter).await?;
         }

@@ -7,24 +7,24 @@ use vesta_identity::oidc;
 use vesta_storage::tokens::StoredToken;
 use vesta_xmpp::sasl::Hash;
 
-use super::rights::HeldRole;
+use super::rights::RoleAssignment;
 use super::{Caller, Grant};
 use crate::Admin;
 use crate::error::{ErrorKind, Result, invalid};
 use crate::types::{DAY_MS, now};
 
 /// The name prefix of a console session whose role comes from single sign-on and is stored with the session.
-const EXTERNAL_ROLE: &str = "sso ";
-const SESSION_MS: u64 = DAY_MS / 2;
+const EXTERNAL_ROLE_PREFIX: &str = "sso ";
+const SESSION_LIFETIME_MS: u64 = DAY_MS / 2;
 const SESSION_IDLE_MS: u64 = 30 * 60 * 1000;
 /// `used_at` is updated at most this often.
-const TOUCH_MS: u64 = 60 * 1000;
+const TOUCH_INTERVAL_MS: u64 = 60 * 1000;
 /// The maximum length of a chain of tokens created by tokens. Each use of a token checks its whole chain.
 const DEPTH_MAX: usize = 8;
 
 /// The token that a caller presented. It becomes the parent of any token that the caller creates.
 #[derive(Clone, Debug)]
-pub(crate) struct Parent {
+pub(crate) struct ParentToken {
     hash: String,
     expires_at: u64,
     /// The token's position in its chain: 1 if it has no parent token.
@@ -48,7 +48,7 @@ fn expired() -> crate::Error {
 
 impl Admin {
     /// Stores a new secret that is derived from the caller's credential.
-    pub(crate) async fn issue(
+    pub(crate) async fn issue_token(
         &self,
         caller: &Caller,
         kind: &str,
@@ -78,7 +78,7 @@ impl Admin {
     }
 
     /// Looks up the token for `secret`, and returns it with its chain depth. Fails if it has expired or an ancestor was revoked.
-    async fn find(&self, kind: &str, secret: &str) -> Result<(StoredToken, usize)> {
+    async fn find_valid_token(&self, kind: &str, secret: &str) -> Result<(StoredToken, usize)> {
         let token = self.store.token(&digest(secret)).await?;
         let token = token.filter(|token| token.kind == kind && token.expires_at > now()).ok_or_else(expired)?;
         let mut next = token.parent.clone();
@@ -90,7 +90,7 @@ impl Admin {
     }
 
     async fn touch(&self, token: &StoredToken) -> Result<()> {
-        if token.used_at + TOUCH_MS < now() {
+        if token.used_at + TOUCH_INTERVAL_MS < now() {
             self.store.touch_token(&token.hash, now()).await?;
         }
         Ok(())
@@ -103,7 +103,7 @@ impl Admin {
 
     /// Authenticates an API token. An account's token is valid only in its credential generation, and while the account still has its role.
     pub(crate) async fn token_caller(&self, secret: &str, via: &'static str) -> Result<Caller> {
-        let (token, depth) = self.find("api", secret).await?;
+        let (token, depth) = self.find_valid_token("api", secret).await?;
         let (grant, mut generation) = (Grant::from_stored(&token.role)?, None);
         if let Some(account) = &token.account {
             self.grant_of(account).await?.filter(|own| own.covers(&grant)).ok_or_else(expired)?;
@@ -112,31 +112,31 @@ impl Admin {
         self.touch(&token).await?;
         let StoredToken { hash, name, account, expires_at, .. } = token;
         let owner = account.as_ref().map(|account| format!(" of {account}")).unwrap_or_default();
-        let token = Some(Parent { hash, expires_at, depth });
+        let token = Some(ParentToken { hash, expires_at, depth });
         Ok(Caller { name: format!("token {name:?}{owner}"), account, grant, via, generation, token })
     }
 
     /// Creates a console session and returns its secret. `is_role_external` means that the role comes from an OpenID provider's groups.
     pub(crate) async fn begin_session(&self, caller: &Caller, is_role_external: bool) -> Result<String> {
         let fingerprint = self.password_fingerprint(caller.account.as_ref().ok_or_else(expired)?).await?;
-        let name = [if is_role_external { EXTERNAL_ROLE } else { "" }, &fingerprint].concat();
-        self.issue(caller, "session", &name, &caller.grant, SESSION_MS).await
+        let name = [if is_role_external { EXTERNAL_ROLE_PREFIX } else { "" }, &fingerprint].concat();
+        self.issue_token(caller, "session", &name, &caller.grant, SESSION_LIFETIME_MS).await
     }
 
     /// Authenticates a console session, which is valid only in its login's credential generation. Only a user action resets its idle timer.
-    pub(crate) async fn session_caller(&self, secret: &str, is_action: bool) -> Result<Caller> {
-        let (session, _) = self.find("session", secret).await?;
+    pub(crate) async fn session_caller(&self, secret: &str, is_user_action: bool) -> Result<Caller> {
+        let (session, _) = self.find_valid_token("session", secret).await?;
         let account =
             session.account.as_ref().filter(|_| session.used_at + SESSION_IDLE_MS >= now()).ok_or_else(expired)?;
         let generation = self.check_access(account, session.generation).await?.ok_or_else(expired)?;
         // A router of release 0.1.1 changes a password without raising the generation.
-        if self.password_fingerprint(account).await? != session.name.trim_start_matches(EXTERNAL_ROLE) {
+        if self.password_fingerprint(account).await? != session.name.trim_start_matches(EXTERNAL_ROLE_PREFIX) {
             return Err(expired());
         }
-        if is_action {
+        if is_user_action {
             self.touch(&session).await?;
         }
-        let grant = match session.name.starts_with(EXTERNAL_ROLE) {
+        let grant = match session.name.starts_with(EXTERNAL_ROLE_PREFIX) {
             true if self.has_provider(account, oidc::NAME) => Some(Grant::from_stored(&session.role)?),
             true => None,
             false => self.grant_of(account).await?,
@@ -145,7 +145,7 @@ impl Admin {
     }
 
     async fn has_administrator(&self) -> Result<bool> {
-        let is_administrator = |held: &HeldRole| held.grant == Grant::ALL && held.provider != oidc::NAME;
+        let is_administrator = |assignment: &RoleAssignment| assignment.grant == Grant::ALL && assignment.provider != oidc::NAME;
         Ok(!self.config.admins.is_empty() || self.roles(None, "").await?.iter().any(is_administrator))
     }
 
@@ -161,12 +161,12 @@ impl Admin {
         if self.has_administrator().await? {
             return Ok(None);
         }
-        let secret = self.issue(caller, "setup", "", &Grant::ALL, DAY_MS).await?;
+        let secret = self.issue_token(caller, "setup", "", &Grant::ALL, DAY_MS).await?;
         Ok(Some(format!("{}/setup?token={secret}", self.config.console_url)))
     }
 
     pub(crate) async fn check_setup(&self, secret: &str) -> Result<()> {
-        self.find("setup", secret).await?;
+        self.find_valid_token("setup", secret).await?;
         if self.has_administrator().await? { Err(expired()) } else { Ok(()) }
     }
 }

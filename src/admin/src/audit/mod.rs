@@ -20,7 +20,7 @@ use crate::registry::{Command, Input, text_of};
 use crate::types::now;
 
 /// An audit entry whose command is still running.
-pub(crate) struct Started {
+pub(crate) struct PendingEntry {
     id: u64,
     subjects: String,
 }
@@ -39,7 +39,7 @@ pub(crate) fn redacted(command: &Command, input: &Input) -> String {
     Value::Object(entries.collect()).to_string()
 }
 
-pub(crate) async fn begin(admin: &Admin, caller: &Caller, command: &str, domain: &str, input: &str) -> Result<Started> {
+pub(crate) async fn begin(admin: &Admin, caller: &Caller, command: &str, domain: &str, input: &str) -> Result<PendingEntry> {
     let mut entry = Entry {
         actor: caller.name.clone(),
         command: command.into(),
@@ -50,10 +50,10 @@ pub(crate) async fn begin(admin: &Admin, caller: &Caller, command: &str, domain:
     };
     let subjects = json!(subjects::find(&entry, &admin.config.default_domain)).to_string();
     entry.subjects = Some(subjects.clone());
-    Ok(Started { id: admin.store.append_audit_entry(now(), caller.via, &entry).await?, subjects })
+    Ok(PendingEntry { id: admin.store.append_audit_entry(now(), caller.via, &entry).await?, subjects })
 }
 
-pub(crate) async fn finish(admin: &Admin, Started { id, subjects }: Started, error: Option<String>) {
+pub(crate) async fn finish(admin: &Admin, PendingEntry { id, subjects }: PendingEntry, error: Option<String>) {
     // An error may name an account that was erased while the command ran.
     let (outcome, if_erased) = match error {
         Some(error) => (format!("failed: {}", error.escape_debug()), "failed: (erased)"),

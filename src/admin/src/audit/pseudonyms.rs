@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use vesta_storage::audit::Entry;
 use vesta_xmpp::BareJid;
 
-use super::subjects::{self, Subject, texts};
+use super::subjects::{self, Subject, strings_mut};
 use crate::Admin;
 use crate::access::Caller;
 use crate::error::{ErrorKind, Result};
@@ -17,10 +17,10 @@ use crate::types::now;
 /// The placeholder for erased personal data other than the address.
 const ERASED: &str = "(erased)";
 /// How often a batch is attempted when another command changes one of its entries concurrently.
-const ATTEMPTS: usize = 10;
+const ATTEMPTS_MAX: usize = 10;
 
 /// The input fields that hold personal data, as (command, field that names the account, fields with that account's data).
-const PERSONAL: [(&str, &str, &[&str]); 7] = [
+const PERSONAL_FIELDS: [(&str, &str, &[&str]); 7] = [
     ("user.update", "account", &["name", "email"]),
     ("user.add", "account", &["name", "email"]),
     ("user.set-profile", "account", &["name", "nickname", "email", "phone", "organisation", "title"]),
@@ -32,14 +32,14 @@ const PERSONAL: [(&str, &str, &[&str]); 7] = [
 
 /// The entries that an erasure may change.
 #[derive(Clone, Copy)]
-pub(crate) struct Reach<'a> {
+pub(crate) struct ErasureScope<'a> {
     /// If set, only the entries of this domain.
     domain: Option<&'a str>,
     /// Whether entries in which the erased account is the actor are included.
     includes_actor: bool,
 }
 
-impl<'a> Reach<'a> {
+impl<'a> ErasureScope<'a> {
     /// The caller's scope. A caller with an account must not pseudonymize actors: it could be the erased administrator's second account.
     pub(crate) fn of(caller: &'a Caller) -> Self {
         Self { domain: caller.grant.domain.as_deref(), includes_actor: caller.account.is_none() }
@@ -51,32 +51,32 @@ impl<'a> Reach<'a> {
 }
 
 /// Pseudonymizes an account in the entries within `scope`. Returns how many entries outside the scope still name it.
-pub(crate) async fn apply(admin: &Admin, account: &BareJid, reach: Reach<'_>) -> Result<u64> {
+pub(crate) async fn apply(admin: &Admin, account: &BareJid, scope: ErasureScope<'_>) -> Result<u64> {
     let mut random = [0; 8];
     aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.with_detail("no randomness is available"))?;
     let fresh = format!("{PSEUDONYM_PREFIX}{:016x}@{}", u64::from_be_bytes(random), account.domain());
     let pseudonym = admin.store.begin_erasure(account, &fresh, now()).await?;
     let erasure = Erasure { account, pseudonym: &pseudonym, default_domain: &admin.config.default_domain };
-    let (mut next, mut left) = (Some(0), 0);
+    let (mut next, mut remaining) = (Some(0), 0);
     while let Some(after) = next {
         let skipped;
-        (skipped, next) = step(admin, &erasure, reach, after).await?;
-        left += skipped;
+        (skipped, next) = pseudonymize_batch(admin, &erasure, scope, after).await?;
+        remaining += skipped;
     }
-    if left == 0 {
+    if remaining == 0 {
         admin.store.finish_erasure(account).await?;
     }
-    Ok(left)
+    Ok(remaining)
 }
 
 /// Pseudonymizes one batch of entries. Returns how many were out of scope, and the cursor of the next batch.
-async fn step(admin: &Admin, erasure: &Erasure<'_>, reach: Reach<'_>, after: u64) -> Result<(u64, Option<u64>)> {
-    for _ in 0..ATTEMPTS {
+async fn pseudonymize_batch(admin: &Admin, erasure: &Erasure<'_>, scope: ErasureScope<'_>, after: u64) -> Result<(u64, Option<u64>)> {
+    for _ in 0..ATTEMPTS_MAX {
         let (entries, next) = admin.store.audit_entries_about(erasure.account, after).await?;
         let (mut skipped, mut is_complete) = (0, true);
         for (id, old) in entries {
             let Some(new) = erasure.rewrite(&old) else { continue };
-            match reach.includes(&old, &new) {
+            match scope.includes(&old, &new) {
                 true => is_complete &= admin.store.replace_audit_entry(id, &old, &new).await?,
                 false => skipped += 1,
             }
@@ -99,19 +99,19 @@ impl Erasure<'_> {
     fn rewrite(&self, old: &Entry) -> Option<Entry> {
         let recorded = old.subjects.as_deref().and_then(|subjects| serde_json::from_str(subjects).ok());
         let mut subjects: Vec<Subject> = recorded.unwrap_or_else(|| subjects::find(old, self.default_domain));
-        let own = Vec::from_iter((0..subjects.len()).filter(|at| subjects[*at].account == self.account.as_str()));
-        if own.is_empty() {
+        let matching = Vec::from_iter((0..subjects.len()).filter(|index| subjects[*index].account == self.account.as_str()));
+        if matching.is_empty() {
             return None;
         }
         let (mut entry, mut input) = (old.clone(), serde_json::from_str::<Input>(&old.input).unwrap_or_default());
-        for at in own {
-            let field = subjects[at].field.clone();
-            if let Some(spelling) = self.replace_subject(&mut entry.actor, &mut input, &mut subjects, at) {
+        for index in matching {
+            let field = subjects[index].field.clone();
+            if let Some(spelling) = self.replace_subject(&mut entry.actor, &mut input, &mut subjects, index) {
                 replace_quoted(&mut entry.outcome, &spelling, self.pseudonym);
             }
             match field {
                 Some(field) => erase_personal_fields(&mut entry, &mut input, &subjects, &field),
-                None => self.erase_token_names(&mut entry, &mut input, &mut subjects[at]),
+                None => self.erase_token_names(&mut entry, &mut input, &mut subjects[index]),
             }
         }
         // The address would reveal the pseudonym if it stayed elsewhere in the same entry.
@@ -137,12 +137,12 @@ impl Erasure<'_> {
         actor: &mut String,
         input: &mut Input,
         subjects: &mut [Subject],
-        at: usize,
+        index: usize,
     ) -> Option<String> {
-        subjects[at].account = self.pseudonym.into();
-        let Subject { field, item, bytes, .. } = subjects[at].clone();
+        subjects[index].account = self.pseudonym.into();
+        let Subject { field, item, bytes, .. } = subjects[index].clone();
         let text = match &field {
-            Some(field) => texts(input.get_mut(field)?).into_iter().nth(item)?,
+            Some(field) => strings_mut(input.get_mut(field)?).into_iter().nth(item)?,
             None => Some(actor).filter(|actor| *actor != ERASED)?,
         };
         let spelling = text.get(bytes.clone())?.to_owned();
@@ -170,12 +170,12 @@ impl Erasure<'_> {
 }
 
 /// Erases the personal data of the account named in `subject_field`. Field names and property keys are kept.
-fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subject], of: &str) {
-    let rows = PERSONAL.iter().filter(|(command, subject, _)| *command == entry.command && *subject == of);
+fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subject], subject_field: &str) {
+    let rows = PERSONAL_FIELDS.iter().filter(|(command, subject, _)| *command == entry.command && *subject == subject_field);
     for field in rows.flat_map(|(.., fields)| *fields) {
         for text in input.get_mut(*field).map(|value| free_texts(field, value, subjects)).unwrap_or_default() {
             replace_quoted(&mut entry.outcome, text, ERASED);
-            let key = text.find('=').filter(|_| *field == "properties").map_or(0, |at| at + 1);
+            let key = text.find('=').filter(|_| *field == "properties").map_or(0, |index| index + 1);
             text.replace_range(key.., ERASED);
         }
     }
@@ -185,7 +185,7 @@ fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subje
 fn free_texts<'v>(field: &str, value: &'v mut Value, subjects: &[Subject]) -> Vec<&'v mut String> {
     let in_field = subjects.iter().filter(|subject| subject.field.as_deref() == Some(field));
     let taken = std::collections::BTreeSet::from_iter(in_field.map(|subject| subject.item));
-    texts(value).into_iter().enumerate().filter(|(item, _)| !taken.contains(item)).map(|(_, text)| text).collect()
+    strings_mut(value).into_iter().enumerate().filter(|(item, _)| !taken.contains(item)).map(|(_, text)| text).collect()
 }
 
 /// Replaces a quoted value in an error outcome. Stored outcomes are escaped a second time, so the search text is too.

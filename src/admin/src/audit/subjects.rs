@@ -39,7 +39,7 @@ enum Syntax {
 }
 
 /// The syntax of fields whose declared type does not mark them as addresses, and of entries that no registered command writes.
-fn untyped(command: &str, field: &str) -> Option<Syntax> {
+fn untyped_field_syntax(command: &str, field: &str) -> Option<Syntax> {
     Some(match (command.split('.').next()?, field) {
         (_, "account") | ("group", "accounts") | ("ldap", "user") => Syntax::User,
         ("rule" | "plugin", "senders" | "recipients" | "notify") | ("service", "to") => Syntax::Address,
@@ -51,63 +51,63 @@ fn untyped(command: &str, field: &str) -> Option<Syntax> {
     })
 }
 
-fn syntax(command: &str, field: &str) -> Option<Syntax> {
+fn field_syntax(command: &str, field: &str) -> Option<Syntax> {
     let typed = registry::command(command).ok().and_then(|command| command.input(field));
     match typed.map(|field| field.item_format()) {
         Some("account") => Some(Syntax::User),
         // A room field also accepts an account, and a domain field is audited before validation, so either may hold an account.
         Some("address" | "room" | "domain") => Some(Syntax::Address),
-        _ => untyped(command, field),
+        _ => untyped_field_syntax(command, field),
     }
 }
 
 /// The strings in a JSON value: the value itself, or the items of an array.
-pub(super) fn texts(value: &mut Value) -> Vec<&mut String> {
+pub(super) fn strings_mut(value: &mut Value) -> Vec<&mut String> {
     match value {
         Value::String(text) => vec![text],
-        Value::Array(items) => items.iter_mut().flat_map(texts).collect(),
+        Value::Array(items) => items.iter_mut().flat_map(strings_mut).collect(),
         _ => Vec::new(),
     }
 }
 
 /// Derives an entry's subjects from its actor and input, so it also works for entries that were stored without subjects.
 pub(super) fn find(entry: &Entry, default_domain: &str) -> Vec<Subject> {
-    let subject = |field, item, (account, bytes): Found| Subject { account: account.to_string(), field, item, bytes };
-    let mut subjects = Vec::from_iter(in_actor(&entry.actor).map(|found| subject(None, 0, found)));
+    let subject = |field, item, (account, bytes): AddressMatch| Subject { account: account.to_string(), field, item, bytes };
+    let mut subjects = Vec::from_iter(find_in_actor(&entry.actor).map(|found| subject(None, 0, found)));
     let domain = if entry.domain.is_empty() { default_domain } else { &entry.domain };
     // An input that is not an object has no fields.
     let input: Input = serde_json::from_str(&entry.input).unwrap_or_default();
     let domain = input.get("domain").and_then(Value::as_str).map_or(domain, str::trim).to_owned();
     for (field, mut value) in input {
-        let Some(syntax) = syntax(&entry.command, &field) else { continue };
-        for (item, text) in texts(&mut value).into_iter().enumerate() {
+        let Some(syntax) = field_syntax(&entry.command, &field) else { continue };
+        for (item, text) in strings_mut(&mut value).into_iter().enumerate() {
             subjects
-                .extend(in_text(text, syntax, &domain).into_iter().map(|it| subject(Some(field.clone()), item, it)));
+                .extend(find_in_text(text, syntax, &domain).into_iter().map(|it| subject(Some(field.clone()), item, it)));
         }
     }
     subjects
 }
 
 /// An account, and the byte range where the text names it.
-type Found = (BareJid, Range<usize>);
+type AddressMatch = (BareJid, Range<usize>);
 
 /// Finds the account in an actor: `ACCOUNT`, `token "NAME" of ACCOUNT`, or a name without an account. `NAME` can be any text.
-fn in_actor(actor: &str) -> Option<Found> {
+fn find_in_actor(actor: &str) -> Option<AddressMatch> {
     let start = match actor.starts_with("token \"") {
         true => actor.rfind('"').filter(|quote| actor[*quote..].starts_with("\" of "))? + "\" of ".len(),
         false => 0,
     };
-    address(actor, start..actor.len(), None)
+    parse_address(actor, start..actor.len(), None)
 }
 
-fn in_text(text: &str, syntax: Syntax, domain: &str) -> Vec<Found> {
+fn find_in_text(text: &str, syntax: Syntax, domain: &str) -> Vec<AddressMatch> {
     match syntax {
-        Syntax::Address => Vec::from_iter(address(text, 0..text.len(), None)),
-        Syntax::User => Vec::from_iter(address(text, 0..text.len(), Some(domain))),
+        Syntax::Address => Vec::from_iter(parse_address(text, 0..text.len(), None)),
+        Syntax::User => Vec::from_iter(parse_address(text, 0..text.len(), Some(domain))),
         Syntax::After(separator) => Vec::from_iter(
-            text.find(separator).and_then(|at| address(text, at + separator.len_utf8()..text.len(), None)),
+            text.find(separator).and_then(|at| parse_address(text, at + separator.len_utf8()..text.len(), None)),
         ),
-        Syntax::Request => in_request(text, domain),
+        Syntax::Request => find_in_request(text, domain),
         Syntax::List => {
             let mut start = 0;
             let ranges = text.split([',', '\n']).map(|value| {
@@ -115,19 +115,19 @@ fn in_text(text: &str, syntax: Syntax, domain: &str) -> Vec<Found> {
                 start = range.end + 1;
                 range
             });
-            ranges.filter_map(|range| address(text, range, None)).collect()
+            ranges.filter_map(|range| parse_address(text, range, None)).collect()
         }
     }
 }
 
-fn in_request(xml: &str, domain: &str) -> Vec<Found> {
+fn find_in_request(xml: &str, domain: &str) -> Vec<AddressMatch> {
     let (mut found, mut position) = (Vec::new(), 0);
     while let Some(open) = xml[position..].find(['\'', '"']).map(|offset| position + offset)
         && let Some(close) = xml[open + 1..].find(&xml[open..=open]).map(|offset| open + 1 + offset)
     {
         match xml[position..open].rsplit(' ').next() {
-            Some("jid=" | "creator=" | "by=" | "from=" | "to=") => found.extend(address(xml, open + 1..close, None)),
-            Some("username=") => found.extend(address(xml, open + 1..close, Some(domain))),
+            Some("jid=" | "creator=" | "by=" | "from=" | "to=") => found.extend(parse_address(xml, open + 1..close, None)),
+            Some("username=") => found.extend(parse_address(xml, open + 1..close, Some(domain))),
             _ => {}
         }
         position = close + 1;
@@ -136,7 +136,7 @@ fn in_request(xml: &str, domain: &str) -> Vec<Found> {
 }
 
 /// Parses the range `part` of `text` as an account. If `domain` is given, a bare user name is accepted too.
-fn address(text: &str, part: Range<usize>, domain: Option<&str>) -> Option<Found> {
+fn parse_address(text: &str, part: Range<usize>, domain: Option<&str>) -> Option<AddressMatch> {
     let spelling = text[part.clone()].trim();
     let start = part.end - text[part].trim_start().len();
     let bare = spelling.split('/').next()?;

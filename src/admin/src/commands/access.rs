@@ -6,7 +6,7 @@ use vesta_engine::login::Cause;
 use vesta_storage::tokens::StoredToken;
 use vesta_xmpp::BareJid;
 
-use super::{Nothing, OneAccount, or_empty, users};
+use super::{Nothing, OneAccount, domain_or_empty, users};
 use crate::access::Role::{self, Administrator};
 use crate::access::{Grant, tokens};
 use crate::error::{ErrorKind, Result, invalid, missing};
@@ -85,7 +85,7 @@ struct RoleList {
     listing: Listing,
 }
 
-async fn holders(call: &Call, account: Option<&BareJid>, domain: &Option<Domain>) -> Result<Vec<Holder>> {
+async fn role_holders(call: &Call, account: Option<&BareJid>, domain: &Option<Domain>) -> Result<Vec<Holder>> {
     let configured =
         call.config.admins.iter().filter(|it| domain.is_none() && account.is_none_or(|account| account == *it));
     let mut holders: Vec<_> = configured
@@ -97,11 +97,11 @@ async fn holders(call: &Call, account: Option<&BareJid>, domain: &Option<Domain>
             provider: None,
         })
         .collect();
-    for held in call.roles(account, or_empty(domain)).await? {
-        if domain.is_some() || !call.config.admins.contains(&held.account) {
-            let (Grant { role, domain }, provider) = (held.grant, Some(held.provider).filter(|it| !it.is_empty()));
+    for assignment in call.roles(account, domain_or_empty(domain)).await? {
+        if domain.is_some() || !call.config.admins.contains(&assignment.account) {
+            let (Grant { role, domain }, provider) = (assignment.grant, Some(assignment.provider).filter(|it| !it.is_empty()));
             holders.push(Holder {
-                account: held.account.to_string(),
+                account: assignment.account.to_string(),
                 role,
                 domain,
                 source: Source::Database,
@@ -113,14 +113,14 @@ async fn holders(call: &Call, account: Option<&BareJid>, domain: &Option<Domain>
 }
 
 async fn roles(call: Call, RoleList { domain, listing }: RoleList) -> Result<Page<Holder>> {
-    let found = holders(&call, None, &domain).await?.into_iter().filter(|holder| listing.matches_search(&holder.account));
+    let found = role_holders(&call, None, &domain).await?.into_iter().filter(|holder| listing.matches_search(&holder.account));
     listing.sort_and_page(found, |holder| format!("{} {}", holder.account, holder.provider.as_deref().unwrap_or_default()))
 }
 
 /// Returns the account's highest role among those that the caller may see.
 async fn get_role(call: Call, OneAccount { account }: OneAccount) -> Result<Holder> {
     let is_visible = |it: &Holder| call.caller.grant.domain.is_none() || it.domain == call.caller.grant.domain;
-    let holders = holders(&call, Some(&account), &None).await?.into_iter().filter(is_visible);
+    let holders = role_holders(&call, Some(&account), &None).await?.into_iter().filter(is_visible);
     holders.max_by_key(|it| (it.role, it.domain.is_none())).ok_or_else(|| missing(format!("role of {account}")))
 }
 
@@ -142,7 +142,7 @@ fn check_changeable(call: &Call, account: &Account) -> Result<()> {
 }
 
 async fn grant(call: Call, NewRole { account, role, domain }: NewRole) -> Result<Saved<Holder>> {
-    users::check(&call, &account).await?;
+    users::require_account(&call, &account).await?;
     check_changeable(&call, &account)?;
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
     let domain = domain.map(|it| it.to_string());
@@ -186,7 +186,7 @@ async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<D
     }
     // Revoke logins first, so that a failure cannot leave a console session with a role that is no longer listed.
     if call.store.sso_role(&account).await?.is_some() {
-        call.end_access(&account, Cause::Role).await?;
+        call.revoke_logins(&account, Cause::Role).await?;
         call.store.set_sso_role(&account, None).await?;
     }
     call.change_role(&account, None, "").await?;
@@ -223,7 +223,7 @@ async fn list_tokens(call: Call, List { domain, paging }: List) -> Result<Page<T
             last_used: Some(stored.used_at).filter(|time| *time > 0).map(Time),
         })
     };
-    let tokens = call.store.api_tokens(or_empty(&domain)).await?.into_iter().map(token).collect::<Result<Vec<_>>>()?;
+    let tokens = call.store.api_tokens(domain_or_empty(&domain)).await?.into_iter().map(token).collect::<Result<Vec<_>>>()?;
     Ok(paging.select(tokens, |token| format!("{} {}", token.name, token.id)))
 }
 
@@ -261,7 +261,7 @@ async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: New
             .with_detail("a role from single sign-on does not apply to tokens; you need a granted role"));
     }
     let lifetime = lifetime.map_or(90 * DAY_MS, |period| period.as_millis() as u64);
-    let secret = call.issue(&call.caller, "api", name.trim(), &grant, lifetime).await?;
+    let secret = call.issue_token(&call.caller, "api", name.trim(), &grant, lifetime).await?;
     Ok(Issued { id: tokens::digest(&secret)[..ID_DIGITS].into(), token: secret })
 }
 
@@ -274,7 +274,7 @@ struct OneToken {
 }
 
 async fn revoke_token(call: Call, OneToken { id, domain }: OneToken) -> Result<Done> {
-    let name = call.store.delete_api_token(&id, or_empty(&domain)).await?;
+    let name = call.store.delete_api_token(&id, domain_or_empty(&domain)).await?;
     call.store.delete_orphaned_tokens().await?;
     done(format!("Revoked the token {:?}.", name.ok_or_else(|| missing(format!("token {id:?}")))?))
 }

@@ -107,9 +107,9 @@ async fn clients(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<Cli
 
 async fn refresh(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
     call.check_host(domain.as_str())?;
-    call.gather::<()>(Request::FlushStatistics).await?;
+    call.query_all_routers::<()>(Request::FlushStatistics).await?;
     statistics::roll_up(&call, domain.as_str()).await?;
-    if call.count(&format!("storage of {domain}"), 600).await? == 1 {
+    if call.increment_counter(&format!("storage of {domain}"), 600).await? == 1 {
         let admin = call.admin.clone();
         call.router.spawn(async move {
             if let Err(error) = statistics::measure_storage(&admin, domain.as_str()).await {

@@ -17,8 +17,8 @@ use crate::peers::Request;
 use crate::registry::{Call, Effect, Registry};
 use crate::types::{Account, Address, DAY_MS, Day, Domain, Done, Page, Paging, Period, Room, Time, done};
 
-const TRACE_MAX: Duration = Duration::from_secs(3600);
-const EVERYTHING: StoredQuery =
+const TRACE_DURATION_MAX: Duration = Duration::from_secs(3600);
+const ALL_ARCHIVED: StoredQuery =
     StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 500, backwards: true };
 
 pub(super) fn register(registry: &mut Registry) {
@@ -103,12 +103,12 @@ fn page(paging: &Paging, messages: Vec<Message>) -> Page<Message> {
     paging.page(messages, |message| format!("{} {}", message.id.0, message.archive))
 }
 
-fn no_index() -> crate::Error {
+fn no_index_error() -> crate::Error {
     invalid("a search for text needs storage.search_index; without it, name an account or a room")
 }
 
 /// One archive's messages, newest first.
-async fn read(
+async fn read_archive(
     call: &Call,
     owner: &BareJid,
     mut query: StoredQuery,
@@ -120,7 +120,7 @@ async fn read(
     }
     query.limit = paging.fetch_limit() as u32;
     if let Some(text) = text {
-        query.ids = Some(call.store.log_search(owner, text, &query).await?.ok_or_else(no_index)?);
+        query.ids = Some(call.store.log_search(owner, text, &query).await?.ok_or_else(no_index_error)?);
     }
     let messages = call.store.log_page(owner, &query).await?;
     Ok(page(paging, messages.iter().rev().map(|it| message(owner.as_str(), it.id, &it.stanza)).collect()))
@@ -137,15 +137,15 @@ async fn search(
     let first_of = |day: u64| StoredId::first_of(Timestamp(day * DAY_MS));
     let after = start.map(|day| StoredId(first_of(day.0).0.saturating_sub(1)));
     let before = end.map(|day| first_of(day.0 + 1));
-    let query = StoredQuery { peer: with.map(|with| with.0), after, before, ..EVERYTHING };
+    let query = StoredQuery { peer: with.map(|with| with.0), after, before, ..ALL_ARCHIVED };
     match (account.map(|it| it.0), room.map(|it| it.0), text) {
         (Some(_), Some(_), _) => Err(invalid("name either an account or a room")),
         (Some(owner), None, text) | (None, Some(owner), text) => {
-            read(&call, &owner, query, text.as_deref(), &paging).await
+            read_archive(&call, &owner, query, text.as_deref(), &paging).await
         }
         _ if query.peer.is_some() => Err(invalid("`with` needs an account")),
         (None, None, None) => Err(invalid("name an account, a room or some text")),
-        _ if !call.store.has_search_index() => Err(no_index()),
+        _ if !call.store.has_search_index() => Err(no_index_error()),
         (None, None, Some(text)) => {
             let rooms = rooms::services(&call.for_modules(), domain.as_str())?;
             let (id, owner) = upper_bound(&paging, before.unwrap_or(StoredId(u64::MAX)))?;
@@ -172,7 +172,7 @@ async fn history(call: Call, History { room, paging }: History) -> Result<Page<M
     if !call.store.account_exists(&room).await? {
         return Err(missing(format!("room {room}")));
     }
-    read(&call, &room, EVERYTHING, None, &paging).await
+    read_archive(&call, &room, ALL_ARCHIVED, None, &paging).await
 }
 
 async fn reindex(call: Call, super::OneDomain { domain }: super::OneDomain) -> Result<Done> {
@@ -199,7 +199,7 @@ async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {
         let Some(last) = accounts.last() else { return Ok(count) };
         after = Some(last.account.clone());
         for record in &accounts {
-            let mut query = EVERYTHING;
+            let mut query = ALL_ARCHIVED;
             while let messages = admin.store.log_page(&record.account, &query).await?
                 && let Some(first) = messages.first()
             {
@@ -219,12 +219,12 @@ struct Trace {
 }
 
 async fn trace(call: Call, Trace { account, duration }: Trace) -> Result<Done> {
-    users::check(&call, &account).await?;
+    users::require_account(&call, &account).await?;
     let duration = duration.map_or(Duration::from_secs(600), |period| period.0);
-    if duration > TRACE_MAX {
+    if duration > TRACE_DURATION_MAX {
         return Err(invalid("a trace may last at most one hour"));
     }
-    if call.gather::<bool>(Request::Trace { account: account.clone(), duration }).await?.contains(&false) {
+    if call.query_all_routers::<bool>(Request::Trace { account: account.clone(), duration }).await?.contains(&false) {
         return Err(ErrorKind::Conflict.with_detail("too many accounts are being traced"));
     }
     done(if duration.is_zero() {
@@ -256,7 +256,7 @@ pub(crate) fn local_stanzas(admin: &Admin, account: &Account) -> Vec<Stanza> {
 
 async fn stanzas(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Stanza>> {
     let mut page: Page<_> =
-        call.gather::<Vec<Stanza>>(Request::Stanzas(account)).await?.into_iter().flatten().collect();
+        call.query_all_routers::<Vec<Stanza>>(Request::Stanzas(account)).await?.into_iter().flatten().collect();
     page.items.sort_by_key(|stanza| std::cmp::Reverse(stanza.time.0));
     Ok(page)
 }

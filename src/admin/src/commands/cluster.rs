@@ -218,7 +218,7 @@ struct Warnings {
 }
 
 async fn warnings(call: Call, Warnings { search }: Warnings) -> Result<Page<Warning>> {
-    let mut warnings: Vec<_> = call.gather::<Vec<Warning>>(Request::Warnings).await?.into_iter().flatten().collect();
+    let mut warnings: Vec<_> = call.query_all_routers::<Vec<Warning>>(Request::Warnings).await?.into_iter().flatten().collect();
     for (node, report) in call.nodes.reports() {
         warnings.extend(report.warnings.into_iter().map(|warning| Warning { node: node.clone(), ..warning }));
     }
@@ -237,7 +237,7 @@ async fn drain(call: Call, OneManager { manager }: OneManager) -> Result<Done> {
     if call.nodes.reports().iter().all(|(name, _)| *name == manager) {
         return Err(ErrorKind::Conflict.with_detail("no other connection manager could take the clients"));
     }
-    match call.nodes.order(Some(&manager), Order::Stop) {
+    match call.nodes.queue_order(Some(&manager), Order::Stop) {
         0 => Err(missing(format!("connection manager {manager:?}"))),
         _ => done(format!("{manager} is being drained.")),
     }
@@ -269,9 +269,9 @@ async fn resize(call: Call, Size { routers }: Size) -> Result<Done> {
 }
 
 async fn restart(call: Call, _: Nothing) -> Result<Done> {
-    done(format!("Restarting {} nodes.", call.nodes.order(None, Order::Restart)))
+    done(format!("Restarting {} nodes.", call.nodes.queue_order(None, Order::Restart)))
 }
 
 async fn shutdown(call: Call, _: Nothing) -> Result<Done> {
-    done(format!("Stopping {} nodes.", call.nodes.order(None, Order::Stop)))
+    done(format!("Stopping {} nodes.", call.nodes.queue_order(None, Order::Stop)))
 }

@@ -31,14 +31,14 @@ struct Client {
 }
 
 async fn list(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Client>> {
-    users::check(&call, &account).await?;
+    users::require_account(&call, &account).await?;
     let client = |it: &Element| {
         let [id, software, device, provider] = ["id", "software", "name", "provider"].map(|name| attribute(it, name));
         let [connected, has_token] = ["connected", "token"].map(|name| it.attribute(name) == Some("true"));
         let [first_seen, last_seen] = ["first", "last"].map(|name| Time(attribute(it, name).parse().unwrap_or(0)));
         Client { id, software, device, connected, has_token, provider, first_seen, last_seen }
     };
-    Ok(call.ask(&account, false, Element::new(NAMESPACE, "devices")).await?.children().map(client).collect())
+    Ok(call.send_iq(&account, false, Element::new(NAMESPACE, "devices")).await?.children().map(client).collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -50,7 +50,7 @@ struct OneClient {
 }
 
 async fn revoke(call: Call, OneClient { account, id }: OneClient) -> Result<Done> {
-    let revoked = optional(call.ask(&account, true, Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
+    let revoked = optional(call.send_iq(&account, true, Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
     revoked.ok_or_else(|| missing(format!("device {id:?} of {account}")))?;
     done(format!("Revoked the device {id}."))
 }

@@ -6,7 +6,7 @@ use vesta_engine::Store;
 use vesta_modules::xep0045_muc::administration as rooms;
 use vesta_xmpp::BareJid;
 
-use super::or_empty;
+use super::domain_or_empty;
 use crate::access::Role::{Administrator, Viewer};
 use crate::error::{ErrorKind, Result, invalid, missing};
 use crate::registry::{Call, Effect, Registry};
@@ -136,7 +136,7 @@ async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     done(format!("Removed {name}."))
 }
 
-pub(super) async fn describe(call: &Call, domain: &Option<Domain>) -> Result<Vec<Setting>> {
+pub(super) async fn describe_settings(call: &Call, domain: &Option<Domain>) -> Result<Vec<Setting>> {
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
     let domain = domain.as_ref().map(|domain| domain.as_str());
     let described = call.configuration.describe(&call.entries().await?, domain);
@@ -155,14 +155,14 @@ struct Settings {
 }
 
 async fn settings(call: Call, Settings { domain, search, paging }: Settings) -> Result<Page<Setting>> {
-    let all = describe(&call, &domain).await?.into_iter();
+    let all = describe_settings(&call, &domain).await?.into_iter();
     Ok(paging.select(all.filter(|it| matches(search.as_deref(), &format!("{} {}", it.key, it.description))), |it| {
         it.key.clone()
     }))
 }
 
-pub(super) async fn change(call: &Call, domain: &Option<Domain>, key: &str, value: Option<&str>) -> Result<()> {
-    let setting = describe(call, domain).await?.into_iter().find(|setting| setting.key == key);
+pub(super) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &str, value: Option<&str>) -> Result<()> {
+    let setting = describe_settings(call, domain).await?.into_iter().find(|setting| setting.key == key);
     let setting = setting.ok_or_else(|| missing(format!("setting {key:?} that can change at run time")))?;
     if key.starts_with("authentication.") {
         super::identity::require_all_domains(call)?;
@@ -192,8 +192,8 @@ pub(super) async fn change(call: &Call, domain: &Option<Domain>, key: &str, valu
     if setting.source == Source::File && value.is_some() {
         return Err(ErrorKind::Conflict.with_detail(format!("the configuration file sets {key}, and the file wins")));
     }
-    check_stored_data(call, or_empty(domain), key, value).await?;
-    call.put_entry(or_empty(domain), key, value).await
+    check_stored_data(call, domain_or_empty(domain), key, value).await?;
+    call.put_entry(domain_or_empty(domain), key, value).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -213,11 +213,11 @@ struct NewValue {
 }
 
 async fn set(call: Call, NewValue { of, value }: NewValue) -> Result<Done> {
-    change(&call, &of.domain, &of.key, Some(&value)).await?;
+    change_setting(&call, &of.domain, &of.key, Some(&value)).await?;
     done(format!("Changed {}.", of.key))
 }
 
 async fn reset(call: Call, Key { key, domain }: Key) -> Result<Done> {
-    change(&call, &domain, &key, None).await?;
+    change_setting(&call, &domain, &key, None).await?;
     done(format!("Reset {key}."))
 }

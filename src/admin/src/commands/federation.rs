@@ -15,7 +15,7 @@ use crate::registry::{Call, Registry};
 use crate::types::{Domain, Page, Paging, Time, matches};
 
 /// The interval at which `federation.test` polls for the outcome of its connection attempt, and the most polls.
-const POLLS: (Duration, u32) = (Duration::from_millis(200), 125);
+const TEST_POLLING: (Duration, u32) = (Duration::from_millis(200), 125);
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("federation.list", "GET /federation/peers", Viewer, "Servers and components", list);
@@ -66,7 +66,7 @@ pub(crate) fn local_peers(admin: &Admin, dial: Option<&str>) -> Vec<(Peer, Strin
 }
 
 async fn all_peers(call: &Call, dial: Option<String>) -> Result<Vec<(Peer, String)>> {
-    Ok(call.gather::<Vec<_>>(Request::Peers { dial }).await?.into_iter().flatten().collect())
+    Ok(call.query_all_routers::<Vec<_>>(Request::Peers { dial }).await?.into_iter().flatten().collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -130,10 +130,10 @@ async fn test(call: Call, Test { peer, local }: Test) -> Result<Page<Step>> {
         return Err(ErrorKind::Invalid.with_detail(problem));
     }
     all_peers(&call, Some(format!("{local}@{peer}"))).await?;
-    for _ in 0..POLLS.1 {
-        tokio::time::sleep(POLLS.0).await;
-        let is_settled = |it: &Peer| it.peer == peer && it.local.as_ref() == Some(&local) && it.status != "connecting";
-        if let Some((_, steps)) = all_peers(&call, None).await?.into_iter().find(|(it, _)| is_settled(it)) {
+    for _ in 0..TEST_POLLING.1 {
+        tokio::time::sleep(TEST_POLLING.0).await;
+        let has_outcome = |it: &Peer| it.peer == peer && it.local.as_ref() == Some(&local) && it.status != "connecting";
+        if let Some((_, steps)) = all_peers(&call, None).await?.into_iter().find(|(it, _)| has_outcome(it)) {
             let outcome =
                 |line: &str| line.strip_prefix("failed: ").map_or_else(|| Ok(line.into()), |cause| Err(cause.into()));
             return Ok((1..).zip(steps.lines().map(outcome)).map(Step::new).collect());

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use vesta_identity::Steps;
+use vesta_identity::TestSteps;
 use vesta_identity::ldap::{self, Ldap};
 use vesta_identity::oidc::{self, Oidc};
 
@@ -126,7 +126,7 @@ struct OidcForm {
 }
 
 /// Returns the provider's current settings as form values.
-fn current(call: &Call, domain: &Domain, provider: &str) -> Result<Value> {
+fn current_values(call: &Call, domain: &Domain, provider: &str) -> Result<Value> {
     let settings = call.identity_settings(domain.as_str())?;
     let mut values = if provider == ldap::NAME { json!(settings.ldap) } else { json!(settings.oidc) };
     values["administrators"] = values["roles"]["administrator"].take();
@@ -140,7 +140,7 @@ fn current(call: &Call, domain: &Domain, provider: &str) -> Result<Value> {
 }
 
 async fn show<Form: DeserializeOwned>(call: Call, OneDomain { domain }: OneDomain, provider: &str) -> Result<Form> {
-    serde_json::from_value(current(&call, &domain, provider)?)
+    serde_json::from_value(current_values(&call, &domain, provider)?)
         .map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
 }
 
@@ -153,7 +153,7 @@ async fn configure(
     secret: (&str, Option<Password>),
 ) -> Result<Done> {
     require_all_domains(call)?;
-    let (before, settings) = (current(call, &domain, provider)?, domains::describe(call, &Some(domain.clone())).await?);
+    let (before, settings) = (current_values(call, &domain, provider)?, domains::describe_settings(call, &Some(domain.clone())).await?);
     let key = |name: &str| {
         format!("authentication.{provider}.{}", if name == "administrators" { "roles.administrator" } else { name })
     };
@@ -177,11 +177,11 @@ async fn configure(
             _ => (key(name), text_of(value).trim().into()),
         });
     }
-    if let Some(fixed) =
+    if let Some(file_setting) =
         settings.iter().find(|it| it.source == Source::File && changes.iter().any(|(key, _)| *key == it.key))
     {
         return Err(
-            ErrorKind::Conflict.with_detail(format!("the configuration file sets {}, and the file wins", fixed.key))
+            ErrorKind::Conflict.with_detail(format!("the configuration file sets {}, and the file wins", file_setting.key))
         );
     }
     // The provider is enabled last, when its settings are complete.
@@ -222,7 +222,7 @@ async fn configure_oidc(call: Call, OidcChange { domain, form, client_secret }: 
     configure(&call, domain, oidc::NAME, json!(form), ("client_secret", client_secret)).await
 }
 
-fn numbered(steps: Steps) -> Page<Step> {
+fn numbered_steps(steps: TestSteps) -> Page<Step> {
     (1..).zip(steps.0).map(Step::new).collect()
 }
 
@@ -244,7 +244,7 @@ async fn test_ldap(call: Call, LdapTest { domain, user, password }: LdapTest) ->
     };
     let account = user.map(|user| parse(user.trim().into())).transpose()?;
     let ldap = Ldap::new(&call.identity_settings(domain.as_str())?.ldap, domain.as_str()).map_err(invalid)?;
-    Ok(numbered(ldap.test(account.as_ref(), password.as_deref()).await))
+    Ok(numbered_steps(ldap.test(account.as_ref(), password.as_deref()).await))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -258,12 +258,12 @@ struct OidcTest {
 async fn test_oidc(call: Call, OidcTest { domain, token }: OidcTest) -> Result<Page<Step>> {
     require_all_domains(&call)?;
     let oidc = Oidc::new(&call.identity_settings(domain.as_str())?.oidc, domain.as_str()).map_err(invalid)?;
-    Ok(numbered(oidc.test(token.as_deref(), &crate::console::redirect_uri(&call)).await))
+    Ok(numbered_steps(oidc.test(token.as_deref(), &crate::console::redirect_uri(&call)).await))
 }
 
 async fn status(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
     call.check_host(domain.as_str())?;
-    Ok(directory::state(&call, domain.as_str()).await?.report)
+    Ok(directory::load_state(&call, domain.as_str()).await?.report)
 }
 
 async fn synchronize(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {

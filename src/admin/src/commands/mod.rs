@@ -54,6 +54,6 @@ fn attribute(element: &Element, name: &str) -> String {
 }
 
 /// Converts an optional domain to its database form, in which `None` is the empty string.
-fn or_empty(domain: &Option<Domain>) -> &str {
+fn domain_or_empty(domain: &Option<Domain>) -> &str {
     domain.as_ref().map_or("", |domain| domain.as_str())
 }

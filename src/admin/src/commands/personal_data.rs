@@ -18,7 +18,7 @@ use vesta_xmpp::BareJid;
 use super::{OneAccount, users};
 use crate::Admin;
 use crate::access::Role::Administrator;
-use crate::audit::pseudonyms::Reach;
+use crate::audit::pseudonyms::ErasureScope;
 use crate::erasure::{self, Options, Report};
 use crate::error::{Result, invalid, missing};
 use crate::registry::{Call, Effect, Registry, text_of};
@@ -34,14 +34,14 @@ pub(super) fn register(registry: &mut Registry) {
 }
 
 async fn export(call: Call, OneAccount { account }: OneAccount) -> Result<Value> {
-    users::check(&call, &account).await?;
+    users::require_account(&call, &account).await?;
     Ok(json!({ "account": account }))
 }
 
 /// Writes to a response's body.
-struct Pipe(mpsc::Sender<io::Result<Vec<u8>>>);
+struct BodyWriter(mpsc::Sender<io::Result<Vec<u8>>>);
 
-impl Write for Pipe {
+impl Write for BodyWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.blocking_send(Ok(bytes.into())).map(|()| bytes.len()).map_err(|_| io::ErrorKind::BrokenPipe.into())
     }
@@ -65,7 +65,7 @@ fn download(admin: Arc<Admin>, output: Value) -> Response {
             crate::registry::modules(),
             &admin.files,
             &account,
-            BufWriter::with_capacity(1 << 16, Pipe(sender.clone())),
+            BufWriter::with_capacity(1 << 16, BodyWriter(sender.clone())),
         ) {
             Ok(0) => {}
             Ok(count) => {
@@ -100,11 +100,11 @@ async fn erase(call: Call, Erase { account, keep_conversations }: Erase) -> Resu
     if call.caller.account.as_ref() == Some(&account) {
         return Err(invalid("you cannot erase your own account; ask another administrator"));
     }
-    let options = Options { keep_conversations, audit_reach: Reach::of(&call.caller) };
-    done(describe(&account, &erasure::erase(&call, &account, options).await?))
+    let options = Options { keep_conversations, audit_reach: ErasureScope::of(&call.caller) };
+    done(describe_erasure(&account, &erasure::erase(&call, &account, options).await?))
 }
 
-fn describe(account: &BareJid, report: &Report) -> String {
+fn describe_erasure(account: &BareJid, report: &Report) -> String {
     let Report {
         erasure: Erasure { files, files_left, messages, refused, .. },
         roster_entries,

@@ -40,8 +40,8 @@ struct Contact {
 }
 
 async fn roster(call: Call, RosterSearch { account, listing }: RosterSearch) -> Result<Page<Contact>> {
-    users::check(&call, &account).await?;
-    let roster = call.ask_as_owner(&account, false, Element::new(ns::ROSTER, "query")).await?;
+    users::require_account(&call, &account).await?;
+    let roster = call.send_iq_as_owner(&account, false, Element::new(ns::ROSTER, "query")).await?;
     let contacts = roster.children().map(|item| Contact {
         contact: attribute(item, "jid"),
         name: item.attribute("name").map(str::to_owned),
@@ -75,7 +75,7 @@ struct NewContact {
 
 async fn change_roster(call: &Call, OneContact { account, contact }: &OneContact, item: Element) -> Result<()> {
     let query = Element::new(ns::ROSTER, "query").with_child(item.with("jid", contact.as_str()));
-    call.ask_as_owner(account, true, query).await.map(drop)
+    call.send_iq_as_owner(account, true, query).await.map(drop)
 }
 
 async fn set_contact(call: Call, NewContact { of, name, subscription, groups }: NewContact) -> Result<Done> {
@@ -87,7 +87,7 @@ async fn set_contact(call: Call, NewContact { of, name, subscription, groups }: 
         .await?;
     if let Some(value) = subscription {
         let request = Element::new(admin_requests::NAMESPACE, "subscription").with("jid", of.contact.as_str());
-        call.ask(&of.account, true, request.with("value", value)).await?;
+        call.send_iq(&of.account, true, request.with("value", value)).await?;
     }
     done(format!("Saved the contact {}.", of.contact))
 }

@@ -115,17 +115,17 @@ impl Filter {
 }
 
 /// Returns this router's first `limit` matching sessions in JID order, starting at the JID `from`.
-pub(crate) fn local_page(admin: &Admin, filter: &Filter, from: &str, limit: usize) -> Vec<Row> {
-    let mut first = BTreeMap::new();
+pub(crate) fn local_session_page(admin: &Admin, filter: &Filter, from: &str, limit: usize) -> Vec<Row> {
+    let mut page = BTreeMap::new();
     filter.visit(admin, |SessionView { session, manager, shard, is_resumable, is_detached }| {
         let jid = session.jid.as_str();
         if jid >= from
-            && (first.len() < limit
-                || first.last_key_value().is_some_and(|(last, _): (&String, _)| jid < last.as_str()))
+            && (page.len() < limit
+                || page.last_key_value().is_some_and(|(last, _): (&String, _)| jid < last.as_str()))
         {
-            first.insert(jid.to_owned(), (session.clone(), manager.to_owned(), shard.0, is_resumable, is_detached));
-            if first.len() > limit {
-                first.pop_last();
+            page.insert(jid.to_owned(), (session.clone(), manager.to_owned(), shard.0, is_resumable, is_detached));
+            if page.len() > limit {
+                page.pop_last();
             }
         }
     });
@@ -139,7 +139,7 @@ pub(crate) fn local_page(admin: &Admin, filter: &Filter, from: &str, limit: usiz
                 .unwrap_or_else(|| "online".into()),
         },
         status_text: presence_text(&session, "status").unwrap_or_default().chars().take(500).collect(),
-        client: crate::statistics::client_of(&session),
+        client: crate::statistics::client_name(&session),
         manager,
         since: Time(session.bound_at.0),
         mechanism: SessionLogin::of(&session).mechanism.into(),
@@ -149,7 +149,7 @@ pub(crate) fn local_page(admin: &Admin, filter: &Filter, from: &str, limit: usiz
         shard,
         resumable,
     };
-    first.into_iter().map(row).collect()
+    page.into_iter().map(row).collect()
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -162,7 +162,7 @@ struct List {
 
 async fn list(call: Call, List { filter, paging }: List) -> Result<Page<Row>> {
     let request = Request::Sessions { filter, from: paging.start_key().into(), limit: paging.fetch_limit() as usize };
-    Ok(paging.select(call.gather::<Vec<Row>>(request).await?.into_iter().flatten(), |row| row.session.clone()))
+    Ok(paging.select(call.query_all_routers::<Vec<Row>>(request).await?.into_iter().flatten(), |row| row.session.clone()))
 }
 
 #[derive(Default, Serialize, Deserialize, JsonSchema)]
@@ -181,13 +181,13 @@ pub(crate) fn local_count(admin: &Admin, filter: &Filter) -> Count {
     Count { sessions, users: users.len() as u64 }
 }
 
-pub(super) async fn total(call: &Call, filter: Filter) -> Result<Count> {
-    let counts = call.gather::<Count>(Request::CountSessions(filter)).await?;
+pub(super) async fn count_in_cluster(call: &Call, filter: Filter) -> Result<Count> {
+    let counts = call.query_all_routers::<Count>(Request::CountSessions(filter)).await?;
     Ok(Count { sessions: counts.iter().map(|it| it.sessions).sum(), users: counts.iter().map(|it| it.users).sum() })
 }
 
 async fn count(call: Call, filter: Filter) -> Result<Count> {
-    total(&call, filter).await
+    count_in_cluster(&call, filter).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -198,7 +198,7 @@ struct OneSession {
 
 async fn show(call: Call, OneSession { session }: OneSession) -> Result<Row> {
     let filter = Filter { account: Some(Account(session.to_bare())), ..Filter::default() };
-    let rows = call.gather::<Vec<Row>>(Request::Sessions { filter, from: session.to_string(), limit: 1 }).await?;
+    let rows = call.query_all_routers::<Vec<Row>>(Request::Sessions { filter, from: session.to_string(), limit: 1 }).await?;
     rows.into_iter()
         .flatten()
         .find(|row| row.session == session.as_str())
@@ -206,7 +206,7 @@ async fn show(call: Call, OneSession { session }: OneSession) -> Result<Row> {
 }
 
 async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
-    call.act(&session.to_bare(), AccountAction::CloseSessions { resource: session.resource().map(str::to_owned) })
+    call.run_account_action(&session.to_bare(), AccountAction::CloseSessions { resource: session.resource().map(str::to_owned) })
         .await?;
     done(format!("Closed {session}."))
 }
@@ -220,7 +220,7 @@ struct Message {
 }
 
 async fn send(call: Call, Message { to, body }: Message) -> Result<Done> {
-    users::check(&call, &Account(to.to_bare())).await?;
+    users::require_account(&call, &Account(to.to_bare())).await?;
     call.send_message(to.domain(), &body, &[to.to_string()]).await?;
     done(format!("Sent the message to {to}."))
 }
@@ -251,7 +251,7 @@ pub(crate) async fn local_broadcast(admin: &Admin, domain: Option<String>, body:
 async fn broadcast(call: Call, Broadcast { body, domain }: Broadcast) -> Result<Done> {
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
     let counts =
-        call.gather::<usize>(Request::Broadcast { domain: domain.map(|it| it.to_string()), body: body.0 }).await?;
+        call.query_all_routers::<usize>(Request::Broadcast { domain: domain.map(|it| it.to_string()), body: body.0 }).await?;
     done(format!("Sent the message to {} sessions.", counts.iter().sum::<usize>()))
 }
 
@@ -263,15 +263,15 @@ struct Announcement {
     body: Option<Prose>,
 }
 
-async fn announce(call: &Call, key: &str, Announcement { domain, body }: Announcement) -> Result<Done> {
-    domains::change(call, &Some(domain), key, body.as_ref().map(|body| body.as_str())).await?;
+async fn save_announcement(call: &Call, key: &str, Announcement { domain, body }: Announcement) -> Result<Done> {
+    domains::change_setting(call, &Some(domain), key, body.as_ref().map(|body| body.as_str())).await?;
     done(if body.is_some() { "Saved the message." } else { "Removed the message." })
 }
 
 async fn motd(call: Call, announcement: Announcement) -> Result<Done> {
-    announce(&call, "modules.announcements.motd", announcement).await
+    save_announcement(&call, "modules.announcements.motd", announcement).await
 }
 
 async fn welcome(call: Call, announcement: Announcement) -> Result<Done> {
-    announce(&call, "modules.announcements.welcome", announcement).await
+    save_announcement(&call, "modules.announcements.welcome", announcement).await
 }

@@ -17,7 +17,7 @@ use vesta_modules::xep0054_vcard::commands::vcard;
 
 /// The most users in one import. A larger import would exceed the request timeout.
 const USERS_MAX: usize = 2_000;
-const AT_ONCE: usize = 8;
+const CONCURRENCY: usize = 8;
 
 pub(super) fn register(registry: &mut Registry) {
     let text = "Import users. Reads up to 2,000 users from a CSV file with the columns username and password, and optionally name and email.";
@@ -63,7 +63,7 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
     }
     let (call, input) = (&call, &input);
     let mut outcomes =
-        stream::iter(users).map(|user| async move { (apply(call, input, &user).await, user) }).buffered(AT_ONCE);
+        stream::iter(users).map(|user| async move { (import_user(call, input, &user).await, user) }).buffered(CONCURRENCY);
     while let Some((outcome, user)) = outcomes.next().await {
         match outcome {
             Ok(true) => report.imported("accounts", 1),
@@ -75,7 +75,7 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
 }
 
 /// Creates or updates one account. Returns whether the account is new.
-async fn apply(call: &Call, input: &Import, user: &User) -> Result<bool> {
+async fn import_user(call: &Call, input: &Import, user: &User) -> Result<bool> {
     let is_new = !call.store.account_exists(&user.account).await?;
     if !is_new && !input.overwrite {
         return Err(ErrorKind::Conflict.with_detail("already there; overwrite replaces its password"));
@@ -86,7 +86,7 @@ async fn apply(call: &Call, input: &Import, user: &User) -> Result<bool> {
             .run(&call.caller, command, json!({ "account": user.account.as_str(), "password": user.password }))
             .await?;
         if let Some(card) = user.vcard(Some(vcard(&call.for_modules(), &user.account).await?)) {
-            call.ask_as_owner(&user.account, true, card).await?;
+            call.send_iq_as_owner(&user.account, true, card).await?;
         }
     }
     Ok(is_new)

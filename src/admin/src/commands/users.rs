@@ -94,7 +94,7 @@ struct User {
     client: Option<String>,
 }
 
-fn user(stored: StoredUser) -> User {
+fn user_row(stored: StoredUser) -> User {
     User {
         account: stored.account,
         status: if stored.is_locked { "locked" } else { "active" },
@@ -111,12 +111,12 @@ async fn list(call: Call, List { domain, locked, listing }: List) -> Result<Page
         (UserQuery { domain: domain.as_str(), search: &search, only_locked: locked }, &listing.paging);
     let total = call.store.count_matching_users(query).await?;
     if listing.has_default_order() {
-        let users = call.store.users(query, paging.start_key(), paging.fetch_limit()).await?.into_iter().map(user).collect();
+        let users = call.store.users(query, paging.start_key(), paging.fetch_limit()).await?.into_iter().map(user_row).collect();
         return Ok(Page { total: Some(total), ..paging.page(users, |user| user.account.clone()) });
     }
     let order = (listing.sort_field::<User>()?.unwrap_or("account"), listing.descending);
     let users = call.store.sorted_users(query, order, paging.offset()?, paging.fetch_limit()).await?;
-    paging.page_at_offset(users.into_iter().map(user).collect(), total)
+    paging.page_at_offset(users.into_iter().map(user_row).collect(), total)
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -149,21 +149,21 @@ struct Details {
 }
 
 /// Returns the stored account, or fails if there is none. The host check excludes rooms and other entities, which share the table.
-pub(super) async fn check(call: &Call, account: &Account) -> Result<StoredUser> {
+pub(super) async fn require_account(call: &Call, account: &Account) -> Result<StoredUser> {
     let stored = call.store.user(account).await?;
     stored.filter(|_| call.check_host(account.domain()).is_ok()).ok_or_else(|| missing(format!("account {account}")))
 }
 
 async fn show(call: Call, OneAccount { account }: OneAccount) -> Result<Details> {
-    let stored = check(&call, &account).await?;
-    let (locked, user) = (stored.is_locked, user(stored));
+    let stored = require_account(&call, &account).await?;
+    let (locked, user) = (stored.is_locked, user_row(stored));
     let Profile { name, email, .. } = Profile::stored(&call.for_modules(), &account).await?;
     let offline_messages = call.store.count_offline_messages(&account).await?;
-    let stored = call.roles(Some(&account), "").await?.into_iter().map(|held| held.grant.role);
+    let stored = call.roles(Some(&account), "").await?.into_iter().map(|assignment| assignment.grant.role);
     let role = stored.chain(call.config.admins.contains(&account).then_some(Role::Administrator)).max();
     let access = call.store.access(&account).await?.unwrap_or_default();
     let provider = access.owner().or(access.has_password.then_some(INTERNAL)).map(str::to_owned);
-    let sessions = sessions::total(&call, Filter { account: Some(account), ..Filter::default() }).await?.sessions;
+    let sessions = sessions::count_in_cluster(&call, Filter { account: Some(account), ..Filter::default() }).await?.sessions;
     Ok(Details { user, role, sessions, offline_messages, provider, name, email, locked })
 }
 
@@ -183,7 +183,7 @@ struct NewUser {
 }
 
 async fn add(call: Call, NewUser { account, password, name, email, locked }: NewUser) -> Result<Saved<Details>> {
-    call.act(&account, AccountAction::Create { password: password.0 }).await?;
+    call.run_account_action(&account, AccountAction::Create { password: password.0 }).await?;
     if locked {
         set_locked(&call, &account, true).await?;
     }
@@ -210,9 +210,9 @@ struct Update {
 }
 
 async fn update(call: Call, Update { account, name, email, locked, password }: Update) -> Result<Saved<Details>> {
-    let is_locked = check(&call, &account).await?.is_locked;
+    let is_locked = require_account(&call, &account).await?.is_locked;
     if let Some(password) = password {
-        call.act(&account, AccountAction::SetPassword { password: password.0 }).await?;
+        call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;
     }
     if let Some(locked) = locked.filter(|locked| *locked != is_locked) {
         set_locked(&call, &account, locked).await?;
@@ -236,7 +236,7 @@ struct NewPassword {
 }
 
 async fn set_password(call: Call, NewPassword { account, password }: NewPassword) -> Result<Done> {
-    call.act(&account, AccountAction::SetPassword { password: password.0 }).await?;
+    call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;
     done(format!("{account} has a new password."))
 }
 
@@ -262,7 +262,7 @@ struct NewProvider {
 }
 
 async fn set_provider(call: Call, NewProvider { account, provider, password }: NewProvider) -> Result<Done> {
-    check(&call, &account).await?;
+    require_account(&call, &account).await?;
     if call.caller.account.as_ref() == Some(&account) {
         return Err(invalid("you cannot change the provider of your own account"));
     }
@@ -282,7 +282,7 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
         (_, Some(_)) => return Err(invalid(format!("{provider} manages the password, so leave it out"))),
     };
     let request = Element::new(NAMESPACE, "set-provider").with("provider", provider).with_text(password);
-    call.ask(&account, true, request).await?;
+    call.send_iq(&account, true, request).await?;
     // Revoke the roles that came from the previous provider's groups.
     call.store.set_sso_role(&account, None).await?;
     if call.store.roles(Some(&account), "").await?.iter().any(|(.., source)| !source.is_empty() && source != provider) {
@@ -297,36 +297,36 @@ async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> 
             return Err(invalid("you cannot lock your own account"));
         }
         call.store.set_locked(account, true).await?;
-        call.end_access(account, Cause::Lock).await?;
+        call.revoke_logins(account, Cause::Lock).await?;
         // A shard leader of release 0.1.1 revokes only the tokens in `end_access`, so close the sessions explicitly.
-        call.act(account, AccountAction::CloseSessions { resource: None }).await?;
+        call.run_account_action(account, AccountAction::CloseSessions { resource: None }).await?;
     } else if call.store.is_locked(account).await? {
         // An earlier release or an import may have locked the account without ending its sessions and tokens, so end them now.
-        call.end_access(account, Cause::Lock).await?;
+        call.revoke_logins(account, Cause::Lock).await?;
         call.store.set_locked(account, false).await?;
     }
     Ok(())
 }
 
 async fn lock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
-    check(&call, &account).await?;
+    require_account(&call, &account).await?;
     set_locked(&call, &account, true).await?;
     done(format!("Locked {account}."))
 }
 
 async fn unlock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
-    check(&call, &account).await?;
+    require_account(&call, &account).await?;
     set_locked(&call, &account, false).await?;
     done(format!("Unlocked {account}."))
 }
 
 async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
-    call.act(&account, AccountAction::Remove).await?;
+    call.run_account_action(&account, AccountAction::Remove).await?;
     done(format!("Removed {account}."))
 }
 
 async fn properties(call: Call, OneAccount { account }: OneAccount) -> Result<Properties> {
-    check(&call, &account).await?;
+    require_account(&call, &account).await?;
     call.for_modules().properties(&account).await
 }
 
@@ -339,7 +339,7 @@ struct NewProperties {
 }
 
 async fn set_properties(call: Call, NewProperties { account, properties }: NewProperties) -> Result<Done> {
-    check(&call, &account).await?;
+    require_account(&call, &account).await?;
     call.for_modules().set_properties(&account, &properties).await?;
     done(format!("Saved the properties of {account}."))
 }

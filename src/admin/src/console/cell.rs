@@ -21,10 +21,10 @@ pub(super) fn label(field: &Field) -> String {
 }
 
 /// A number with at most two decimals, and commas between thousands.
-pub(super) fn number(value: f64) -> String {
+pub(super) fn format_number(value: f64) -> String {
     let text = format!("{:.2}", value.abs());
-    let (whole, fraction) = text.split_at(text.len() - 3);
-    let groups: Vec<_> = whole.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy).collect();
+    let (integer_part, fraction) = text.split_at(text.len() - 3);
+    let groups: Vec<_> = integer_part.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy).collect();
     format!(
         "{}{}{}",
         if value < 0.0 { "-" } else { "" },
@@ -33,7 +33,7 @@ pub(super) fn number(value: f64) -> String {
     )
 }
 
-fn badge(text: &str) -> &'static str {
+fn badge_class(text: &str) -> &'static str {
     match text {
         "active" | "online" | "chat" | "ready" | "healthy" | "valid" | "done" | "connected" | "working"
         | "delivered" => "badge good",
@@ -68,7 +68,7 @@ pub(super) fn cell(field: &Field, value: &Value) -> Cell {
         ("secret", ..) => "secret",
         ("xml" | "json", ..) | (.., "key" | "id" | "command") => "code",
         (_, Kind::Number, _) => {
-            text = number(value.as_f64().unwrap_or(0.0));
+            text = format_number(value.as_f64().unwrap_or(0.0));
             "number"
         }
         (_, Kind::Flag, _) => {
@@ -79,7 +79,7 @@ pub(super) fn cell(field: &Field, value: &Value) -> Cell {
             ..,
             "status" | "presence" | "source" | "level" | "outcome" | "role" | "affiliation" | "subscription"
             | "direction",
-        ) => badge(&text),
+        ) => badge_class(&text),
         (.., "description") => "note",
         _ => "",
     };
@@ -91,7 +91,7 @@ mod tests {
     #[test]
     fn numbers_are_grouped_and_rounded() {
         assert_eq!(
-            [0.0, 0.25, -5.0, 1000.5, 1234567.0].map(super::number),
+            [0.0, 0.25, -5.0, 1000.5, 1234567.0].map(super::format_number),
             ["0", "0.25", "-5", "1,000.5", "1,234,567"]
         );
     }

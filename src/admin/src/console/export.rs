@@ -5,15 +5,15 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde_json::Value;
 
-use super::login::Visit;
+use super::login::ConsoleRequest;
 use crate::ErrorKind;
 use crate::error::{Result, invalid};
 use crate::registry::{command, text_of};
 
 const ROWS_MAX: usize = 100_000;
 
-pub(super) async fn download(Path(name): Path<String>, visit: Visit) -> Response {
-    match export(&visit, &name).await {
+pub(super) async fn download(Path(name): Path<String>, request: ConsoleRequest) -> Response {
+    match export(&request, &name).await {
         Ok(bytes) => {
             let attachment = format!("attachment; filename=\"vesta-{}.csv\"", name.replace('.', "-"));
             (
@@ -22,35 +22,35 @@ pub(super) async fn download(Path(name): Path<String>, visit: Visit) -> Response
             )
                 .into_response()
         }
-        Err(error) => visit.failure(&error),
+        Err(error) => request.error_page(&error),
     }
 }
 
-async fn export(visit: &Visit, name: &str) -> Result<Vec<u8>> {
+async fn export(request: &ConsoleRequest, name: &str) -> Result<Vec<u8>> {
     let command = Some(command(name)?)
         .filter(|it| it.is_read() && it.is_list)
         .ok_or_else(|| invalid("only lists can be exported"))?;
-    let input = command.input_from_text(visit.parameters.iter().cloned());
-    let rows = visit.admin.list(&visit.caller, name, input.into(), ROWS_MAX + 1).await?;
+    let input = command.input_from_text(request.parameters.iter().cloned());
+    let rows = request.admin.list(&request.caller, name, input.into(), ROWS_MAX + 1).await?;
     if rows.len() > ROWS_MAX {
         return Err(invalid(format!("the list has more than {ROWS_MAX} rows; narrow the search, or use vesta ctl")));
     }
-    let failed =
+    let write_error =
         |error: &dyn std::fmt::Display| ErrorKind::Unavailable.with_detail(format!("cannot write the file: {error}"));
     // Spreadsheets need the byte order mark to recognize UTF-8.
     let mut writer =
         csv::WriterBuilder::new().quote_style(csv::QuoteStyle::NonNumeric).from_writer(Vec::from("\u{feff}"));
-    writer.write_record(command.outputs.iter().map(|field| &field.name)).map_err(|error| failed(&error))?;
+    writer.write_record(command.outputs.iter().map(|field| &field.name)).map_err(|error| write_error(&error))?;
     for row in &rows {
         writer
-            .write_record(command.outputs.iter().map(|field| inert(&row[&field.name])))
-            .map_err(|error| failed(&error))?;
+            .write_record(command.outputs.iter().map(|field| escape_formula(&row[&field.name])))
+            .map_err(|error| write_error(&error))?;
     }
-    writer.into_inner().map_err(|error| failed(&error))
+    writer.into_inner().map_err(|error| write_error(&error))
 }
 
 /// Prefixes an apostrophe to text that a spreadsheet would evaluate as a formula.
-fn inert(value: &Value) -> String {
+fn escape_formula(value: &Value) -> String {
     let text = text_of(value);
     let is_formula = text.starts_with(['\t', '\r', '\n'])
         || text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);

@@ -5,8 +5,8 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::response::Response;
 
-use super::login::{Visit, local, redirect_with_notice};
-use super::{Frame, Link, pages, panel, render, sentence, url};
+use super::login::{ConsoleRequest, local_path_or_root, redirect_with_notice};
+use super::{Layout, Link, pages, panel, render, as_sentence, url};
 use crate::error::{Result, invalid};
 use crate::registry::{Command, Effect, Field, Kind, command, commands, text_of};
 use crate::{Error, ErrorKind};
@@ -75,8 +75,8 @@ fn input_for<'a>(command: &'a Command, name: &str) -> Option<&'a Field> {
 }
 
 /// A button that opens a command's form with these values, if the caller may run the command.
-pub(super) fn link(visit: &Visit, name: &str, values: &[(String, String)], back: &str) -> Option<Link> {
-    let command = command(name).ok().filter(|command| command.is_open_to(&visit.caller))?;
+pub(super) fn command_link(request: &ConsoleRequest, name: &str, values: &[(String, String)], back: &str) -> Option<Link> {
+    let command = command(name).ok().filter(|command| command.is_permitted_for(&request.caller))?;
     let values =
         values.iter().filter_map(|(name, value)| Some((input_for(command, name)?.name.as_str(), value.as_str())));
     let href = url(&format!("/run/{name}"), values.chain(Some(("_back", back)).filter(|_| !back.is_empty())));
@@ -91,7 +91,7 @@ pub(super) fn link(visit: &Visit, name: &str, values: &[(String, String)], back:
 #[derive(Template)]
 #[template(path = "form.html")]
 struct FormView {
-    frame: Frame,
+    frame: Layout,
     command: &'static Command,
     is_destructive: bool,
     has_file: bool,
@@ -103,27 +103,27 @@ struct FormView {
     error: String,
 }
 
-fn selected(visit: &Visit) -> Vec<String> {
-    visit.parameters.iter().filter(|(name, _)| name == "_each").map(|(_, value)| value.clone()).collect()
+fn selected_rows(request: &ConsoleRequest) -> Vec<String> {
+    request.parameters.iter().filter(|(name, _)| name == "_each").map(|(_, value)| value.clone()).collect()
 }
 
-fn open_command(visit: &Visit, name: &str) -> Result<&'static Command> {
+fn permitted_command(request: &ConsoleRequest, name: &str) -> Result<&'static Command> {
     let command = command(name)?;
-    if !command.is_open_to(&visit.caller) {
+    if !command.is_permitted_for(&request.caller) {
         return Err(ErrorKind::Forbidden.with_detail("your role does not allow this command"));
     }
-    match selected(visit).len() {
-        0 if visit.get("_field").is_some() => Err(invalid("select at least one row first")),
+    match selected_rows(request).len() {
+        0 if request.get("_field").is_some() => Err(invalid("select at least one row first")),
         count if count > BULK_MAX => Err(invalid(format!("select at most {BULK_MAX} rows"))),
         _ => Ok(command),
     }
 }
 
-fn form(visit: &Visit, command: &'static Command, each: Vec<String>, error: Option<&Error>) -> Response {
-    let field = visit.get("_field").unwrap_or_default();
+fn render_form(request: &ConsoleRequest, command: &'static Command, each: Vec<String>, error: Option<&Error>) -> Response {
+    let field = request.get("_field").unwrap_or_default();
     let bulk_input = input_for(command, field).map(|it| &it.name);
     let control = |field: &Field| {
-        let mut control = Control::new(field, &visit.parameters, 0);
+        let mut control = Control::new(field, &request.parameters, 0);
         if command.name.ends_with(".create") && field.is_kept_if_missing() {
             control.blank = "Default";
         }
@@ -132,85 +132,85 @@ fn form(visit: &Visit, command: &'static Command, each: Vec<String>, error: Opti
         if is_subject && !control.value.is_empty() && error.is_none() {
             control.kind = "fixed";
         }
-        if field.name == "domain" && control.kind != "fixed" && visit.caller.grant.domain.is_none() {
-            (control.kind, control.choices) = ("select", visit.admin.hosts());
+        if field.name == "domain" && control.kind != "fixed" && request.caller.grant.domain.is_none() {
+            (control.kind, control.choices) = ("select", request.admin.hosts());
         }
         control
     };
     let view = FormView {
-        frame: visit.frame(command.title, ""),
+        frame: request.layout(command.title, ""),
         command,
         is_destructive: command.effect == Effect::Destructive,
         has_file: command.inputs.iter().any(Field::is_file),
         controls: command.inputs.iter().filter(|it| Some(&it.name) != bulk_input).map(control).collect(),
         each,
         field: field.into(),
-        back: local(visit.get("_back").unwrap_or("/commands")).into(),
-        error: error.map(|error| sentence(&error.detail)).unwrap_or_default(),
+        back: local_path_or_root(request.get("_back").unwrap_or("/commands")).into(),
+        error: error.map(|error| as_sentence(&error.detail)).unwrap_or_default(),
     };
     render(error.map_or(StatusCode::OK, |error| error.kind.status()), &view)
 }
 
-pub(super) async fn show(Path(name): Path<String>, visit: Visit) -> Response {
-    open_command(&visit, &name)
-        .map_or_else(|error| visit.failure(&error), |command| form(&visit, command, selected(&visit), None))
+pub(super) async fn show(Path(name): Path<String>, request: ConsoleRequest) -> Response {
+    permitted_command(&request, &name)
+        .map_or_else(|error| request.error_page(&error), |command| render_form(&request, command, selected_rows(&request), None))
 }
 
-pub(super) async fn submit(Path(name): Path<String>, visit: Visit) -> Response {
-    let command = match open_command(&visit, &name) {
+pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) -> Response {
+    let command = match permitted_command(&request, &name) {
         Ok(command) => command,
-        Err(error) => return visit.failure(&error),
+        Err(error) => return request.error_page(&error),
     };
     // A form sends every field, so an empty one must change nothing.
     let is_given = |(name, value): &&(String, String)| {
         let is_unchanged = value.trim().is_empty() && command.input(name).is_some_and(Field::is_kept_if_missing);
         !name.starts_with('_') && !is_unchanged
     };
-    let values = || visit.parameters.iter().filter(is_given).map(|(name, value)| (name, value));
-    let back = local(visit.get("_back").unwrap_or("/commands"));
-    if let Some(field) = input_for(command, visit.get("_field").unwrap_or_default()) {
-        let each = selected(&visit);
+    let values = || request.parameters.iter().filter(is_given).map(|(name, value)| (name, value));
+    let back = local_path_or_root(request.get("_back").unwrap_or("/commands"));
+    if let Some(field) = input_for(command, request.get("_field").unwrap_or_default()) {
+        let each = selected_rows(&request);
         for (done, value) in each.iter().enumerate() {
-            if let Err(error) = visit
+            if let Err(error) = request
                 .admin
-                .call(&visit.caller, &name, command.input_from_text(values().chain([(&field.name, value)])))
+                .call(&request.caller, &name, command.input_from_text(values().chain([(&field.name, value)])))
                 .await
             {
                 let error =
                     error.kind.with_detail(format!("{done} of {} are done, and {value} has failed: {error}", each.len()));
-                return form(&visit, command, each[done..].to_vec(), Some(&error));
+                return render_form(&request, command, each[done..].to_vec(), Some(&error));
             }
         }
         return redirect_with_notice(back, &format!("{}: {} done.", command.title, each.len()));
     }
-    match visit.admin.call(&visit.caller, &name, command.input_from_text(values())).await {
-        Ok(output) if let Some(download) = command.download => download(visit.admin.clone(), output),
+    match request.admin.call(&request.caller, &name, command.input_from_text(values())).await {
+        Ok(output) if let Some(download) = command.download => download(request.admin.clone(), output),
         Ok(output) if output["message"].is_string() => redirect_with_notice(back, &text_of(&output["message"])),
         Ok(output) => {
-            let plain = pages::panel(command.name);
-            let mut view = panel::frame(command, 0, &plain);
-            view.fill(&visit, command, &plain, &Vec::new(), &output);
+            let default_panel = pages::panel(command.name);
+            let mut view = panel::empty_view(command, 0, &default_panel);
+            view.fill(&request, command, &default_panel, &Vec::new(), &output);
             render(
                 StatusCode::OK,
-                &visit.plain_page(
+                &request.plain_page(
                     command.title,
                     vec![view],
                     Some(Link { label: "Back".into(), href: back.into(), class: "" }),
                 ),
             )
         }
-        Err(error) => form(&visit, command, Vec::new(), Some(&error)),
+        Err(error) => render_form(&request, command, Vec::new(), Some(&error)),
     }
 }
 
 #[derive(Template)]
 #[template(path = "commands.html")]
 struct IndexView {
-    frame: Frame,
+    frame: Layout,
     commands: Vec<&'static Command>,
 }
 
-pub(super) async fn index(visit: Visit) -> Response {
-    let commands = commands().iter().filter(|command| command.is_open_to(&visit.caller)).collect();
-    render(StatusCode::OK, &IndexView { frame: visit.frame("All commands", ""), commands })
+pub(super) async fn index(request: ConsoleRequest) -> Response {
+    let commands = commands().iter().filter(|command| command.is_permitted_for(&request.caller)).collect();
+    render(StatusCode::OK, &IndexView { frame: request.layout("All commands", ""), commands })
 }

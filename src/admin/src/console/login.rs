@@ -12,34 +12,34 @@ use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode
 use serde_json::json;
 use vesta_xmpp::Secret;
 
-use super::pages::{Page, Scope};
-use super::{render, sentence};
+use super::pages::{Page, DomainScope};
+use super::{render, as_sentence};
 use crate::access::Caller;
 use crate::access::tokens::digest;
 use crate::error::{Result, invalid};
-use crate::listener::{Client, body, header_text, pairs};
+use crate::listener::{ClientAddress, read_body, header_text, parse_urlencoded};
 use crate::{Admin, Error, ErrorKind, audit};
 
-const SESSION: &str = "vesta_session";
+const SESSION_COOKIE: &str = "vesta_session";
 /// The cookie that carries a command's result message to the page after the redirect.
-const NOTICE: &str = "vesta_notice";
-pub(super) const CLEAR_NOTICE: &str = "vesta_notice=; Path=/; Max-Age=0";
+const NOTICE_COOKIE: &str = "vesta_notice";
+pub(super) const CLEAR_NOTICE_COOKIE: &str = "vesta_notice=; Path=/; Max-Age=0";
 /// The parameters that say which account, room or node a page is about.
-const CONTEXT: [&str; 6] = ["domain", "account", "room", "name", "node", "session"];
+const CONTEXT_PARAMETERS: [&str; 6] = ["domain", "account", "room", "name", "node", "session"];
 
 /// A console request with a valid session cookie.
-pub(super) struct Visit {
+pub(super) struct ConsoleRequest {
     pub(super) admin: Arc<Admin>,
     pub(super) caller: Caller,
     pub(super) secret: String,
     /// The query of a GET, or the form of a POST.
     pub(super) parameters: Vec<(String, String)>,
     /// The path and query.
-    pub(super) here: String,
+    pub(super) path_and_query: String,
     pub(super) notice: String,
 }
 
-pub(super) fn find<'a>(pairs: &'a [(String, String)], name: &str) -> &'a str {
+pub(super) fn parameter_value<'a>(pairs: &'a [(String, String)], name: &str) -> &'a str {
     pairs.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value)
 }
 
@@ -51,7 +51,7 @@ pub(super) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
 }
 
 /// Returns `path` if it stays on this site, and otherwise `/`. This prevents open redirects.
-pub(super) fn local(path: &str) -> &str {
+pub(super) fn local_path_or_root(path: &str) -> &str {
     let is_local = path.starts_with('/')
         && !path.starts_with("//")
         && path.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
@@ -59,7 +59,7 @@ pub(super) fn local(path: &str) -> &str {
 }
 
 /// Reads a request's form fields. Fails if the `Origin` header names another site.
-async fn own_form(admin: &Admin, head: &Parts, content: axum::body::Body) -> Result<Vec<(String, String)>> {
+async fn read_same_origin_form(admin: &Admin, head: &Parts, content: axum::body::Body) -> Result<Vec<(String, String)>> {
     let (origin, host) = (header_text(&head.headers, header::ORIGIN), header_text(&head.headers, header::HOST));
     if !origin.is_empty()
         && origin != admin.config.console_url
@@ -67,17 +67,17 @@ async fn own_form(admin: &Admin, head: &Parts, content: axum::body::Body) -> Res
     {
         return Err(ErrorKind::Forbidden.with_detail("the request came from another site"));
     }
-    let content = body(content).await?;
+    let content = read_body(content).await?;
     match multer::parse_boundary(header_text(&head.headers, header::CONTENT_TYPE)) {
         Ok(boundary) => {
-            multipart(content, boundary).await.map_err(|error| invalid(format!("the form is malformed: {error}")))
+            parse_multipart(content, boundary).await.map_err(|error| invalid(format!("the form is malformed: {error}")))
         }
-        Err(_) => Ok(pairs(&content)),
+        Err(_) => Ok(parse_urlencoded(&content)),
     }
 }
 
 /// Parses a multipart form. The content of a file becomes base64.
-async fn multipart(content: bytes::Bytes, boundary: String) -> multer::Result<Vec<(String, String)>> {
+async fn parse_multipart(content: bytes::Bytes, boundary: String) -> multer::Result<Vec<(String, String)>> {
     let mut parts =
         multer::Multipart::new(futures_util::stream::iter([Ok::<_, std::convert::Infallible>(content)]), boundary);
     let mut fields = Vec::new();
@@ -92,52 +92,52 @@ async fn multipart(content: bytes::Bytes, boundary: String) -> multer::Result<Ve
     Ok(fields)
 }
 
-impl FromRequest<Arc<Admin>> for Visit {
+impl FromRequest<Arc<Admin>> for ConsoleRequest {
     type Rejection = Response;
 
     async fn from_request(request: Request, admin: &Arc<Admin>) -> std::result::Result<Self, Response> {
         let (head, content) = request.into_parts();
-        let (secret, here) = (
-            cookie(&head.headers, SESSION).to_owned(),
+        let (secret, path_and_query) = (
+            cookie(&head.headers, SESSION_COOKIE).to_owned(),
             head.uri.path_and_query().map_or("/", |it| it.as_str()).to_owned(),
         );
-        let caller = admin.session_caller(&secret, !here.starts_with("/live")).await.map_err(|error| {
-            let text = if error.kind == ErrorKind::Unauthenticated { String::new() } else { sentence(&error.detail) };
+        let caller = admin.session_caller(&secret, !path_and_query.starts_with("/live")).await.map_err(|error| {
+            let text = if error.kind == ErrorKind::Unauthenticated { String::new() } else { as_sentence(&error.detail) };
             let next =
-                if head.method == Method::GET && head.uri.path() != "/login" { here.clone() } else { "/".into() };
+                if head.method == Method::GET && head.uri.path() != "/login" { path_and_query.clone() } else { "/".into() };
             render(error.kind.status(), &LoginView { next, error: text, ..LoginView::new(admin) })
         })?;
-        let notice = percent_decode_str(cookie(&head.headers, NOTICE)).decode_utf8_lossy().into_owned();
-        let parameters = pairs(head.uri.query().unwrap_or_default().as_bytes());
-        let mut visit = Self { admin: admin.clone(), caller, secret, parameters, here, notice };
+        let notice = percent_decode_str(cookie(&head.headers, NOTICE_COOKIE)).decode_utf8_lossy().into_owned();
+        let parameters = parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes());
+        let mut console_request = Self { admin: admin.clone(), caller, secret, parameters, path_and_query, notice };
         if !head.method.is_safe() {
-            visit.parameters = own_form(admin, &head, content).await.map_err(|error| visit.failure(&error))?;
-            if !Secret::from(visit.csrf().as_str()).matches(find(&visit.parameters, "_csrf").as_bytes()) {
+            console_request.parameters = read_same_origin_form(admin, &head, content).await.map_err(|error| console_request.error_page(&error))?;
+            if !Secret::from(console_request.csrf_token().as_str()).matches(parameter_value(&console_request.parameters, "_csrf").as_bytes()) {
                 return Err(
-                    visit.failure(&ErrorKind::Forbidden.with_detail("the form belongs to an earlier login; open it again"))
+                    console_request.error_page(&ErrorKind::Forbidden.with_detail("the form belongs to an earlier login; open it again"))
                 );
             }
         }
-        Ok(visit)
+        Ok(console_request)
     }
 }
 
-impl Visit {
-    pub(super) fn csrf(&self) -> String {
+impl ConsoleRequest {
+    pub(super) fn csrf_token(&self) -> String {
         digest(format!("csrf {}", self.secret))
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
-        Some(find(&self.parameters, name)).filter(|value| !value.is_empty())
+        Some(parameter_value(&self.parameters, name)).filter(|value| !value.is_empty())
     }
 
-    pub(super) fn context(&self) -> Vec<(String, String)> {
-        CONTEXT.iter().filter_map(|name| Some((name.to_string(), self.get(name)?.to_owned()))).collect()
+    pub(super) fn context_parameters(&self) -> Vec<(String, String)> {
+        CONTEXT_PARAMETERS.iter().filter_map(|name| Some((name.to_string(), self.get(name)?.to_owned()))).collect()
     }
 
     /// Adds the caller's domain, or else the default domain, if the page needs a domain and the request names none.
-    pub(super) fn on(mut self, page: &Page) -> Self {
-        if page.scope == Scope::OneDomain && self.get("domain").is_none() {
+    pub(super) fn with_default_domain(mut self, page: &Page) -> Self {
+        if page.scope == DomainScope::OneDomain && self.get("domain").is_none() {
             let domain = self.caller.grant.domain.as_ref().unwrap_or(&self.admin.config.default_domain);
             self.parameters.insert(0, ("domain".into(), domain.clone()));
         }
@@ -149,10 +149,10 @@ impl Visit {
 pub(super) fn redirect_with_notice(path: &str, notice: &str) -> Response {
     let notice: String = notice.chars().take(300).collect();
     let cookie = format!(
-        "{NOTICE}={}; Path=/; Max-Age=30; HttpOnly; SameSite=Strict",
+        "{NOTICE_COOKIE}={}; Path=/; Max-Age=30; HttpOnly; SameSite=Strict",
         utf8_percent_encode(&notice, NON_ALPHANUMERIC)
     );
-    ([(header::SET_COOKIE, cookie)], Redirect::to(local(path))).into_response()
+    ([(header::SET_COOKIE, cookie)], Redirect::to(local_path_or_root(path))).into_response()
 }
 
 #[derive(Default, Template)]
@@ -173,8 +173,8 @@ impl LoginView {
     }
 }
 
-pub(super) fn refusal(error: &Error, view: LoginView) -> Response {
-    render(error.kind.status(), &LoginView { error: sentence(&error.detail), ..view })
+pub(super) fn login_error_page(error: &Error, view: LoginView) -> Response {
+    render(error.kind.status(), &LoginView { error: as_sentence(&error.detail), ..view })
 }
 
 /// Returns the session cookie's attributes. The cookie is `Secure` unless the browser uses loopback or a configured `http://` URL. The
@@ -193,11 +193,11 @@ pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'
     }
 }
 
-async fn begin(admin: &Admin, head: &Parts, Client(client): Client, form: &[(String, String)]) -> Result<Response> {
+async fn log_in_with_password(admin: &Admin, head: &Parts, ClientAddress(client): ClientAddress, form: &[(String, String)]) -> Result<Response> {
     let attributes = cookie_attributes(admin, &head.headers)?;
-    let caller = admin.log_in(find(form, "account"), find(form, "password"), client, "console").await?;
+    let caller = admin.log_in(parameter_value(form, "account"), parameter_value(form, "password"), client, "console").await?;
     let cookie = start_session(admin, &caller, false, client, attributes).await?;
-    Ok(([(header::SET_COOKIE, cookie)], Redirect::to(local(find(form, "next")))).into_response())
+    Ok(([(header::SET_COOKIE, cookie)], Redirect::to(local_path_or_root(parameter_value(form, "next")))).into_response())
 }
 
 /// Starts a console session and writes its audit entry. Returns the `Set-Cookie` value.
@@ -208,7 +208,7 @@ pub(super) async fn start_session(
     client: std::net::IpAddr,
     attributes: &str,
 ) -> Result<String> {
-    let cookie = format!("{SESSION}={}; {attributes}", admin.begin_session(caller, is_role_external).await?);
+    let cookie = format!("{SESSION_COOKIE}={}; {attributes}", admin.begin_session(caller, is_role_external).await?);
     audit::record(
         admin,
         caller,
@@ -223,66 +223,66 @@ pub(super) async fn start_session(
 
 pub(super) async fn log_in(
     State(admin): State<Arc<Admin>>,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<ClientAddress>,
     request: Request,
 ) -> Response {
     let (head, content) = request.into_parts();
-    match own_form(&admin, &head, content).await {
-        Ok(form) => begin(&admin, &head, client, &form).await.unwrap_or_else(|error| {
-            refusal(
+    match read_same_origin_form(&admin, &head, content).await {
+        Ok(form) => log_in_with_password(&admin, &head, client, &form).await.unwrap_or_else(|error| {
+            login_error_page(
                 &error,
                 LoginView {
-                    account: find(&form, "account").into(),
-                    next: find(&form, "next").into(),
+                    account: parameter_value(&form, "account").into(),
+                    next: parameter_value(&form, "next").into(),
                     ..LoginView::new(&admin)
                 },
             )
         }),
-        Err(error) => refusal(&error, LoginView::new(&admin)),
+        Err(error) => login_error_page(&error, LoginView::new(&admin)),
     }
 }
 
-pub(super) async fn log_out(visit: Visit) -> Response {
-    match visit.admin.revoke(&visit.secret).await {
-        Ok(_) => ([(header::SET_COOKIE, format!("{SESSION}=; Path=/; Max-Age=0"))], Redirect::to("/")).into_response(),
-        Err(error) => visit.failure(&error),
+pub(super) async fn log_out(console_request: ConsoleRequest) -> Response {
+    match console_request.admin.revoke(&console_request.secret).await {
+        Ok(_) => ([(header::SET_COOKIE, format!("{SESSION_COOKIE}=; Path=/; Max-Age=0"))], Redirect::to("/")).into_response(),
+        Err(error) => console_request.error_page(&error),
     }
 }
 
-fn used_link() -> Error {
+fn expired_link_error() -> Error {
     ErrorKind::Unauthenticated
         .with_detail("the set-up link was used or has expired; log in, or run `vesta ctl console setup`")
 }
 
 pub(super) async fn show_setup(State(admin): State<Arc<Admin>>, RawQuery(query): RawQuery) -> Response {
-    let token = find(&pairs(query.unwrap_or_default().as_bytes()), "token").to_owned();
+    let token = parameter_value(&parse_urlencoded(query.unwrap_or_default().as_bytes()), "token").to_owned();
     match admin.check_setup(&token).await {
         Ok(()) => render(
             StatusCode::OK,
             &LoginView { token, account: format!("admin@{}", admin.config.default_domain), ..LoginView::new(&admin) },
         ),
-        Err(error) if error.kind == ErrorKind::Unauthenticated => refusal(&used_link(), LoginView::new(&admin)),
-        Err(error) => refusal(&error, LoginView::new(&admin)),
+        Err(error) if error.kind == ErrorKind::Unauthenticated => login_error_page(&expired_link_error(), LoginView::new(&admin)),
+        Err(error) => login_error_page(&error, LoginView::new(&admin)),
     }
 }
 
 pub(super) async fn set_up(
     State(admin): State<Arc<Admin>>,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<ClientAddress>,
     request: Request,
 ) -> Response {
     let (head, content) = request.into_parts();
-    let form = match own_form(&admin, &head, content).await {
+    let form = match read_same_origin_form(&admin, &head, content).await {
         Ok(form) => form,
-        Err(error) => return refusal(&error, LoginView::new(&admin)),
+        Err(error) => return login_error_page(&error, LoginView::new(&admin)),
     };
     let [token, account, password, repeated] =
-        ["token", "account", "password", "repeated"].map(|name| find(&form, name));
+        ["token", "account", "password", "repeated"].map(|name| parameter_value(&form, name));
     let outcome = async {
         admin
             .check_setup(token)
             .await
-            .map_err(|error| if error.kind == ErrorKind::Unauthenticated { used_link() } else { error })?;
+            .map_err(|error| if error.kind == ErrorKind::Unauthenticated { expired_link_error() } else { error })?;
         cookie_attributes(&admin, &head.headers)?;
         if password != repeated {
             return Err(invalid("the two passwords differ"));
@@ -291,13 +291,13 @@ pub(super) async fn set_up(
         admin.run(&caller, "user.add", json!({ "account": account, "password": password })).await?;
         // If two requests use the same set-up link, only the one that revokes the token gets the role.
         if !admin.revoke(token).await? {
-            return Err(used_link());
+            return Err(expired_link_error());
         }
         admin.run(&caller, "role.grant", json!({ "account": account, "role": "administrator" })).await?;
-        begin(&admin, &head, client, &form).await
+        log_in_with_password(&admin, &head, client, &form).await
     };
     outcome.await.unwrap_or_else(|error| {
-        refusal(&error, LoginView { token: token.into(), account: account.into(), ..LoginView::new(&admin) })
+        login_error_page(&error, LoginView { token: token.into(), account: account.into(), ..LoginView::new(&admin) })
     })
 }
 
@@ -306,8 +306,8 @@ mod tests {
     #[test]
     fn redirections_stay_on_this_site() {
         for path in ["//evil.example", "/\\evil.example", "https://evil.example", "/\t/evil.example", ""] {
-            assert_eq!(super::local(path), "/");
+            assert_eq!(super::local_path_or_root(path), "/");
         }
-        assert_eq!(super::local("/users?search=a%20b"), "/users?search=a%20b");
+        assert_eq!(super::local_path_or_root("/users?search=a%20b"), "/users?search=a%20b");
     }
 }

@@ -32,8 +32,8 @@ use axum::routing::{get, post};
 use futures_util::future::join_all;
 use futures_util::{Stream, StreamExt, stream};
 
-use self::login::Visit;
-use self::pages::{PAGES, Page, Scope};
+use self::login::ConsoleRequest;
+use self::pages::{PAGES, Page, DomainScope};
 use self::panel::PanelView;
 pub(crate) use self::sso::redirect_uri;
 use crate::error::missing;
@@ -50,17 +50,17 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
     let routes = Router::new()
         .nest("/assets", assets)
         .route("/login", post(login::log_in))
-        .route("/login/oidc", get(sso::begin))
-        .route(sso::CALLBACK, get(sso::finish))
+        .route("/login/oidc", get(sso::begin_login))
+        .route(sso::CALLBACK_PATH, get(sso::finish_login))
         .route("/setup", get(login::show_setup).post(login::set_up))
         .route("/logout", post(login::log_out))
         .route("/run/{command}", get(form::show).post(form::submit))
         .route("/export/{command}", get(export::download))
         .route("/commands", get(form::index))
-        .fallback(async |visit: Visit| visit.failure(&missing("such page")));
+        .fallback(async |request: ConsoleRequest| request.error_page(&missing("such page")));
     PAGES.iter().fold(routes, |routes, page| {
-        let routes = routes.route(page.path, get(move |visit| show(visit, page)));
-        routes.route(&format!("/live{}", page.path), get(async move |visit| live(visit, page)))
+        let routes = routes.route(page.path, get(move |request| show_page(request, page)));
+        routes.route(&format!("/live{}", page.path), get(async move |request| live_updates(request, page)))
     })
 }
 
@@ -72,7 +72,7 @@ struct Link {
 }
 
 /// An entry of the navigation.
-struct Entry {
+struct NavigationEntry {
     section: &'static str,
     starts_section: bool,
     title: &'static str,
@@ -82,9 +82,9 @@ struct Entry {
 }
 
 /// The data for the layout that all pages share: title, navigation and logged-in user.
-struct Frame {
+struct Layout {
     title: String,
-    navigation: Vec<Entry>,
+    navigation: Vec<NavigationEntry>,
     account: String,
     role: String,
     csrf: String,
@@ -106,7 +106,7 @@ fn render(status: StatusCode, template: &impl Template) -> Response {
 #[derive(Template)]
 #[template(path = "page.html")]
 struct PageView {
-    frame: Frame,
+    frame: Layout,
     parent: Option<Link>,
     /// The choices of the domain selector. An empty one means all domains.
     domains: Vec<String>,
@@ -118,96 +118,96 @@ struct PageView {
     error: String,
 }
 
-impl Visit {
-    fn frame(&self, title: &str, current: &str) -> Frame {
+impl ConsoleRequest {
+    fn layout(&self, title: &str, current: &str) -> Layout {
         let mut section = "";
-        let entry = |page: &'static Page| Entry {
+        let entry = |page: &'static Page| NavigationEntry {
             section: page.section,
             starts_section: std::mem::replace(&mut section, page.section) != page.section,
             title: page.title,
             icon: page.icon,
             href: url(
                 page.path,
-                self.get("domain").filter(|_| page.scope == Scope::OneDomain).map(|it| ("domain", it)),
+                self.get("domain").filter(|_| page.scope == DomainScope::OneDomain).map(|it| ("domain", it)),
             ),
             is_current: page.path == current,
         };
         let grant = &self.caller.grant;
-        Frame {
+        Layout {
             title: title.into(),
             navigation: PAGES
                 .iter()
-                .filter(|page| page.parent.is_none() && page.is_open_to(&self.caller))
+                .filter(|page| page.parent.is_none() && page.is_permitted_for(&self.caller))
                 .map(entry)
                 .collect(),
             account: self.caller.name.clone(),
             role: [grant.role.name()].into_iter().chain(grant.domain.as_deref()).collect::<Vec<_>>().join(" at "),
-            csrf: self.csrf(),
+            csrf: self.csrf_token(),
             notice: self.notice.clone(),
         }
     }
 
     fn plain_page(&self, title: &str, panels: Vec<PanelView>, parent: Option<Link>) -> PageView {
         let (domains, domain, actions, live, error) = Default::default();
-        PageView { frame: self.frame(title, ""), parent, domains, domain, actions, panels, live, error }
+        PageView { frame: self.layout(title, ""), parent, domains, domain, actions, panels, live, error }
     }
 
-    fn failure(&self, error: &Error) -> Response {
+    fn error_page(&self, error: &Error) -> Response {
         let status = error.kind.status();
         let page = self.plain_page(status.canonical_reason().unwrap_or_default(), Vec::new(), None);
-        render(status, &PageView { error: sentence(&error.detail), ..page })
+        render(status, &PageView { error: as_sentence(&error.detail), ..page })
     }
 }
 
 /// Formats an error message as a sentence, with a capital letter and a full stop. A leading address or key keeps its case.
-fn sentence(text: &str) -> String {
+fn as_sentence(text: &str) -> String {
     let (first, rest) = text.split_at(text.chars().next().map_or(0, char::len_utf8));
     let is_address = text.split(' ').next().is_some_and(|word| word.contains(['@', '.', '_']));
     format!("{}{}.", if is_address { first.into() } else { first.to_uppercase() }, rest.trim_end_matches('.'))
 }
 
-async fn show(visit: Visit, page: &'static Page) -> Response {
-    if !page.is_open_to(&visit.caller) {
-        return match PAGES.iter().find(|other| page.path == "/" && other.is_open_to(&visit.caller)) {
+async fn show_page(request: ConsoleRequest, page: &'static Page) -> Response {
+    if !page.is_permitted_for(&request.caller) {
+        return match PAGES.iter().find(|other| page.path == "/" && other.is_permitted_for(&request.caller)) {
             Some(first) => Redirect::to(first.path).into_response(),
-            None => visit.failure(&ErrorKind::Forbidden.with_detail("your role does not allow this page")),
+            None => request.error_page(&ErrorKind::Forbidden.with_detail("your role does not allow this page")),
         };
     }
-    let visit = visit.on(page);
+    let request = request.with_default_domain(page);
     let panels =
-        join_all(page.open_panels(&visit.caller).map(|(index, panel)| panel::load(&visit, page, index, panel))).await;
+        join_all(page.permitted_panels(&request.caller).map(|(index, panel)| panel::load(&request, page, index, panel))).await;
     let parent = PAGES.iter().find(|other| Some(other.path) == page.parent);
     // On a detail page, a failed first panel means that the object is missing or belongs to another domain.
     if let Some(error) = panels.first().and_then(|panel| panel.failure.as_ref()).filter(|_| parent.is_some()) {
-        return visit.failure(error);
+        return request.error_page(error);
     }
-    let domain = visit.get("domain");
+    let domain = request.get("domain");
     let parent = parent.map(|it| Link {
         label: it.title.into(),
         href: url(it.path, domain.map(|it| ("domain", it))),
         class: "",
     });
-    let context = visit.context();
+    let context = request.context_parameters();
     let action = |name: &&str| {
-        let ends_subject = parent
+        let parent_after_removal = parent
             .as_ref()
             .filter(|_| [".remove", ".erase", ".close", ".delete"].iter().any(|verb| name.ends_with(verb)));
-        form::link(&visit, name, &context, ends_subject.map_or(&visit.here, |parent| &parent.href))
+        form::command_link(&request, name, &context, parent_after_removal.map_or(&request.path_and_query, |parent| &parent.href))
     };
-    let hosts = Some(visit.admin.hosts())
-        .filter(|hosts| hosts.len() > 1 && page.scope != Scope::None && visit.caller.grant.domain.is_none());
+    let hosts = Some(request.admin.hosts())
+        .filter(|hosts| hosts.len() > 1 && page.scope != DomainScope::None && request.caller.grant.domain.is_none());
     let view = PageView {
-        frame: visit.frame(
-            page.parent.and_then(|_| visit.get(page.title)).unwrap_or(page.title),
+        frame: request.layout(
+            page.parent.and_then(|_| request.get(page.title)).unwrap_or(page.title),
             page.parent.unwrap_or(page.path),
         ),
         domains: hosts
-            .map(|hosts| (page.scope == Scope::AnyDomain).then(String::new).into_iter().chain(hosts).collect())
+            .map(|hosts| (page.scope == DomainScope::AnyDomain).then(String::new).into_iter().chain(hosts).collect())
             .unwrap_or_default(),
         domain: domain.unwrap_or_default().into(),
         actions: page.actions.iter().filter_map(action).collect(),
         live: if page.panels.iter().any(|panel| panel.is_live) {
-            format!("/live{}", visit.here)
+            format!("/live{}", request.path_and_query)
         } else {
             String::new()
         },
@@ -216,23 +216,23 @@ async fn show(visit: Visit, page: &'static Page) -> Response {
         panels,
     };
     let mut response = render(StatusCode::OK, &view);
-    if !visit.notice.is_empty() {
-        response.headers_mut().append(header::SET_COOKIE, HeaderValue::from_static(login::CLEAR_NOTICE));
+    if !request.notice.is_empty() {
+        response.headers_mut().append(header::SET_COOKIE, HeaderValue::from_static(login::CLEAR_NOTICE_COOKIE));
     }
     response
 }
 
 /// Streams the page's live panels as server-sent events, once per report interval, until the login ends.
-fn live(visit: Visit, page: &'static Page) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
-    let stop = visit.admin.stop().cancelled_owned();
-    let here = visit.here.trim_start_matches("/live").to_owned();
-    let updates = stream::unfold(Visit { here, ..visit }.on(page), move |mut visit| async move {
+fn live_updates(request: ConsoleRequest, page: &'static Page) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
+    let stop = request.admin.stop_token().cancelled_owned();
+    let path_and_query = request.path_and_query.trim_start_matches("/live").to_owned();
+    let updates = stream::unfold(ConsoleRequest { path_and_query, ..request }.with_default_domain(page), move |mut request| async move {
         tokio::time::sleep(REPORT_INTERVAL).await;
-        visit.caller = visit.admin.session_caller(&visit.secret, false).await.ok()?;
-        let panels = page.open_panels(&visit.caller).filter(|(_, panel)| panel.is_live);
-        let panels = join_all(panels.map(|(index, panel)| panel::load(&visit, page, index, panel))).await;
+        request.caller = request.admin.session_caller(&request.secret, false).await.ok()?;
+        let panels = page.permitted_panels(&request.caller).filter(|(_, panel)| panel.is_live);
+        let panels = join_all(panels.map(|(index, panel)| panel::load(&request, page, index, panel))).await;
         let html: Vec<_> = panels.iter().map(|panel| (&panel.id, panel.render().unwrap_or_default())).collect();
-        Some((Ok(Event::default().data(serde_json::json!(html).to_string())), visit))
+        Some((Ok(Event::default().data(serde_json::json!(html).to_string())), request))
     });
     Sse::new(updates.take_until(stop))
 }

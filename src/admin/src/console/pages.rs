@@ -5,7 +5,7 @@ use crate::registry::command;
 
 /// Whether a page has a domain selector.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Scope {
+pub(super) enum DomainScope {
     None,
     OneDomain,
     /// One domain, or all.
@@ -21,7 +21,7 @@ pub(super) struct Page {
     pub(super) icon: &'static str,
     /// For a detail page, the path of the list page that it belongs to.
     pub(super) parent: Option<&'static str>,
-    pub(super) scope: Scope,
+    pub(super) scope: DomainScope,
     pub(super) actions: &'static [&'static str],
     pub(super) panels: &'static [Panel],
 }
@@ -41,12 +41,12 @@ pub(super) struct Panel {
     pub(super) command: &'static str,
     pub(super) view: View,
     pub(super) is_live: bool,
-    pub(super) is_half: bool,
+    pub(super) is_half_width: bool,
     /// Whether the panel loads only when the user asks for it.
     pub(super) is_on_demand: bool,
     /// The inputs that the user can set.
     pub(super) filters: &'static [&'static str],
-    pub(super) hidden: &'static [&'static str],
+    pub(super) hidden_fields: &'static [&'static str],
     /// The detail page that the first column links to.
     pub(super) link: Option<&'static str>,
     pub(super) actions: &'static [&'static str],
@@ -59,10 +59,10 @@ pub(super) const fn panel(command: &'static str) -> Panel {
         command,
         view: View::Plain,
         is_live: false,
-        is_half: false,
+        is_half_width: false,
         is_on_demand: false,
         filters: &[],
-        hidden: &[],
+        hidden_fields: &[],
         link: None,
         actions: &[],
         row_actions: &[],
@@ -70,8 +70,8 @@ pub(super) const fn panel(command: &'static str) -> Panel {
     }
 }
 
-const fn half(command: &'static str) -> Panel {
-    Panel { is_half: true, ..panel(command) }
+const fn half_width(command: &'static str) -> Panel {
+    Panel { is_half_width: true, ..panel(command) }
 }
 
 const fn live(command: &'static str) -> Panel {
@@ -83,22 +83,22 @@ const fn searchable(command: &'static str) -> Panel {
 }
 
 impl Page {
-    pub(super) fn open_panels<'a>(
+    pub(super) fn permitted_panels<'a>(
         &self,
         caller: &'a Caller,
     ) -> impl Iterator<Item = (usize, &'static Panel)> + use<'a> {
-        self.panels.iter().enumerate().filter(|(_, panel)| command(panel.command).is_ok_and(|it| it.is_open_to(caller)))
+        self.panels.iter().enumerate().filter(|(_, panel)| command(panel.command).is_ok_and(|it| it.is_permitted_for(caller)))
     }
 
-    pub(super) fn is_open_to(&self, caller: &Caller) -> bool {
-        self.open_panels(caller).next().is_some()
+    pub(super) fn is_permitted_for(&self, caller: &Caller) -> bool {
+        self.permitted_panels(caller).next().is_some()
     }
 }
 
-const PAGE: Page =
-    Page { path: "", title: "", section: "", icon: "", parent: None, scope: Scope::None, actions: &[], panels: &[] };
-const SESSIONS: Panel = Panel {
-    hidden: &["tls_version", "priority", "shard", "resumable"],
+const DEFAULT_PAGE: Page =
+    Page { path: "", title: "", section: "", icon: "", parent: None, scope: DomainScope::None, actions: &[], panels: &[] };
+const SESSIONS_PANEL: Panel = Panel {
+    hidden_fields: &["tls_version", "priority", "shard", "resumable"],
     row_actions: &["session.close"],
     ..live("session.list")
 };
@@ -110,57 +110,57 @@ pub(super) static PAGES: &[Page] = &[
         panels: &[
             Panel { view: View::Tiles, ..live("cluster.load") },
             Panel { view: View::Charts(&["sessions", "messages_per_second", "latency_ms", "errors_per_second"]), ..live("cluster.samples") },
-            Panel { hidden: &["logins_per_second"], ..live("cluster.managers") },
-            Panel { hidden: &["address"], ..live("cluster.routers") },
+            Panel { hidden_fields: &["logins_per_second"], ..live("cluster.managers") },
+            Panel { hidden_fields: &["address"], ..live("cluster.routers") },
         ],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
-        path: "/analytics", title: "Analytics", section: "Monitor", icon: "M5 20v-8M12 20V4M19 20V9", scope: Scope::OneDomain,
+        path: "/analytics", title: "Analytics", section: "Monitor", icon: "M5 20v-8M12 20V4M19 20V9", scope: DomainScope::OneDomain,
         actions: &["analytics.refresh"],
         panels: &[
             Panel {
                 view: View::Charts(&["daily_active", "monthly_active", "messages", "logins", "new_accounts", "storage"]),
                 filters: &["days"], ..panel("analytics.daily")
             },
-            half("analytics.rooms"),
-            half("analytics.clients"),
+            half_width("analytics.rooms"),
+            half_width("analytics.clients"),
         ],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/warnings", title: "Warnings", section: "Monitor", icon: "M12 4 3 20h18zM12 10v4M12 17v.1",
         panels: &[Panel { is_live: true, ..searchable("cluster.warnings") }],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/users", title: "Users", section: "People", icon: "M8 8a4 4 0 1 0 8 0 4 4 0 1 0-8 0M4 21c1-7 15-7 16 0",
-        scope: Scope::OneDomain, actions: &["user.add", "user.import"],
+        scope: DomainScope::OneDomain, actions: &["user.add", "user.import"],
         panels: &[Panel { filters: &["search", "locked"], bulk_actions: &["user.lock", "user.unlock", "user.remove"], ..panel("user.list") }],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/user", title: "account", parent: Some("/users"),
         actions: &["message.send", "user.passwd", "user.set-provider", "user.lock", "user.unlock", "user.export", "user.remove", "user.erase"],
         panels: &[
-            Panel { hidden: &["account", "name", "email", "locked"], actions: &["role.grant"], ..half("user.show") },
-            Panel { actions: &["user.set-profile"], ..half("user.profile") },
-            SESSIONS,
+            Panel { hidden_fields: &["account", "name", "email", "locked"], actions: &["role.grant"], ..half_width("user.show") },
+            Panel { actions: &["user.set-profile"], ..half_width("user.profile") },
+            SESSIONS_PANEL,
             Panel { actions: &["user.set-contact"], row_actions: &["user.set-contact", "user.remove-contact"], ..searchable("user.roster") },
-            Panel { link: Some("/group"), ..half("user.groups") },
-            half("user.devices"),
+            Panel { link: Some("/group"), ..half_width("user.groups") },
+            half_width("user.devices"),
             Panel { row_actions: &["user.revoke"], ..panel("user.clients") },
-            Panel { row_actions: &["user.remove-node"], ..half("user.nodes") },
-            Panel { actions: &["user.set-properties"], ..half("user.properties") },
+            Panel { row_actions: &["user.remove-node"], ..half_width("user.nodes") },
+            Panel { actions: &["user.set-properties"], ..half_width("user.properties") },
             Panel { actions: &["stanzas.trace"], ..live("stanzas.list") },
         ],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/groups", title: "Groups", section: "People", icon: "M6 9a3 3 0 1 0 6 0 3 3 0 1 0-6 0M2 20c1-6 13-6 14 0M16 6c3 1 3 5 0 6M19 16c2 1 3 2 3 4",
-        scope: Scope::OneDomain, actions: &["group.create"],
+        scope: DomainScope::OneDomain, actions: &["group.create"],
         panels: &[Panel { link: Some("/group"), bulk_actions: &["group.delete"], ..searchable("group.list") }],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/group", title: "name", parent: Some("/groups"), actions: &["group.add", "group.configure", "group.delete"],
@@ -168,30 +168,30 @@ pub(super) static PAGES: &[Page] = &[
             Panel { bulk_actions: &["group.remove"], ..searchable("group.show") },
             Panel { actions: &["group.set-properties"], ..panel("group.properties") },
         ],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
-        path: "/sessions", title: "Sessions", section: "People", icon: "M3 5h18v11H3zM8 20h8M12 16v4", scope: Scope::AnyDomain,
+        path: "/sessions", title: "Sessions", section: "People", icon: "M3 5h18v11H3zM8 20h8M12 16v4", scope: DomainScope::AnyDomain,
         actions: &["message.broadcast", "message.send", "message.motd", "message.welcome"],
-        panels: &[Panel { filters: &["search"], bulk_actions: &["session.close"], ..SESSIONS }],
-        ..PAGE
+        panels: &[Panel { filters: &["search"], bulk_actions: &["session.close"], ..SESSIONS_PANEL }],
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/session", title: "session", parent: Some("/sessions"), actions: &["message.send", "session.close"],
         panels: &[live("session.show")],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
-        path: "/invitations", title: "Invitations", section: "People", icon: "M3 6h18v12H3zM3 7l9 6 9-6", scope: Scope::OneDomain,
+        path: "/invitations", title: "Invitations", section: "People", icon: "M3 6h18v12H3zM3 7l9 6 9-6", scope: DomainScope::OneDomain,
         actions: &["invite.create"],
         panels: &[Panel { bulk_actions: &["invite.revoke"], ..panel("invite.list") }],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
-        path: "/rooms", title: "Rooms", section: "Content", icon: "M4 5h16v11H9l-5 4z", scope: Scope::OneDomain,
+        path: "/rooms", title: "Rooms", section: "Content", icon: "M4 5h16v11H9l-5 4z", scope: DomainScope::OneDomain,
         actions: &["room.create"],
         panels: &[Panel { bulk_actions: &["room.close"], ..searchable("room.list") }],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/room", title: "room", parent: Some("/rooms"), actions: &["room.close"],
@@ -199,50 +199,50 @@ pub(super) static PAGES: &[Page] = &[
             Panel { actions: &["room.set-subject"], ..panel("room.subject") },
             Panel { is_live: true, row_actions: &["room.kick"], ..panel("room.occupants") },
             Panel { actions: &["room.affiliation"], row_actions: &["room.affiliation"], ..panel("room.affiliations") },
-            Panel { is_on_demand: true, hidden: &["to", "archive"], ..panel("room.history") },
-            Panel { actions: &["room.configure"], row_actions: &["room.set"], hidden: &["values"], ..panel("room.show") },
+            Panel { is_on_demand: true, hidden_fields: &["to", "archive"], ..panel("room.history") },
+            Panel { actions: &["room.configure"], row_actions: &["room.set"], hidden_fields: &["values"], ..panel("room.show") },
         ],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/nodes", title: "Pubsub nodes", section: "Content", icon: "M5 11a8 8 0 0 1 8 8M5 5a14 14 0 0 1 14 14M5 18v.1",
-        scope: Scope::OneDomain, actions: &["pubsub.create"],
+        scope: DomainScope::OneDomain, actions: &["pubsub.create"],
         panels: &[Panel { link: Some("/node"), bulk_actions: &["pubsub.purge", "pubsub.delete"], ..searchable("pubsub.list") }],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/node", title: "node", parent: Some("/nodes"), actions: &["pubsub.purge", "pubsub.delete"],
         panels: &[
-            Panel { actions: &["pubsub.affiliation"], row_actions: &["pubsub.affiliation"], ..half("pubsub.affiliations") },
-            half("pubsub.subscriptions"),
+            Panel { actions: &["pubsub.affiliation"], row_actions: &["pubsub.affiliation"], ..half_width("pubsub.affiliations") },
+            half_width("pubsub.subscriptions"),
             Panel { is_on_demand: true, ..panel("pubsub.items") },
-            Panel { actions: &["pubsub.configure"], row_actions: &["pubsub.set"], hidden: &["values"], ..panel("pubsub.show") },
+            Panel { actions: &["pubsub.configure"], row_actions: &["pubsub.set"], hidden_fields: &["values"], ..panel("pubsub.show") },
         ],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/archive", title: "Archive", section: "Content", icon: "M4 11a7 7 0 1 0 14 0 7 7 0 1 0-14 0M16 16l5 5",
-        scope: Scope::OneDomain, actions: &["archive.reindex"],
+        scope: DomainScope::OneDomain, actions: &["archive.reindex"],
         panels: &[Panel { is_on_demand: true, filters: &["text", "account", "with", "room", "start", "end", "reason"], ..panel("archive.search") }],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
-        path: "/abuse", title: "Abuse", section: "Content", icon: "M5 21V4h13l-3 4 3 4H5", scope: Scope::OneDomain,
-        panels: &[Panel { hidden: &["messages"], ..panel("report.list") }, Panel { actions: &["ban.add"], bulk_actions: &["ban.lift"], ..panel("ban.list") }],
-        ..PAGE
+        path: "/abuse", title: "Abuse", section: "Content", icon: "M5 21V4h13l-3 4 3 4H5", scope: DomainScope::OneDomain,
+        panels: &[Panel { hidden_fields: &["messages"], ..panel("report.list") }, Panel { actions: &["ban.add"], bulk_actions: &["ban.lift"], ..panel("ban.list") }],
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/rules", title: "Rules", section: "Extend", icon: "M3 5h18l-7 8v6l-4 2v-8z", actions: &["rule.add"],
         panels: &[Panel { row_actions: &["rule.set"], bulk_actions: &["rule.enable", "rule.disable", "rule.remove"], ..panel("rule.list") }],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/plugins", title: "Plug-ins", section: "Extend", icon: "M9 3v5M15 3v5M6 8h12v4a6 6 0 0 1-12 0zM12 18v3", actions: &["plugin.add"],
         panels: &[Panel {
-            hidden: &["senders", "recipients", "namespaces", "events", "authenticates"], row_actions: &["plugin.set"],
+            hidden_fields: &["senders", "recipients", "namespaces", "events", "authenticates"], row_actions: &["plugin.set"],
             bulk_actions: &["plugin.enable", "plugin.disable", "plugin.remove"], ..panel("plugin.list")
         }],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/webhooks", title: "Webhooks", section: "Extend", icon: "M3 11 21 3l-8 18-2-8z", actions: &["webhook.add"],
@@ -250,17 +250,17 @@ pub(super) static PAGES: &[Page] = &[
             link: Some("/webhook"), row_actions: &["webhook.set"],
             bulk_actions: &["webhook.enable", "webhook.disable", "webhook.remove"], ..panel("webhook.list")
         }],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/webhook", title: "name", parent: Some("/webhooks"), actions: &["webhook.test", "webhook.retry"],
         panels: &[live("webhook.deliveries")],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/bridges", title: "Bridges", section: "Extend", icon: "M2 17h20M5 17V7M19 17V7M5 7c3 8 11 8 14 0",
         panels: &[live("bridge.list")],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/cluster", title: "Cluster", section: "Server", icon: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.1M8 17h.1",
@@ -271,50 +271,50 @@ pub(super) static PAGES: &[Page] = &[
             Panel { row_actions: &["cluster.decommission"], ..live("cluster.routers") },
             live("cluster.shards"),
         ],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/federation", title: "Federation", section: "Server", icon: "M4 8h15l-4-4M20 16H5l4 4",
         actions: &["federation.test"],
-        panels: &[Panel { is_live: true, hidden: &["managers", "description"], row_actions: &["federation.test"], ..searchable("federation.list") }],
-        ..PAGE
+        panels: &[Panel { is_live: true, hidden_fields: &["managers", "description"], row_actions: &["federation.test"], ..searchable("federation.list") }],
+        ..DEFAULT_PAGE
     },
     Page {
         path: "/domains", title: "Domains", section: "Server", icon: "M3 12a9 9 0 1 0 18 0 9 9 0 1 0-18 0h18M12 3c-5 5-5 13 0 18 5-5 5-13 0-18",
         actions: &["domain.add"],
         panels: &[Panel { row_actions: &["domain.remove"], ..panel("domain.list") }, live("cluster.certificates")],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
-        path: "/ldap", title: "LDAP", section: "Server", icon: "M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4", scope: Scope::OneDomain,
+        path: "/ldap", title: "LDAP", section: "Server", icon: "M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4", scope: DomainScope::OneDomain,
         panels: &[
             Panel { actions: &["ldap.configure", "ldap.test"], ..panel("ldap.show") },
             Panel { actions: &["ldap.sync"], ..panel("ldap.status") },
         ],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
-        path: "/oidc", title: "Single sign-on", section: "Server", icon: "M14 4h6v16h-6M3 12h12l-4-4M15 12l-4 4", scope: Scope::OneDomain,
+        path: "/oidc", title: "Single sign-on", section: "Server", icon: "M14 4h6v16h-6M3 12h12l-4-4M15 12l-4 4", scope: DomainScope::OneDomain,
         panels: &[Panel { actions: &["oidc.configure", "oidc.test"], ..panel("oidc.show") }],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
-        path: "/settings", title: "Settings", section: "Server", icon: "M4 7h16M4 17h16M9 4v6M15 14v6", scope: Scope::AnyDomain,
+        path: "/settings", title: "Settings", section: "Server", icon: "M4 7h16M4 17h16M9 4v6M15 14v6", scope: DomainScope::AnyDomain,
         panels: &[Panel { row_actions: &["setting.set", "setting.reset"], ..searchable("setting.list") }],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
-        path: "/access", title: "Access", section: "Server", icon: "M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4", scope: Scope::AnyDomain,
+        path: "/access", title: "Access", section: "Server", icon: "M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4", scope: DomainScope::AnyDomain,
         panels: &[
             Panel { actions: &["role.grant"], row_actions: &["role.revoke"], ..panel("role.list") },
             Panel { actions: &["token.create"], row_actions: &["token.revoke"], ..panel("token.list") },
         ],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
     Page {
-        path: "/audit", title: "Audit log", section: "Server", icon: "M6 3h12v18H6zM9 8h6M9 12h6M9 16h3", scope: Scope::AnyDomain,
+        path: "/audit", title: "Audit log", section: "Server", icon: "M6 3h12v18H6zM9 8h6M9 12h6M9 16h3", scope: DomainScope::AnyDomain,
         panels: &[searchable("audit.list")],
-        ..PAGE
+        ..DEFAULT_PAGE
     },
 ];
 

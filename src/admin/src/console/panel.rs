@@ -6,9 +6,9 @@ use serde_json::Value;
 use super::cell::{Cell, cell, label};
 use super::chart::{Chart, chart};
 use super::form::{self, Control};
-use super::login::Visit;
+use super::login::ConsoleRequest;
 use super::pages::{Page, Panel, View};
-use super::{Link, sentence, url};
+use super::{Link, as_sentence, url};
 use crate::Error;
 use crate::registry::{Command, Kind, command, text_of};
 
@@ -50,34 +50,34 @@ pub(super) struct PanelView {
 }
 
 /// Runs a panel's command with the page's parameters.
-pub(super) async fn load(visit: &Visit, page: &Page, index: usize, panel: &Panel) -> PanelView {
+pub(super) async fn load(request: &ConsoleRequest, page: &Page, index: usize, panel: &Panel) -> PanelView {
     let command = command(panel.command).expect("a test checks the pages' commands");
-    let (cursor, demand) = (format!("cursor{index}"), format!("show{index}"));
-    let mut context = visit.context();
+    let (cursor, show_parameter) = (format!("cursor{index}"), format!("show{index}"));
+    let mut context = request.context_parameters();
     context.retain(|(name, _)| !panel.filters.contains(&name.as_str()));
-    let filters = panel.filters.iter().filter_map(|name| Some((name.to_string(), visit.get(name)?.to_owned())));
+    let filters = panel.filters.iter().filter_map(|name| Some((name.to_string(), request.get(name)?.to_owned())));
     let arguments: Pairs =
         context.iter().cloned().chain(filters).filter(|(name, _)| command.input(name).is_some()).collect();
     let link = |label: &str, href| Link { label: label.into(), href, class: "" };
     let this_page = |extra: Option<(&str, &str)>| {
-        let kept = visit
+        let kept = request
             .parameters
             .iter()
             .filter(|(name, _)| *name != cursor)
             .map(|(name, value)| (name.as_str(), value.as_str()));
         format!("{}#panel-{index}", url(page.path, kept.chain(extra)))
     };
-    let (mut view, mut facts) = (frame(command, index, panel), Value::Null);
-    if !panel.is_on_demand || visit.get(&demand).is_some() {
-        let paging = visit.get(&cursor).map(|value| ("cursor".to_owned(), value.to_owned()));
-        match visit
+    let (mut view, mut facts) = (empty_view(command, index, panel), Value::Null);
+    if !panel.is_on_demand || request.get(&show_parameter).is_some() {
+        let paging = request.get(&cursor).map(|value| ("cursor".to_owned(), value.to_owned()));
+        match request
             .admin
-            .call(&visit.caller, command.name, command.input_from_text(arguments.iter().cloned().chain(paging)))
+            .call(&request.caller, command.name, command.input_from_text(arguments.iter().cloned().chain(paging)))
             .await
         {
             Ok(output) => {
-                view.fill(visit, command, panel, &context, &output);
-                view.footer.extend(visit.get(&cursor).map(|_| link("First page", this_page(None))));
+                view.fill(request, command, panel, &context, &output);
+                view.footer.extend(request.get(&cursor).map(|_| link("First page", this_page(None))));
                 view.footer
                     .extend(output["next"].as_str().map(|next| link("Next page", this_page(Some((&cursor, next))))));
                 let has_rows = output["items"].as_array().is_some_and(|items| !items.is_empty());
@@ -86,26 +86,26 @@ pub(super) async fn load(visit: &Visit, page: &Page, index: usize, panel: &Panel
                 }
                 facts = output;
             }
-            Err(error) => (view.error, view.failure) = (sentence(&error.detail), Some(error)),
+            Err(error) => (view.error, view.failure) = (as_sentence(&error.detail), Some(error)),
         }
     } else if panel.filters.is_empty() {
-        view.footer.push(link("Show, and record that in the audit log", this_page(Some((&demand, "1")))));
+        view.footer.push(link("Show, and record that in the audit log", this_page(Some((&show_parameter, "1")))));
     }
-    let known = if command.is_list { context.clone() } else { with_row(&context, &facts) };
-    view.actions = panel.actions.iter().filter_map(|name| form::link(visit, name, &known, &visit.here)).collect();
+    let form_values = if command.is_list { context.clone() } else { merge_row(&context, &facts) };
+    view.actions = panel.actions.iter().filter_map(|name| form::command_link(request, name, &form_values, &request.path_and_query)).collect();
     view.filters = panel
         .filters
         .iter()
-        .filter_map(|name| Some(Control::new(command.input(name)?, &visit.parameters, index)))
+        .filter_map(|name| Some(Control::new(command.input(name)?, &request.parameters, index)))
         .collect();
-    view.carried = context.into_iter().chain(panel.is_on_demand.then(|| (demand.clone(), "1".into()))).collect();
+    view.carried = context.into_iter().chain(panel.is_on_demand.then(|| (show_parameter.clone(), "1".into()))).collect();
     view
 }
 
-pub(super) fn frame(command: &Command, index: usize, panel: &Panel) -> PanelView {
+pub(super) fn empty_view(command: &Command, index: usize, panel: &Panel) -> PanelView {
     let class = match panel.view {
         View::Tiles => "tiles",
-        _ if panel.is_half => "half",
+        _ if panel.is_half_width => "half",
         _ => "",
     };
     PanelView {
@@ -118,7 +118,7 @@ pub(super) fn frame(command: &Command, index: usize, panel: &Panel) -> PanelView
 }
 
 /// Merges a row's values with the page's parameters. The row's values take precedence.
-fn with_row(context: &Pairs, row: &Value) -> Pairs {
+fn merge_row(context: &Pairs, row: &Value) -> Pairs {
     let fields = row.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
     let mut pairs: Pairs = fields.map(|(name, value)| (name.clone(), text_of(value))).collect();
     pairs.extend(context.iter().filter(|(name, _)| row[name].is_null()).cloned());
@@ -126,14 +126,14 @@ fn with_row(context: &Pairs, row: &Value) -> Pairs {
 }
 
 /// Whether a row offers this action. Values from the configuration file cannot be changed, and only database values can be reset.
-fn applies(action: &str, row: &Value) -> bool {
+fn action_applies(action: &str, row: &Value) -> bool {
     row["source"] != "file" && (action != "setting.reset" || row["source"] == "database")
 }
 
 impl PanelView {
-    pub(super) fn fill(&mut self, visit: &Visit, command: &Command, panel: &Panel, context: &Pairs, output: &Value) {
+    pub(super) fn fill(&mut self, request: &ConsoleRequest, command: &Command, panel: &Panel, context: &Pairs, output: &Value) {
         let fields: Vec<_> =
-            command.outputs.iter().filter(|field| !panel.hidden.contains(&field.name.as_str())).collect();
+            command.outputs.iter().filter(|field| !panel.hidden_fields.contains(&field.name.as_str())).collect();
         let cells = |row: &Value| Vec::from_iter(fields.iter().map(|field| cell(field, &row[&field.name])));
         let Some((items, first)) = output["items"].as_array().zip(fields.first()) else {
             self.facts = cells(output);
@@ -147,16 +147,16 @@ impl PanelView {
             return;
         }
         let row = |item: &Value| {
-            let (mut cells, known) = (cells(item), with_row(context, item));
+            let (mut cells, form_values) = (cells(item), merge_row(context, item));
             if let Some(path) = panel.link {
-                let domain = visit.get("domain").or_else(|| Some(visit.get("account")?.rsplit_once('@')?.1));
+                let domain = request.get("domain").or_else(|| Some(request.get("account")?.rsplit_once('@')?.1));
                 cells[0].href = url(path, [("domain", domain.unwrap_or_default()), (&first.name, &cells[0].text)]);
             }
-            let actions = panel.row_actions.iter().filter(|name| applies(name, item));
+            let actions = panel.row_actions.iter().filter(|name| action_applies(name, item));
             Row {
                 key: text_of(&item[&first.name]),
                 cells,
-                actions: actions.filter_map(|name| form::link(visit, name, &known, &visit.here)).collect(),
+                actions: actions.filter_map(|name| form::command_link(request, name, &form_values, &request.path_and_query)).collect(),
             }
         };
         self.is_list = true;
@@ -164,11 +164,11 @@ impl PanelView {
         self.has_row_actions = self.rows.iter().any(|row| !row.actions.is_empty());
         self.columns =
             fields.iter().map(|field| (label(field), if field.kind == Kind::Number { "number" } else { "" })).collect();
-        self.bulk_actions = panel.bulk_actions.iter().filter_map(|name| form::link(visit, name, &[], "")).collect();
+        self.bulk_actions = panel.bulk_actions.iter().filter_map(|name| form::command_link(request, name, &[], "")).collect();
         self.bulk_fields = context
             .iter()
             .cloned()
-            .chain([("_back".into(), visit.here.clone()), ("_field".into(), first.name.clone())])
+            .chain([("_back".into(), request.path_and_query.clone()), ("_field".into(), first.name.clone())])
             .collect();
     }
 }

@@ -10,24 +10,24 @@ use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use vesta_engine::login::Cause;
 use vesta_identity::oidc::{self, Failure, Oidc, User};
 
-use super::login::{LoginView, cookie, cookie_attributes, find, local, refusal, start_session};
+use super::login::{LoginView, cookie, cookie_attributes, parameter_value, local_path_or_root, login_error_page, start_session};
 use super::{render, url};
 use crate::access::tokens::random_secret;
 use crate::access::{Caller, Grant};
 use crate::error::{Result, invalid, missing};
-use crate::listener::{Client, pairs};
+use crate::listener::{ClientAddress, parse_urlencoded};
 use crate::{Admin, Error, ErrorKind};
 
-pub(super) const CALLBACK: &str = "/login/oidc/callback";
+pub(super) const CALLBACK_PATH: &str = "/login/oidc/callback";
 /// The cookie that holds a pending login's secret, domain and target page.
-const PENDING: &str = "vesta_sso";
+const PENDING_LOGIN_COOKIE: &str = "vesta_sso";
 
 /// The URL that the provider sends browsers back to.
 pub(crate) fn redirect_uri(admin: &Admin) -> String {
-    format!("{}{CALLBACK}", admin.config.console_url)
+    format!("{}{CALLBACK_PATH}", admin.config.console_url)
 }
 
-fn failed(failure: Failure) -> Error {
+fn login_error(failure: Failure) -> Error {
     match failure {
         Failure::Refused(reason) => ErrorKind::Unauthenticated.with_detail(reason),
         Failure::Unavailable(cause) => {
@@ -37,7 +37,7 @@ fn failed(failure: Failure) -> Error {
     }
 }
 
-async fn provider(admin: &Admin, domain: &str, Client(client): Client) -> Result<Oidc> {
+async fn provider(admin: &Admin, domain: &str, ClientAddress(client): ClientAddress) -> Result<Oidc> {
     admin.throttle_sso(client).await?;
     if !admin.hosts_with(oidc::NAME).iter().any(|host| host == domain) {
         return Err(missing("single sign-on for this domain, or the login has expired"));
@@ -45,36 +45,36 @@ async fn provider(admin: &Admin, domain: &str, Client(client): Client) -> Result
     Oidc::new(&admin.identity_settings(domain)?.oidc, domain).map_err(invalid)
 }
 
-pub(super) async fn begin(
+pub(super) async fn begin_login(
     State(admin): State<Arc<Admin>>,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<ClientAddress>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let query = pairs(query.unwrap_or_default().as_bytes());
+    let query = parse_urlencoded(query.unwrap_or_default().as_bytes());
     let outcome = async {
-        let (domain, secret) = (find(&query, "domain"), random_secret()?);
+        let (domain, secret) = (parameter_value(&query, "domain"), random_secret()?);
         let target = provider(&admin, domain, client)
             .await?
             .authorization_url(&redirect_uri(&admin), &secret)
             .await
-            .map_err(failed)?;
-        let pending = url("", [("secret", secret.as_str()), ("domain", domain), ("next", find(&query, "next"))]);
+            .map_err(login_error)?;
+        let pending = url("", [("secret", secret.as_str()), ("domain", domain), ("next", parameter_value(&query, "next"))]);
         // The browser returns from the provider's site, so it would not send a `SameSite=Strict` cookie.
         let attributes = cookie_attributes(&admin, &headers)?.replace("Strict", "Lax");
         Ok((
-            [(header::SET_COOKIE, format!("{PENDING}={}; Max-Age=600; {attributes}", &pending[1..]))],
+            [(header::SET_COOKIE, format!("{PENDING_LOGIN_COOKIE}={}; Max-Age=600; {attributes}", &pending[1..]))],
             Redirect::to(&target),
         )
             .into_response())
     };
-    outcome.await.unwrap_or_else(|error| refusal(&error, LoginView::new(&admin)))
+    outcome.await.unwrap_or_else(|error| login_error_page(&error, LoginView::new(&admin)))
 }
 
 /// A page that forwards the browser to `next`. An HTTP redirect would still count as cross-site, and arrive without the session cookie.
 #[derive(Template)]
 #[template(path = "onward.html")]
-struct Onward<'a> {
+struct RedirectPage<'a> {
     next: &'a str,
 }
 
@@ -83,56 +83,56 @@ async fn caller_of(admin: &Admin, domain: &str, user: &User) -> Result<(Caller, 
     let (account, engine) = (&user.identity.account, admin.router.engine().clone());
     let role = user.role.and_then(|role| serde_json::from_value(role.into()).ok());
     let mapped = role.map(|role| Grant { role, domain: admin.role_scope(domain).map(Into::into) });
-    let (seen, no_role) = (admin.store.sso_role(account).await?, || {
+    let (stored_role, no_role) = (admin.store.sso_role(account).await?, || {
         ErrorKind::Forbidden.with_detail(format!("{account} has no role in this console"))
     });
     // A failed login creates no account.
-    if mapped.is_none() && seen.is_none() && admin.grant_of(account).await?.is_none() {
+    if mapped.is_none() && stored_role.is_none() && admin.grant_of(account).await?.is_none() {
         return Err(no_role());
     }
     let lookup = engine.login_policy(domain).ok_or_else(|| missing("such domain"))?.look_up(account).await;
-    let mut generation = admin.admit(&user.identity, lookup.as_ref()).await?;
+    let mut generation = admin.provision_account(&user.identity, lookup.as_ref()).await?;
     let role = mapped.as_ref().map(Grant::to_stored);
-    if role != seen {
+    if role != stored_role {
         // Only console sessions use this role, so no session has to end when the account gets it for the first time.
-        if seen.is_some() {
-            admin.end_access(account, Cause::Role).await?;
+        if stored_role.is_some() {
+            admin.revoke_logins(account, Cause::Role).await?;
             generation = admin.check_access(account, None).await?.ok_or_else(no_role)?;
         }
         admin.store.set_sso_role(account, role.as_ref()).await?;
     }
-    let own = admin.grant_of(account).await?;
-    let mapped = mapped.filter(|mapped| own.as_ref().is_none_or(|own| !own.covers(mapped)));
+    let own_grant = admin.grant_of(account).await?;
+    let mapped = mapped.filter(|mapped| own_grant.as_ref().is_none_or(|own_grant| !own_grant.covers(mapped)));
     let is_role_external = mapped.is_some();
     Ok((
-        Caller::of_account(account, mapped.or(own).ok_or_else(no_role)?, Some(generation), "console"),
+        Caller::of_account(account, mapped.or(own_grant).ok_or_else(no_role)?, Some(generation), "console"),
         is_role_external,
     ))
 }
 
-pub(super) async fn finish(
+pub(super) async fn finish_login(
     State(admin): State<Arc<Admin>>,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<ClientAddress>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let (query, pending) = (pairs(query.unwrap_or_default().as_bytes()), pairs(cookie(&headers, PENDING).as_bytes()));
+    let (query, pending) = (parse_urlencoded(query.unwrap_or_default().as_bytes()), parse_urlencoded(cookie(&headers, PENDING_LOGIN_COOKIE).as_bytes()));
     let outcome = async {
-        let domain = find(&pending, "domain");
+        let domain = parameter_value(&pending, "domain");
         let provider = provider(&admin, domain, client).await?;
-        if find(&query, "code").is_empty() {
+        if parameter_value(&query, "code").is_empty() {
             return Err(ErrorKind::Unauthenticated.with_detail("the identity provider has not completed the login"));
         }
         let user = provider
-            .finish_login(&redirect_uri(&admin), find(&pending, "secret"), find(&query, "state"), find(&query, "code"))
+            .finish_login(&redirect_uri(&admin), parameter_value(&pending, "secret"), parameter_value(&query, "state"), parameter_value(&query, "code"))
             .await
-            .map_err(failed)?;
+            .map_err(login_error)?;
         let (caller, is_role_external) = caller_of(&admin, domain, &user).await?;
         let session =
             start_session(&admin, &caller, is_role_external, client.0, cookie_attributes(&admin, &headers)?).await?;
-        let cookies = [session, format!("{PENDING}=; Path=/; Max-Age=0")].map(|cookie| (header::SET_COOKIE, cookie));
-        Ok((AppendHeaders(cookies), render(StatusCode::OK, &Onward { next: local(find(&pending, "next")) }))
+        let cookies = [session, format!("{PENDING_LOGIN_COOKIE}=; Path=/; Max-Age=0")].map(|cookie| (header::SET_COOKIE, cookie));
+        Ok((AppendHeaders(cookies), render(StatusCode::OK, &RedirectPage { next: local_path_or_root(parameter_value(&pending, "next")) }))
             .into_response())
     };
-    outcome.await.unwrap_or_else(|error| refusal(&error, LoginView::new(&admin)))
+    outcome.await.unwrap_or_else(|error| login_error_page(&error, LoginView::new(&admin)))
 }

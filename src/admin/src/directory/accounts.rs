@@ -13,7 +13,7 @@ use super::Report;
 use crate::Admin;
 use crate::error::{ErrorKind, Result};
 
-const PAGE: u32 = 2_000;
+const PAGE_SIZE: u32 = 2_000;
 const CONCURRENCY: usize = 64;
 
 /// A host's accounts. If the directory owns an account, the value is its stored identity record.
@@ -22,8 +22,8 @@ pub(super) type Accounts = BTreeMap<BareJid, Option<Bytes>>;
 pub(super) async fn read(admin: &Admin, host: &str) -> Result<Accounts> {
     let (mut accounts, mut after) = (Accounts::new(), None);
     loop {
-        let page = admin.store.access_by_account(host, after.as_ref(), PAGE).await?;
-        after = page.get(PAGE as usize - 1).map(|(account, _)| account.clone());
+        let page = admin.store.access_by_account(host, after.as_ref(), PAGE_SIZE).await?;
+        after = page.get(PAGE_SIZE as usize - 1).map(|(account, _)| account.clone());
         for (account, access) in page {
             accounts.insert(account, access.link(ldap::NAME).filter(|_| access.owner() == Some(ldap::NAME)).cloned());
         }
@@ -41,37 +41,37 @@ pub(super) async fn apply<'a>(
     admin: &Admin,
     listing: &'a Listing,
     accounts: &'a Accounts,
-    early: &BTreeSet<&BareJid>,
+    to_create: &BTreeSet<&BareJid>,
     report: &mut Report,
 ) -> BTreeSet<&'a BareJid> {
-    let gone = accounts.iter().filter(|(account, link)| match link {
+    let to_disable = accounts.iter().filter(|(account, link)| match link {
         _ if listing.users.contains_key(*account) => false,
         Some(link) => !Identity::is_disabled(link),
         None => listing.disabled.contains(*account),
     });
     let changed = listing.users.iter().filter(|(account, user)| match accounts.get(*account) {
         Some(link) => link.as_ref() != Some(&user.identity.record()),
-        None => early.contains(account),
+        None => to_create.contains(account),
     });
     let work =
-        gone.map(|(account, _)| (account, None)).chain(changed.map(|(account, user)| (account, Some(&user.identity))));
+        to_disable.map(|(account, _)| (account, None)).chain(changed.map(|(account, user)| (account, Some(&user.identity))));
     let work: Vec<_> = work.map(|(account, identity)| update(admin, account, identity)).collect();
-    let (mut outcomes, mut foreign) = (stream::iter(work).buffered(CONCURRENCY), BTreeSet::new());
+    let (mut outcomes, mut unowned) = (stream::iter(work).buffered(CONCURRENCY), BTreeSet::new());
     while let Some((account, outcome)) = outcomes.next().await {
-        match report.note(account, outcome) {
+        match report.record_failure(account, outcome) {
             Some(true) => report.updated += 1,
             Some(false) => report.disabled += 1,
             None if accounts.get(account).is_some_and(Option::is_some) => {}
-            None => _ = foreign.insert(account),
+            None => _ = unowned.insert(account),
         }
     }
-    foreign
+    unowned
 }
 
 /// Applies `identity` to the account, or disables the account if it is `None`. Returns whether the account is enabled.
 async fn update<'a>(admin: &Admin, account: &'a BareJid, identity: Option<&Identity>) -> (&'a BareJid, Result<bool>) {
     let disable = || Element::new(admin_requests::NAMESPACE, "disable").with("provider", ldap::NAME);
-    let outcome = match admin.ask(account, true, identity.map_or_else(disable, Identity::to_request)).await {
+    let outcome = match admin.send_iq(account, true, identity.map_or_else(disable, Identity::to_request)).await {
         Ok(_) if identity.is_some() => Ok(true),
         Ok(_) => {
             tracing::info!(%account, "ended the access of a user who is disabled or missing in the directory");

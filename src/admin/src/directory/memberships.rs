@@ -19,23 +19,23 @@ use crate::error::{Result, invalid, missing, optional};
 use crate::types::Domain;
 
 /// Members per request.
-const BATCH: usize = 500;
+const BATCH_SIZE: usize = 500;
 
 type Members<'a> = BTreeSet<&'a BareJid>;
 
 /// The shared groups, room members and roles that should exist, according to the directory and the configuration.
 #[derive(Default)]
-pub(super) struct Wanted<'a> {
+pub(super) struct DesiredMemberships<'a> {
     groups: BTreeMap<String, Members<'a>>,
     rooms: BTreeMap<String, Members<'a>>,
     roles: BTreeMap<&'a BareJid, &'static str>,
 }
 
-impl<'a> Wanted<'a> {
+impl<'a> DesiredMemberships<'a> {
     /// Resolves the configured groups in the listing. A missing or ambiguous group is reported and has no members.
     pub(super) fn new(config: &Config, listing: &'a Listing, report: &mut Report) -> Self {
         let (mut wanted, mut members) =
-            (Self::default(), |name: &str| report.note("a group", listing.members(name).map_err(invalid)));
+            (Self::default(), |name: &str| report.record_failure("a group", listing.members(name).map_err(invalid)));
         let all = config.shared_groups.iter().any(|name| name == "*").then(|| listing.group_names());
         for name in all.unwrap_or_else(|| config.shared_groups.iter().map(String::as_str).collect()) {
             wanted.groups.extend(members(name).map(|members| (listing.display_name(name).to_owned(), members)));
@@ -56,21 +56,21 @@ impl<'a> Wanted<'a> {
     }
 
     /// Removes the accounts that the directory does not own. Sharing a directory user's name must not confer that user's memberships.
-    pub(super) fn exclude(&mut self, foreign: &Members<'_>) {
+    pub(super) fn exclude(&mut self, unowned: &Members<'_>) {
         for members in self.groups.values_mut().chain(self.rooms.values_mut()) {
-            members.retain(|account| !foreign.contains(account));
+            members.retain(|account| !unowned.contains(account));
         }
-        self.roles.retain(|account, _| !foreign.contains(account));
+        self.roles.retain(|account, _| !unowned.contains(account));
     }
 
     pub(super) async fn apply(&self, admin: &Arc<Admin>, host: &str, state: &mut State) {
-        state.report.note("the roles", self.apply_roles(admin, host).await);
+        state.report.record_failure("the roles", self.apply_roles(admin, host).await);
         state.groups.extend(self.groups.keys().cloned());
         for name in state.groups.clone() {
             let members = self.groups.get(&name);
             if state
                 .report
-                .note(format!("the group {name:?}"), apply_group(&admin.own_call(), host, &name, members).await)
+                .record_failure(format!("the group {name:?}"), apply_group(&admin.server_call(), host, &name, members).await)
                 .is_some()
                 && members.is_none()
             {
@@ -80,7 +80,7 @@ impl<'a> Wanted<'a> {
         state.report.groups = self.groups.len();
         self.rooms.keys().for_each(|room| _ = state.rooms.entry(room.clone()).or_default());
         for (room, added) in &mut state.rooms {
-            state.report.note(room, apply_room(&admin.own_call(), room, self.rooms.get(room), added).await);
+            state.report.record_failure(room, apply_room(&admin.server_call(), room, self.rooms.get(room), added).await);
         }
         state.rooms.retain(|_, added| !added.is_empty());
     }
@@ -132,17 +132,17 @@ async fn apply_room(
         added.clear();
         return members.map_or(Ok(()), |_| Err(missing("such room; create it first")));
     };
-    let (none, is_ours) = (Members::new(), |account: &BareJid| added.contains(account.as_str()));
+    let (none, was_added) = (Members::new(), |account: &BareJid| added.contains(account.as_str()));
     let members = members.unwrap_or(&none);
     let leaving = affiliations
         .iter()
-        .filter(|(account, has)| **has == Affiliation::Member && is_ours(account) && !members.contains(account));
+        .filter(|(account, affiliation)| **affiliation == Affiliation::Member && was_added(account) && !members.contains(account));
     let joining = members.iter().filter(|account| !affiliations.contains_key(**account));
     let changes: Vec<_> = leaving
         .map(|(account, _)| (account, Affiliation::None))
         .chain(joining.map(|account| (*account, Affiliation::Member)))
         .collect();
-    for batch in changes.chunks(BATCH) {
+    for batch in changes.chunks(BATCH_SIZE) {
         rooms::set_affiliations(call, &room, batch).await?;
         added.extend(batch.iter().map(|(account, _)| account.to_string()));
     }

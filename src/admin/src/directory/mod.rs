@@ -43,7 +43,7 @@ pub(crate) struct Report {
 
 impl Report {
     /// Adds an error to `problems` and returns `None`, so that the synchronization can continue.
-    fn note<T>(&mut self, subject: impl std::fmt::Display, outcome: Result<T>) -> Option<T> {
+    fn record_failure<T>(&mut self, subject: impl std::fmt::Display, outcome: Result<T>) -> Option<T> {
         if let Some(error) = outcome.as_ref().err().filter(|_| self.problems.len() < PROBLEMS_MAX) {
             self.problems.push(format!("{subject}: {error}"));
         }
@@ -62,15 +62,15 @@ pub(crate) struct State {
 
 pub(crate) async fn run(admin: Arc<Admin>) {
     // When this router last tried to take each host's synchronization lease.
-    let mut asked = BTreeMap::<String, u64>::new();
+    let mut last_lease_attempt = BTreeMap::<String, u64>::new();
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let mut due = Vec::new();
         for host in admin.hosts_with(ldap::NAME).into_iter().filter(|_| admin.router.feature_level() > 0) {
             let Ok(settings) = admin.identity_settings(&host) else { continue };
             let interval = settings.ldap.sync_interval.0;
-            if asked.get(&host).is_none_or(|at| at + interval.as_millis() as u64 / 20 < now()) {
-                asked.insert(host.clone(), now());
+            if last_lease_attempt.get(&host).is_none_or(|at| at + interval.as_millis() as u64 / 20 < now()) {
+                last_lease_attempt.insert(host.clone(), now());
                 due.push(synchronize_if_due(&admin, host, interval));
             }
         }
@@ -81,14 +81,14 @@ pub(crate) async fn run(admin: Arc<Admin>) {
 async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration) {
     // The lease is a little shorter than the interval, because it is polled.
     let seconds = (interval.as_secs() * 9 / 10).max(1);
-    if admin.count(&format!("directory {host} {seconds}"), seconds).await == Ok(1)
+    if admin.increment_counter(&format!("directory {host} {seconds}"), seconds).await == Ok(1)
         && let Err(error) = synchronize(admin, &host).await
     {
         tracing::debug!(host, %error, "cannot synchronize with the directory; retrying");
     }
 }
 
-pub(crate) async fn state(admin: &Admin, host: &str) -> Result<State> {
+pub(crate) async fn load_state(admin: &Admin, host: &str) -> Result<State> {
     let text = admin.store.directory_state(host).await?.unwrap_or_else(|| "{}".into());
     serde_json::from_str(&text)
         .map_err(|error| invalid(format!("the stored state of the directory is corrupt: {error}")))
@@ -101,16 +101,16 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str) -> Result<Report
     let existing = accounts::read(admin, host).await?;
     let listing =
         async { Ldap::new(&config, host)?.list().await }.await.map_err(|cause| ErrorKind::Unavailable.with_detail(cause));
-    let mut state = state(admin, host).await?;
-    let earlier = std::mem::take(&mut state.report);
-    if let Some(listing) = state.report.note("the directory", listing) {
-        let mut wanted = memberships::Wanted::new(&config, &listing, &mut state.report);
-        let early = if config.create_accounts { listing.users.keys().collect() } else { wanted.accounts() };
+    let mut state = load_state(admin, host).await?;
+    let previous_report = std::mem::take(&mut state.report);
+    if let Some(listing) = state.report.record_failure("the directory", listing) {
+        let mut desired = memberships::DesiredMemberships::new(&config, &listing, &mut state.report);
+        let to_create = if config.create_accounts { listing.users.keys().collect() } else { desired.accounts() };
         state.report.users = listing.users.len();
-        wanted.exclude(&accounts::apply(admin, &listing, &existing, &early, &mut state.report).await);
-        wanted.apply(admin, host, &mut state).await;
+        desired.exclude(&accounts::apply(admin, &listing, &existing, &to_create, &mut state.report).await);
+        desired.apply(admin, host, &mut state).await;
     }
-    if !state.report.problems.is_empty() && state.report.problems != earlier.problems {
+    if !state.report.problems.is_empty() && state.report.problems != previous_report.problems {
         tracing::warn!(host, problems = ?state.report.problems, "the directory synchronization is incomplete; run `vesta ctl ldap test`");
     }
     state.report.finished = Some(Time(now()));

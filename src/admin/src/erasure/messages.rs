@@ -17,7 +17,7 @@ pub(super) async fn erase(admin: &Admin, call: &Call, account: &BareJid) -> Resu
         (messages, next) = admin.store.messages_with_traces(&hosts, account, after).await?;
         for message in messages {
             if let (Ok(owner), Ok(stanza)) = (BareJid::parse(&message.owner), Element::parse(&message.stanza))
-                && is_trace(admin, call, &stanza, account).await?
+                && involves_account(admin, call, &stanza, account).await?
             {
                 count += admin.store.delete_messages(&owner, &[message.id]).await?;
             }
@@ -27,7 +27,7 @@ pub(super) async fn erase(admin: &Admin, call: &Call, account: &BareJid) -> Resu
 }
 
 /// Whether the account sent the message, directly or through a module, or the message is a server notice that names the account.
-async fn is_trace(admin: &Admin, call: &Call, message: &Element, account: &BareJid) -> Result<bool> {
+async fn involves_account(admin: &Admin, call: &Call, message: &Element, account: &BareJid) -> Result<bool> {
     let Some(from) = message.attribute("from").and_then(|from| Jid::parse(from).ok()) else { return Ok(false) };
     let body = || message.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default();
     let is_notice = from.is_domain() && admin.host_of(from.domain()).is_some();

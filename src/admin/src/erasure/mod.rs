@@ -22,14 +22,14 @@ use crate::error::{Result, optional};
 use crate::registry::{self, Call};
 
 /// The most messages of removed accounts that one SQL statement deletes.
-const PRUNE_STEP: u32 = 2_000;
+const PRUNE_BATCH_SIZE: u32 = 2_000;
 
 /// The options that limit an erasure.
 #[derive(Clone, Copy)]
 pub(crate) struct Options<'a> {
     /// Other accounts, rooms and nodes keep the account's messages and items.
     pub(crate) keep_conversations: bool,
-    pub(crate) audit_reach: audit::pseudonyms::Reach<'a>,
+    pub(crate) audit_reach: audit::pseudonyms::ErasureScope<'a>,
 }
 
 /// Counts of the data that an erasure deleted, and of the data that it had to keep.
@@ -50,12 +50,12 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     }
     let existed = admin.store.account_exists(account).await?;
     if existed {
-        admin.act(account, AccountAction::Remove).await?;
+        admin.run_account_action(account, AccountAction::Remove).await?;
     }
     // An older router does not support this request, and completes the removal later.
     erasure.refused += u64::from(optional(admin.finish_removal(account).await)?.is_none());
     // With a cutoff of zero, this deletes only the stored messages of removed accounts.
-    while admin.store.log_prune("", StoredId(0), PRUNE_STEP).await? > 0 {}
+    while admin.store.log_prune("", StoredId(0), PRUNE_BATCH_SIZE).await? > 0 {}
     let roster_entries = rosters::erase(admin, account).await?;
     for module in modules {
         module.erase(&call, &mut erasure).await?;

@@ -25,7 +25,7 @@ async fn erase_deliveries(admin: &Admin, account: &BareJid) -> Result<()> {
     let mut after = Delivery::default();
     loop {
         let mut deliveries = admin.store.deliveries_after(&after).await?;
-        for delivery in deliveries.iter().filter(|delivery| is_about(&delivery.body, account)) {
+        for delivery in deliveries.iter().filter(|delivery| event_involves(&delivery.body, account)) {
             admin.store.delete_delivery(delivery).await?;
         }
         let Some(last) = deliveries.pop() else { return Ok(()) };
@@ -34,7 +34,7 @@ async fn erase_deliveries(admin: &Admin, account: &BareJid) -> Result<()> {
 }
 
 /// Whether a webhook event names the account in one of its fields. A mention in the body of someone else's message does not count.
-fn is_about(body: &str, account: &BareJid) -> bool {
+fn event_involves(body: &str, account: &BareJid) -> bool {
     let Ok(event) = serde_json::from_str::<Value>(body) else { return false };
     let fields = event["data"].as_object().into_iter().flatten().filter(|(name, _)| *name != "body");
     fields.filter_map(|(_, value)| Jid::parse(value.as_str()?).ok()).any(|jid| jid.bare_str() == account.as_str())

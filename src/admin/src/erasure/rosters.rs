@@ -8,9 +8,9 @@ use crate::error::{Result, optional};
 /// Removes the account from other accounts' rosters, and returns the number of entries.
 pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<usize> {
     let entries = admin.store.roster_entries_for(account).await?;
-    for (holder, contact) in entries.iter().filter_map(|(holder, jid)| Some((BareJid::parse(holder).ok()?, jid))) {
+    for (owner, contact) in entries.iter().filter_map(|(owner, jid)| Some((BareJid::parse(owner).ok()?, jid))) {
         let item = Element::new(ns::ROSTER, "item").with("jid", contact).with("subscription", "remove");
-        optional(admin.ask_as_owner(&holder, true, Element::new(ns::ROSTER, "query").with_child(item)).await)?;
+        optional(admin.send_iq_as_owner(&owner, true, Element::new(ns::ROSTER, "query").with_child(item)).await)?;
     }
     Ok(entries.len())
 }

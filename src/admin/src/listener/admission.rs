@@ -62,7 +62,7 @@ pub(super) struct Admission {
 }
 
 /// One connection of an address, released on drop.
-pub(super) struct Slot {
+pub(super) struct ConnectionSlot {
     table: Arc<Mutex<PerAddress>>,
     network: IpAddr,
 }
@@ -74,16 +74,16 @@ impl Admission {
     }
 
     /// Admits a connection, after any delay that the rate limit requires. An exempt address needs no slot.
-    pub(super) async fn connection(&self, client: IpAddr, is_banned: bool) -> Result<Option<Slot>, Refusal> {
+    pub(super) async fn admit_connection(&self, client: IpAddr, is_banned: bool) -> Result<Option<ConnectionSlot>, Refusal> {
         /// A banned address keeps enough connections for an operator to see the ban and lift it.
         const CONNECTIONS_WHILE_BANNED: u32 = 4;
         if self.limits.is_exempt(client) {
             return Ok(None);
         }
-        let (network, usual) = (network_of(client), self.limits.connections_per_address);
-        let connections_max = if is_banned { usual.min(CONNECTIONS_WHILE_BANNED) } else { usual };
+        let (network, configured_max) = (network_of(client), self.limits.connections_per_address);
+        let connections_max = if is_banned { configured_max.min(CONNECTIONS_WHILE_BANNED) } else { configured_max };
         let wait = self.table.lock().admit(network, connections_max, RATE_WAIT_MAX, Instant::now())?;
-        let slot = Slot { table: self.table.clone(), network };
+        let slot = ConnectionSlot { table: self.table.clone(), network };
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
         }
@@ -92,17 +92,17 @@ impl Admission {
 
     /// Admits a request that a proxy has forwarded. The request occupies a proxy connection, so it counts against the client's connection
     /// limit.
-    pub(super) fn forwarded_request(&self, client: IpAddr) -> Result<Option<Slot>, Refusal> {
+    pub(super) fn admit_forwarded_request(&self, client: IpAddr) -> Result<Option<ConnectionSlot>, Refusal> {
         if self.limits.is_exempt(client) {
             return Ok(None);
         }
         let network = network_of(client);
         self.table.lock().occupy(network, self.limits.connections_per_address, Instant::now())?;
-        Ok(Some(Slot { table: self.table.clone(), network }))
+        Ok(Some(ConnectionSlot { table: self.table.clone(), network }))
     }
 }
 
-impl Drop for Slot {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         self.table.lock().release(self.network);
     }

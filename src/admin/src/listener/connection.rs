@@ -36,7 +36,7 @@ pub(super) async fn serve(
     let _slot = if dispatcher.is_trusted_proxy(peer) {
         None
     } else {
-        let admitted = dispatcher.admission.connection(peer, dispatcher.admin.is_banned(peer)).await;
+        let admitted = dispatcher.admission.admit_connection(peer, dispatcher.admin.is_banned(peer)).await;
         admitted.map_err(|limit| io::Error::other(format!("{peer} is at its limit: {limit:?}")))?
     };
     match tls {

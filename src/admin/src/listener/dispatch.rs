@@ -13,8 +13,8 @@ use hyper::body::Incoming;
 use tower::ServiceExt;
 use vesta_common::client_address::{behind_proxies, is_in};
 
-use super::admission::{Admission, Slot};
-use super::request::Client;
+use super::admission::{Admission, ConnectionSlot};
+use super::request::ClientAddress;
 use crate::{Admin, ErrorKind, console, openfire, rest};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
@@ -62,16 +62,16 @@ impl Dispatcher {
     async fn route(&self, peer: IpAddr, mut request: Request<Incoming>) -> Response {
         let hops = request.headers().get_all("x-forwarded-for").iter().map(HeaderValue::as_bytes);
         let client = behind_proxies(peer, hops, |hop| self.is_trusted_proxy(hop));
-        if self.admin.is_banned(client) && !is_about_bans(request.uri().path()) {
-            return refusal(ErrorKind::Forbidden, "this address is banned");
+        if self.admin.is_banned(client) && !is_ban_route(request.uri().path()) {
+            return refusal_response(ErrorKind::Forbidden, "this address is banned");
         }
-        let admitted = if self.is_trusted_proxy(peer) { self.admission.forwarded_request(client) } else { Ok(None) };
+        let admitted = if self.is_trusted_proxy(peer) { self.admission.admit_forwarded_request(client) } else { Ok(None) };
         let Ok(slot) = admitted else {
-            return refusal(ErrorKind::Throttled, "this address has too many requests in progress");
+            return refusal_response(ErrorKind::Throttled, "this address has too many requests in progress");
         };
-        request.extensions_mut().insert(Client(client));
+        request.extensions_mut().insert(ClientAddress(client));
         match tokio::time::timeout(REQUEST_TIMEOUT, self.routes.clone().oneshot(request.map(Body::new))).await {
-            Ok(Ok(response)) => response.map(|body| holding(slot, body)),
+            Ok(Ok(response)) => response.map(|body| hold_slot_until_sent(slot, body)),
             Err(_) => StatusCode::REQUEST_TIMEOUT.into_response(),
         }
     }
@@ -79,16 +79,16 @@ impl Dispatcher {
 
 /// Whether the path is a ban route, which an operator can use from a banned address. These routes accept only API tokens, which are too
 /// long to guess.
-fn is_about_bans(path: &str) -> bool {
+fn is_ban_route(path: &str) -> bool {
     path.strip_prefix("/api/v1/bans").is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-fn refusal(kind: ErrorKind, reason: &str) -> Response {
+fn refusal_response(kind: ErrorKind, reason: &str) -> Response {
     ([(header::CONNECTION, "close")], kind.with_detail(reason)).into_response()
 }
 
 /// Keeps the slot until the body is sent, which takes hours for an event stream.
-fn holding(slot: Option<Slot>, body: Body) -> Body {
+fn hold_slot_until_sent(slot: Option<ConnectionSlot>, body: Body) -> Body {
     let Some(slot) = slot else { return body };
     // The closure owns the slot. Unlike `map_frame`, `map_err` keeps the body's length.
     Body::new(body.map_err(move |error| {

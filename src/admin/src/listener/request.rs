@@ -7,7 +7,7 @@ use axum::http::{HeaderMap, header};
 
 /// The IP address of the client that sent a request.
 #[derive(Clone, Copy)]
-pub(crate) struct Client(pub(crate) IpAddr);
+pub(crate) struct ClientAddress(pub(crate) IpAddr);
 
 /// Returns a header's value, or an empty string if it is missing or not ASCII.
 pub(crate) fn header_text(headers: &HeaderMap, name: header::HeaderName) -> &str {
@@ -15,7 +15,7 @@ pub(crate) fn header_text(headers: &HeaderMap, name: header::HeaderName) -> &str
 }
 
 /// Parses a query string or a URL-encoded form into name-value pairs.
-pub(crate) fn pairs(encoded: &[u8]) -> Vec<(String, String)> {
+pub(crate) fn parse_urlencoded(encoded: &[u8]) -> Vec<(String, String)> {
     url::form_urlencoded::parse(encoded).into_owned().collect()
 }
 
@@ -26,8 +26,8 @@ pub(crate) fn credentials<'a>(headers: &'a HeaderMap, scheme: &str) -> Option<&'
 }
 
 /// Reads a request's body.
-pub(crate) async fn body(body: Body) -> crate::error::Result<bytes::Bytes> {
-    axum::body::to_bytes(body, 1024 * 1024)
+pub(crate) async fn read_body(read_body: Body) -> crate::error::Result<bytes::Bytes> {
+    axum::body::to_bytes(read_body, 1024 * 1024)
         .await
         .map_err(|_| crate::error::invalid("the body is incomplete or larger than 1 MiB"))
 }

@@ -28,7 +28,7 @@ impl Reply {
             Reply::Done | Reply::Created => return status.into_response(),
             Reply::Document(_, value) if wants_json => ("application/json", without_nulls(value).to_string()),
             Reply::Document(root, value) => {
-                ("application/xml", String::from_utf8_lossy(&document(root, &value).to_bytes("")).into_owned())
+                ("application/xml", String::from_utf8_lossy(&to_xml_document(root, &value).to_bytes("")).into_owned())
             }
             Reply::Xml(text) => ("application/xml", text),
         };
@@ -51,25 +51,25 @@ fn singular(name: &str) -> &str {
 }
 
 /// Converts a value to an XML document. The items of a top-level list become direct children of the root element.
-fn document(root: &str, value: &Value) -> Element {
+fn to_xml_document(root: &str, value: &Value) -> Element {
     match value.as_object().filter(|fields| fields.len() == 1).and_then(|fields| fields.iter().next()) {
         Some((name, Value::Array(items))) => {
-            Element::new("", root).with_children(items.iter().map(|it| element(singular(name), it)))
+            Element::new("", root).with_children(items.iter().map(|it| to_xml_element(singular(name), it)))
         }
-        _ => element(root, value),
+        _ => to_xml_element(root, value),
     }
 }
 
-fn element(name: &str, value: &Value) -> Element {
+fn to_xml_element(name: &str, value: &Value) -> Element {
     let empty = Element::new("", name);
     match value {
         Value::Object(_) if name == "property" => {
             empty.with("key", text_of(&value["key"])).with("value", text_of(&value["value"]))
         }
         Value::Object(fields) => {
-            empty.with_children(fields.iter().filter(|(_, it)| !it.is_null()).map(|(name, it)| element(name, it)))
+            empty.with_children(fields.iter().filter(|(_, it)| !it.is_null()).map(|(name, it)| to_xml_element(name, it)))
         }
-        Value::Array(items) => empty.with_children(items.iter().map(|item| element(singular(name), item))),
+        Value::Array(items) => empty.with_children(items.iter().map(|item| to_xml_element(singular(name), item))),
         other => empty.with_text(text_of(other)),
     }
 }
@@ -78,18 +78,18 @@ fn element(name: &str, value: &Value) -> Element {
 pub(super) fn read(text: &str) -> Result<Value> {
     match text.trim_start_matches('\u{feff}').trim() {
         "" => Ok(Value::Null),
-        xml if xml.starts_with('<') => Ok(value(&parse_document(xml)?)),
+        xml if xml.starts_with('<') => Ok(from_xml_element(&parse_document(xml)?)),
         json => serde_json::from_str(json).map_err(|error| invalid(format!("invalid JSON: {error}"))),
     }
 }
 
-fn value(element: &Element) -> Value {
+fn from_xml_element(element: &Element) -> Value {
     let mut fields: Map<_, _> = element.attributes().map(|(_, name, value)| (name.to_owned(), value.into())).collect();
     for child in element.children() {
         match fields.entry(child.name()).or_insert(Value::Null) {
-            slot @ Value::Null => *slot = value(child),
-            Value::Array(items) => items.push(value(child)),
-            slot => *slot = json!([slot.take(), value(child)]),
+            slot @ Value::Null => *slot = from_xml_element(child),
+            Value::Array(items) => items.push(from_xml_element(child)),
+            slot => *slot = json!([slot.take(), from_xml_element(child)]),
         }
     }
     if fields.is_empty() { element.text().into() } else { fields.into() }
@@ -106,7 +106,7 @@ pub(super) fn items<'a>(parent: &'a Value, name: &str) -> Vec<&'a Value> {
     }
 }
 
-pub(super) fn texts(parent: &Value, name: &str) -> Vec<String> {
+pub(super) fn string_items(parent: &Value, name: &str) -> Vec<String> {
     items(parent, name).into_iter().map(text_of).collect()
 }
 
@@ -122,10 +122,10 @@ mod tests {
             "<?xml version='1.0'?>\n<x><groups>\n<group>a</group><group>b</group></groups></x>",
             "<groups><group>a</group><group>b</group></groups>",
         ] {
-            assert_eq!(texts(&read(body).unwrap(), "groups"), ["a", "b"], "{body}");
+            assert_eq!(string_items(&read(body).unwrap(), "groups"), ["a", "b"], "{body}");
         }
         for body in ["", r#"{"groups":null}"#, "<x><groups>\n</groups></x>"] {
-            assert!(texts(&read(body).unwrap(), "groups").is_empty(), "{body}");
+            assert!(string_items(&read(body).unwrap(), "groups").is_empty(), "{body}");
         }
     }
 }

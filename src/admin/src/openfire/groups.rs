@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::format::{Reply, texts};
+use super::format::{Reply, string_items};
 use super::{Call, unknown_route};
 use crate::error::{Result, invalid};
 use crate::registry::text_of;
@@ -17,35 +17,35 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
             Ok(Reply::list("groups", groups))
         }
         ("POST", []) => {
-            let name = call.required("name")?;
-            call.run("group.create", input(call, name)).await?;
+            let name = call.required_field("name")?;
+            call.run("group.create", group_input(call, name)).await?;
             update(call, name).await.map(|()| Reply::Created)
         }
         ("GET", [name]) => {
             let (members, mut group) = (members(call, name).await?, summary(call, name).await?);
-            let admins = texts(&group, "admins");
+            let admins = string_items(&group, "admins");
             group["members"] = members.into_iter().filter(|member| !admins.contains(member)).collect();
             Ok(Reply::Document("group", group))
         }
-        ("PUT", [name]) if call.required("name").is_ok_and(|new| new != *name) => {
+        ("PUT", [name]) if call.required_field("name").is_ok_and(|new| new != *name) => {
             Err(invalid("groups cannot be renamed"))
         }
         ("PUT", [name]) => update(call, name).await.map(|()| Reply::Done),
-        ("DELETE", [name]) => call.run("group.delete", input(call, name)).await.map(|_| Reply::Done),
+        ("DELETE", [name]) => call.run("group.delete", group_input(call, name)).await.map(|_| Reply::Done),
         _ => Err(unknown_route()),
     }
 }
 
-fn input(call: &Call, name: &str) -> Value {
+fn group_input(call: &Call, name: &str) -> Value {
     json!({ "domain": call.domain, "name": name })
 }
 
 pub(super) async fn members(call: &Call, name: &str) -> Result<Vec<String>> {
-    Ok(call.list("group.show", input(call, name)).await?.iter().map(|member| text_of(&member["account"])).collect())
+    Ok(call.list("group.show", group_input(call, name)).await?.iter().map(|member| text_of(&member["account"])).collect())
 }
 
 async fn summary(call: &Call, name: &str) -> Result<Value> {
-    let properties = texts(&call.run("group.properties", input(call, name)).await?, "properties");
+    let properties = string_items(&call.run("group.properties", group_input(call, name)).await?, "properties");
     let values = |prefix| properties.iter().filter_map(move |property| property.strip_prefix::<&str>(prefix));
     Ok(
         json!({ "name": name, "description": values("description=").next(), "shared": true, "admins": Value::from_iter(values("admin=")) }),
@@ -54,19 +54,19 @@ async fn summary(call: &Call, name: &str) -> Result<Value> {
 
 /// Updates a group's members, administrators and description. A list that the body omits is not changed.
 async fn update(call: &Call, name: &str) -> Result<()> {
-    let (present, old) = (members(call, name).await?, summary(call, name).await?);
+    let (current_members, old) = (members(call, name).await?, summary(call, name).await?);
     let given = |list| {
         (!call.body[list].is_null())
-            .then(|| Vec::from_iter(texts(&call.body, list).iter().map(|it| call.account(it).to_lowercase())))
+            .then(|| Vec::from_iter(string_items(&call.body, list).iter().map(|it| call.account(it).to_lowercase())))
     };
-    let admins = given("admins").unwrap_or_else(|| texts(&old, "admins"));
-    let wanted = [given("members").unwrap_or_else(|| present.clone()), admins.clone()].concat();
-    for (command, these, without) in [("group.add", &wanted, &present), ("group.remove", &present, &wanted)] {
-        for accounts in Vec::from_iter(these.iter().filter(|account| !without.contains(account))).chunks(500) {
+    let admins = given("admins").unwrap_or_else(|| string_items(&old, "admins"));
+    let wanted = [given("members").unwrap_or_else(|| current_members.clone()), admins.clone()].concat();
+    for (command, included, excluded) in [("group.add", &wanted, &current_members), ("group.remove", &current_members, &wanted)] {
+        for accounts in Vec::from_iter(included.iter().filter(|account| !excluded.contains(account))).chunks(500) {
             call.run(command, json!({ "domain": call.domain, "name": name, "accounts": accounts })).await?;
         }
     }
-    let mut properties = texts(&call.run("group.properties", input(call, name)).await?, "properties");
+    let mut properties = string_items(&call.run("group.properties", group_input(call, name)).await?, "properties");
     properties.retain(|property| !property.starts_with("description=") && !property.starts_with("admin="));
     properties.extend(
         call.body["description"].as_str().or(old["description"].as_str()).map(|text| format!("description={text}")),

@@ -20,10 +20,10 @@ use serde_json::{Value, json};
 use self::format::Reply;
 use crate::access::Caller;
 use crate::error::{Result, invalid, missing};
-use crate::listener::{Client, body, credentials, header_text, pairs};
+use crate::listener::{ClientAddress, read_body, credentials, header_text, parse_urlencoded};
 use crate::{Admin, Error, ErrorKind};
 
-const BASE: &str = "/plugins/restapi/v1";
+const BASE_PATH: &str = "/plugins/restapi/v1";
 /// The most items in one list response. These routes have no paging.
 const LIST_MAX: usize = 100_000;
 /// The most commands that run concurrently to build one list.
@@ -35,9 +35,9 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
         Some(_) => StatusCode::SERVICE_UNAVAILABLE,
     };
     Router::new()
-        .route(&format!("{BASE}/system/liveness"), get(async || StatusCode::OK))
-        .route(&format!("{BASE}/system/readiness"), get(readiness))
-        .route(&format!("{BASE}/{{*rest}}"), any(handle))
+        .route(&format!("{BASE_PATH}/system/liveness"), get(async || StatusCode::OK))
+        .route(&format!("{BASE_PATH}/system/readiness"), get(readiness))
+        .route(&format!("{BASE_PATH}/{{*rest}}"), any(handle))
 }
 
 /// An authenticated request.
@@ -46,7 +46,7 @@ struct Call {
     caller: Caller,
     domain: String,
     query: Vec<(String, String)>,
-    text: String,
+    body_text: String,
     body: Value,
 }
 
@@ -73,7 +73,7 @@ impl Call {
         if name.contains('@') { name.to_owned() } else { format!("{name}@{}", self.domain) }
     }
 
-    fn required(&self, field: &str) -> Result<&str> {
+    fn required_field(&self, field: &str) -> Result<&str> {
         self.body[field].as_str().filter(|text| !text.is_empty()).ok_or_else(|| invalid(format!("{field} is required")))
     }
 }
@@ -86,18 +86,18 @@ fn unknown_route() -> Error {
     missing("such route")
 }
 
-async fn handle(State(admin): State<Arc<Admin>>, Extension(client): Extension<Client>, request: Request) -> Response {
+async fn handle(State(admin): State<Arc<Admin>>, Extension(client): Extension<ClientAddress>, request: Request) -> Response {
     let (head, content) = request.into_parts();
-    let path = head.uri.path().strip_prefix(BASE).unwrap_or_default().trim_matches('/').split('/');
+    let path = head.uri.path().strip_prefix(BASE_PATH).unwrap_or_default().trim_matches('/').split('/');
     let path: Vec<_> = path.map(|segment| percent_encoding::percent_decode_str(segment).decode_utf8_lossy()).collect();
     let path: Vec<&str> = path.iter().map(AsRef::as_ref).collect();
     let outcome = async {
         let caller = authenticate(&admin, &head, client).await?;
-        let text = String::from_utf8(body(content).await?.into()).map_err(|_| invalid("the body is not UTF-8"))?;
+        let body_text = String::from_utf8(read_body(content).await?.into()).map_err(|_| invalid("the body is not UTF-8"))?;
         let domain = caller.grant.domain.clone().unwrap_or_else(|| admin.config.default_domain.clone());
-        let query = pairs(head.uri.query().unwrap_or_default().as_bytes());
+        let query = parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes());
         let (call, method) =
-            (Call { admin, caller, domain, query, body: format::read(&text)?, text }, head.method.as_str());
+            (Call { admin, caller, domain, query, body: format::read(&body_text)?, body_text }, head.method.as_str());
         match path[0] {
             "users" | "lockouts" => Box::pin(users::route(&call, method, &path)).await,
             "groups" => Box::pin(groups::route(&call, method, &path[1..])).await,
@@ -111,7 +111,7 @@ async fn handle(State(admin): State<Arc<Admin>>, Extension(client): Extension<Cl
         Ok(reply) => (StatusCode::OK, reply),
         Err(error) => {
             let body =
-                json!({ "resource": path.get(1), "message": error.detail, "exception": exception(&error, path[0]) });
+                json!({ "resource": path.get(1), "message": error.detail, "exception": exception_name(&error, path[0]) });
             (error.kind.status(), Reply::Document("error", body))
         }
     };
@@ -123,7 +123,7 @@ async fn handle(State(admin): State<Arc<Admin>>, Extension(client): Extension<Cl
 }
 
 /// Authenticates a request by HTTP Basic for an account that has a role, by the shared secret, or by an API token.
-async fn authenticate(admin: &Admin, head: &Parts, Client(client): Client) -> Result<Caller> {
+async fn authenticate(admin: &Admin, head: &Parts, ClientAddress(client): ClientAddress) -> Result<Caller> {
     const VIA: &str = "openfire-rest";
     // A browser that has cached Basic credentials would attach them to another site's request.
     if head.headers.contains_key(header::ORIGIN)
@@ -150,7 +150,7 @@ async fn authenticate(admin: &Admin, head: &Parts, Client(client): Client) -> Re
 }
 
 /// Returns the Openfire exception name for an error. Client libraries choose their error type by this name.
-fn exception(error: &Error, subject: &str) -> &'static str {
+fn exception_name(error: &Error, subject: &str) -> &'static str {
     match (error.kind, subject) {
         (ErrorKind::NotFound, _) if error.detail.contains("no group") => "GroupNotFoundException",
         (ErrorKind::NotFound, _) if error.detail.contains("no room service") => "MUCServiceNotFoundException",

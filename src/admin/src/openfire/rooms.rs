@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use vesta_modules::xep0045_muc::administration::{main_service, services};
 use vesta_xmpp::BareJid;
 
-use super::format::{Reply, items, texts};
+use super::format::{Reply, items, string_items};
 use super::sessions::timestamp;
 use super::{Call, groups, localpart, unknown_route};
 use crate::error::{Result, invalid, missing};
@@ -13,8 +13,8 @@ use crate::registry::text_of;
 use crate::types::matches;
 
 /// Openfire's text fields, each with the room setting that it maps to.
-const TEXTS: [(&str, &str); 3] = [("naturalName", "roomname"), ("description", "roomdesc"), ("allowPM", "allowpm")];
-const FLAGS: [(&str, &str); 7] = [
+const TEXT_SETTINGS: [(&str, &str); 3] = [("naturalName", "roomname"), ("description", "roomdesc"), ("allowPM", "allowpm")];
+const FLAG_SETTINGS: [(&str, &str); 7] = [
     ("persistent", "persistentroom"),
     ("publicRoom", "publicroom"),
     ("canOccupantsChangeSubject", "changesubject"),
@@ -24,7 +24,7 @@ const FLAGS: [(&str, &str); 7] = [
     ("moderated", "moderatedroom"),
 ];
 /// For each affiliation: Openfire's field for its users, the field for its groups, and the affiliation's name.
-const LISTS: [(&str, &str, &str); 4] = [
+const AFFILIATION_LISTS: [(&str, &str, &str); 4] = [
     ("owners", "ownerGroups", "owner"),
     ("admins", "adminGroups", "admin"),
     ("members", "memberGroups", "member"),
@@ -32,8 +32,8 @@ const LISTS: [(&str, &str, &str); 4] = [
 ];
 
 pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Reply> {
-    let own = call.admin.own_call();
-    let (main, services) = (main_service(&own, &call.domain)?, services(&own, &call.domain)?);
+    let server_call = call.admin.server_call();
+    let (main, services) = (main_service(&server_call, &call.domain)?, services(&server_call, &call.domain)?);
     let subdomain = |service: &BareJid| service.as_str().split('.').next().unwrap_or_default().to_owned();
     // Openfire's default name, `conference`, means the main service, unless a service has that name.
     let name = call.parameter("servicename").unwrap_or("conference");
@@ -49,7 +49,7 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
             ));
         }
         ("GET", ["chatrooms"]) => return list(call).await,
-        ("POST", ["chatrooms"]) => create(call, &address(call.required("roomName")?), &call.body).await?,
+        ("POST", ["chatrooms"]) => create(call, &address(call.required_field("roomName")?), &call.body).await?,
         ("POST", ["chatrooms", "bulk"]) => {
             let (mut success, mut failure) = (Vec::new(), Vec::new());
             for fields in items(&call.body, "chatRooms") {
@@ -72,7 +72,7 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
                 rows.first().filter(|row| row["room"] == *room).ok_or_else(|| missing(format!("room {name:?}")))?;
             return Ok(Reply::Document("chatRoom", show(call, row).await?));
         }
-        ("PUT", ["chatrooms", _]) if call.required("roomName").is_ok_and(|name| address(name) != *room) => {
+        ("PUT", ["chatrooms", _]) if call.required_field("roomName").is_ok_and(|name| address(name) != *room) => {
             return Err(invalid("rooms cannot be renamed"));
         }
         ("PUT", ["chatrooms", _]) => update(call, room, &call.body).await?,
@@ -83,13 +83,13 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
         ("GET", ["chatrooms", _, "occupants"]) => return Ok(Reply::list("occupants", occupants(call, room).await?)),
         ("GET", ["chatrooms", _, "chathistory"]) => return history(call, room).await,
         ("POST", ["chatrooms", _, "invite", named @ ..]) => {
-            for user in named.iter().map(|name| name.to_string()).chain(texts(&call.body, "jidsToInvite")) {
+            for user in named.iter().map(|name| name.to_string()).chain(string_items(&call.body, "jidsToInvite")) {
                 let body = format!("You are invited to xmpp:{room}?join {}", text_of(&call.body["reason"]));
                 call.run("message.send", json!({ "to": call.account(&user), "body": body.trim() })).await?;
             }
             return Ok(Reply::Done);
         }
-        (_, ["chatrooms", _, list, rest @ ..]) => return affiliations(call, method, room, list, rest).await,
+        (_, ["chatrooms", _, list, rest @ ..]) => return route_affiliations(call, method, room, list, rest).await,
         _ => return Err(unknown_route()),
     }
     Ok(if method == "POST" { Reply::Created } else { Reply::Done })
@@ -123,9 +123,9 @@ async fn show(call: &Call, row: &Value) -> Result<Value> {
         "canAnyoneDiscoverJID": setting("whois") == "anyone",
         "broadcastPresenceRoles": Value::from_iter(setting("presencebroadcast").lines()),
     });
-    TEXTS.iter().for_each(|(field, name)| room[field] = setting(name).into());
-    FLAGS.iter().for_each(|(field, name)| room[field] = matches!(setting(name).as_str(), "1" | "true").into());
-    for (list, groups, affiliation) in LISTS {
+    TEXT_SETTINGS.iter().for_each(|(field, name)| room[field] = setting(name).into());
+    FLAG_SETTINGS.iter().for_each(|(field, name)| room[field] = matches!(setting(name).as_str(), "1" | "true").into());
+    for (list, groups, affiliation) in AFFILIATION_LISTS {
         room[list] =
             affiliates.iter().filter(|it| it["affiliation"] == affiliation).map(|it| it["member"].clone()).collect();
         room[groups] = json!([]);
@@ -133,16 +133,16 @@ async fn show(call: &Call, row: &Value) -> Result<Value> {
     Ok(room)
 }
 
-fn settings(fields: &Value) -> Vec<String> {
+fn settings_from_fields(fields: &Value) -> Vec<String> {
     let given = |field: &str| (!fields[field].is_null()).then(|| text_of(&fields[field]));
     let mut lines: Vec<_> =
-        TEXTS.iter().chain(&FLAGS).filter_map(|(field, name)| Some(format!("{name}={}", given(field)?))).collect();
+        TEXT_SETTINGS.iter().chain(&FLAG_SETTINGS).filter_map(|(field, name)| Some(format!("{name}={}", given(field)?))).collect();
     lines.extend(given("maxUsers").filter(|count| count != "0").map(|count| format!("maxusers={count}")));
     lines.extend(
         given("canAnyoneDiscoverJID")
             .map(|flag| format!("whois={}", if flag == "true" { "anyone" } else { "moderators" })),
     );
-    lines.extend(texts(fields, "broadcastPresenceRoles").iter().map(|role| format!("presencebroadcast={role}")));
+    lines.extend(string_items(fields, "broadcastPresenceRoles").iter().map(|role| format!("presencebroadcast={role}")));
     if let Some(password) = given("password") {
         lines.extend([format!("passwordprotectedroom={}", !password.is_empty()), format!("roomsecret={password}")]);
     }
@@ -150,16 +150,16 @@ fn settings(fields: &Value) -> Vec<String> {
 }
 
 async fn create(call: &Call, room: &str, fields: &Value) -> Result<()> {
-    let mut owners: Vec<_> = texts(fields, "owners").iter().map(|owner| call.account(owner)).collect();
+    let mut owners: Vec<_> = string_items(fields, "owners").iter().map(|owner| call.account(owner)).collect();
     if owners.is_empty() {
         owners.push(call.caller.account.as_ref().map_or_else(|| call.domain.clone(), ToString::to_string));
     }
-    call.run("room.create", json!({ "room": room, "owner": owners, "settings": settings(fields) })).await?;
+    call.run("room.create", json!({ "room": room, "owner": owners, "settings": settings_from_fields(fields) })).await?;
     set_subject_and_lists(call, room, fields).await
 }
 
 async fn update(call: &Call, room: &str, fields: &Value) -> Result<()> {
-    call.run("room.configure", json!({ "room": room, "settings": settings(fields) })).await?;
+    call.run("room.configure", json!({ "room": room, "settings": settings_from_fields(fields) })).await?;
     set_subject_and_lists(call, room, fields).await
 }
 
@@ -168,25 +168,25 @@ async fn set_subject_and_lists(call: &Call, room: &str, fields: &Value) -> Resul
         call.run("room.set-subject", json!({ "room": room, "subject": subject })).await?;
     }
     for (list, group_list, affiliation) in
-        LISTS.into_iter().filter(|(list, groups, _)| !fields[list].is_null() || !fields[groups].is_null())
+        AFFILIATION_LISTS.into_iter().filter(|(list, groups, _)| !fields[list].is_null() || !fields[groups].is_null())
     {
-        let mut users = texts(fields, list);
-        for group in texts(fields, group_list) {
+        let mut users = string_items(fields, list);
+        for group in string_items(fields, group_list) {
             users.extend(groups::members(call, &group).await?);
         }
         if !users.is_empty() || affiliation != "owner" {
-            replace(call, room, affiliation, &users).await?;
+            replace_affiliates(call, room, affiliation, &users).await?;
         }
     }
     Ok(())
 }
 
-async fn holders(call: &Call, room: &str, affiliation: &str) -> Result<Vec<String>> {
+async fn users_with_affiliation(call: &Call, room: &str, affiliation: &str) -> Result<Vec<String>> {
     let all = call.list("room.affiliations", json!({ "room": room })).await?;
     Ok(all.iter().filter(|it| it["affiliation"] == affiliation).map(|it| text_of(&it["member"])).collect())
 }
 
-async fn affiliate(call: &Call, room: &str, affiliation: &str, users: &[String]) -> Result<()> {
+async fn set_affiliation(call: &Call, room: &str, affiliation: &str, users: &[String]) -> Result<()> {
     for user in users {
         let member = if *user == call.domain { user.clone() } else { call.account(user) };
         call.run("room.affiliation", json!({ "room": room, "member": member, "affiliation": affiliation })).await?;
@@ -194,29 +194,29 @@ async fn affiliate(call: &Call, room: &str, affiliation: &str, users: &[String])
     Ok(())
 }
 
-async fn replace(call: &Call, room: &str, affiliation: &str, users: &[String]) -> Result<()> {
-    let mut surplus = holders(call, room, affiliation).await?;
+async fn replace_affiliates(call: &Call, room: &str, affiliation: &str, users: &[String]) -> Result<()> {
+    let mut surplus = users_with_affiliation(call, room, affiliation).await?;
     surplus.retain(|holder| !users.iter().any(|user| user == holder || call.account(user).to_lowercase() == *holder));
-    affiliate(call, room, affiliation, users).await?;
-    affiliate(call, room, "none", &surplus).await
+    set_affiliation(call, room, affiliation, users).await?;
+    set_affiliation(call, room, "none", &surplus).await
 }
 
-async fn affiliations(call: &Call, method: &str, room: &str, list: &str, rest: &[&str]) -> Result<Reply> {
-    let (list, _, affiliation) = LISTS.into_iter().find(|(name, ..)| *name == list).ok_or_else(unknown_route)?;
+async fn route_affiliations(call: &Call, method: &str, room: &str, list: &str, rest: &[&str]) -> Result<Reply> {
+    let (list, _, affiliation) = AFFILIATION_LISTS.into_iter().find(|(name, ..)| *name == list).ok_or_else(unknown_route)?;
     let mut users = match rest {
-        [] => texts(&call.body, list),
+        [] => string_items(&call.body, list),
         [user] => vec![user.to_string()],
         ["group", group] => groups::members(call, group).await?,
         _ => return Err(unknown_route()),
     };
     match method {
-        "GET" => Ok(Reply::list(list, holders(call, room, affiliation).await?.into_iter().map(Value::from))),
-        "POST" => affiliate(call, room, affiliation, &users).await.map(|()| Reply::Created),
-        "PUT" => replace(call, room, affiliation, &users).await.map(|()| Reply::Created),
+        "GET" => Ok(Reply::list(list, users_with_affiliation(call, room, affiliation).await?.into_iter().map(Value::from))),
+        "POST" => set_affiliation(call, room, affiliation, &users).await.map(|()| Reply::Created),
+        "PUT" => replace_affiliates(call, room, affiliation, &users).await.map(|()| Reply::Created),
         "DELETE" => {
-            let holders = holders(call, room, affiliation).await?;
+            let holders = users_with_affiliation(call, room, affiliation).await?;
             users.retain(|user| holders.contains(&call.account(user).to_lowercase()));
-            affiliate(call, room, "none", &users).await.map(|()| Reply::Done)
+            set_affiliation(call, room, "none", &users).await.map(|()| Reply::Done)
         }
         _ => Err(unknown_route()),
     }

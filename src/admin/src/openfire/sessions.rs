@@ -20,7 +20,7 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
             Ok(Reply::Done)
         }
         ("POST", ["messages", "users"]) => call
-            .run("message.broadcast", json!({ "domain": call.domain, "body": call.required("body")? }))
+            .run("message.broadcast", json!({ "domain": call.domain, "body": call.required_field("body")? }))
             .await
             .map(|_| Reply::Created),
         ("GET", ["archive", "messages", "unread", jid]) => {

@@ -3,7 +3,7 @@
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 
-use super::format::{Reply, items, texts};
+use super::format::{Reply, items, string_items};
 use super::{CONCURRENCY, Call, localpart, unknown_route};
 use crate::ErrorKind;
 use crate::error::{Result, invalid, missing, optional};
@@ -36,19 +36,19 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
         }
         ("POST" | "DELETE", ["users", _, "groups", named @ ..]) => {
             run("user.show").await?;
-            for name in named.iter().map(|name| name.to_string()).chain(texts(&call.body, "groupnames")) {
+            for name in named.iter().map(|name| name.to_string()).chain(string_items(&call.body, "groupnames")) {
                 change_membership(call, &account, &name, method == "POST").await?;
             }
         }
         ("GET", ["users", _, "roster"]) => return roster(call, &account).await,
-        ("POST", ["users", _, "roster"]) => set_contact(call, &account, call.required("jid")?, true).await?,
+        ("POST", ["users", _, "roster"]) => set_contact(call, &account, call.required_field("jid")?, true).await?,
         ("PUT", ["users", _, "roster", contact]) => set_contact(call, &account, contact, false).await?,
         ("DELETE", ["users", _, "roster", contact]) => {
             drop(call.run("user.remove-contact", json!({ "account": account, "contact": contact })).await?)
         }
         ("GET", ["users", _, "vcard"]) => return Ok(Reply::Xml(text_of(&run("user.vcard").await?["vcard"]))),
         ("PUT", ["users", _, "vcard"]) => {
-            drop(call.run("user.set-vcard", json!({ "account": account, "vcard": call.text })).await?)
+            drop(call.run("user.set-vcard", json!({ "account": account, "vcard": call.body_text })).await?)
         }
         ("DELETE", ["users", _, "vcard"]) => drop(run("user.set-vcard").await?),
         _ => return Err(unknown_route()),
@@ -58,7 +58,7 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
 
 async fn show(call: &Call, account: Value) -> Result<Value> {
     let profile = call.run("user.profile", json!({ "account": account })).await?;
-    let properties = texts(&call.run("user.properties", json!({ "account": account })).await?, "properties");
+    let properties = string_items(&call.run("user.properties", json!({ "account": account })).await?, "properties");
     let properties =
         properties.iter().filter_map(|it| it.split_once('=')).map(|(key, value)| json!({ "key": key, "value": value }));
     Ok(
@@ -92,7 +92,7 @@ async fn save_properties(call: &Call, account: &str) -> Result<()> {
 }
 
 async fn create(call: &Call) -> Result<()> {
-    let (account, body) = (call.account(call.required("username")?), &call.body);
+    let (account, body) = (call.account(call.required_field("username")?), &call.body);
     call.run(
         "user.add",
         json!({ "account": account, "password": body["password"], "name": body["name"], "email": body["email"] }),
@@ -102,7 +102,7 @@ async fn create(call: &Call) -> Result<()> {
 }
 
 async fn update(call: &Call, account: &str) -> Result<()> {
-    if call.required("username").is_ok_and(|name| call.account(name).to_lowercase() != account.to_lowercase()) {
+    if call.required_field("username").is_ok_and(|name| call.account(name).to_lowercase() != account.to_lowercase()) {
         return Err(invalid("accounts cannot be renamed"));
     }
     let mut profile = call.run("user.profile", json!({ "account": account })).await?;
@@ -111,7 +111,7 @@ async fn update(call: &Call, account: &str) -> Result<()> {
     }
     profile["account"] = account.into();
     call.run("user.set-profile", profile).await?;
-    if let Ok(password) = call.required("password") {
+    if let Ok(password) = call.required_field("password") {
         call.run("user.passwd", json!({ "account": account, "password": password })).await?;
     }
     save_properties(call, account).await
@@ -139,10 +139,10 @@ async fn roster(call: &Call, account: &str) -> Result<Reply> {
 }
 
 async fn set_contact(call: &Call, account: &str, contact: &str, is_new: bool) -> Result<()> {
-    let known = call.list("user.roster", json!({ "account": account, "search": contact })).await?;
-    let known = known.iter().find(|it| it["contact"] == contact.to_lowercase());
+    let existing = call.list("user.roster", json!({ "account": account, "search": contact })).await?;
+    let existing = existing.iter().find(|it| it["contact"] == contact.to_lowercase());
     let mut input = json!({ "account": account, "contact": contact });
-    input["subscription"] = match (known, is_new, text_of(&call.body["subscriptionType"]).as_str()) {
+    input["subscription"] = match (existing, is_new, text_of(&call.body["subscriptionType"]).as_str()) {
         (Some(_), true, _) => return Err(ErrorKind::Conflict.with_detail(format!("{contact} is in the roster already"))),
         (None, false, _) => return Err(missing(format!("contact {contact}"))),
         (.., "-1") => return call.run("user.remove-contact", input).await.map(drop),
@@ -152,8 +152,8 @@ async fn set_contact(call: &Call, account: &str, contact: &str, is_new: bool) ->
             json!(name.ok_or_else(|| invalid("subscriptionType must be -1 to 3"))?)
         }
     };
-    let old = |field: &str| known.map_or(Value::Null, |it| it[field].clone());
+    let old = |field: &str| existing.map_or(Value::Null, |it| it[field].clone());
     input["name"] = if call.body["nickname"].is_null() { old("name") } else { call.body["nickname"].clone() };
-    input["groups"] = if call.body["groups"].is_null() { old("groups") } else { texts(&call.body, "groups").into() };
+    input["groups"] = if call.body["groups"].is_null() { old("groups") } else { string_items(&call.body, "groups").into() };
     call.run("user.set-contact", input).await.map(drop)
 }

@@ -25,12 +25,12 @@ const GROUPS_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) fn start(admin: &Arc<Admin>) {
     admin.hub.set_rooms(Box::new(rooms::ClusterRooms(Arc::downgrade(admin))));
-    admin.router.spawn(follow(admin.clone()));
+    admin.router.spawn(watch_config(admin.clone()));
     admin.router.spawn(route_outbox(admin.clone()));
     admin.router.spawn(webhooks::enqueue(admin.clone(), admin.hub.events()));
 }
 
-async fn follow(admin: Arc<Admin>) {
+async fn watch_config(admin: Arc<Admin>) {
     let (mut current, mut streams, mut senders, mut groups) =
         (Config::default(), Streams::default(), JoinSet::new(), JoinSet::new());
     loop {
@@ -46,7 +46,7 @@ async fn follow(admin: Arc<Admin>) {
         }
         if config.rules != current.rules {
             groups.shutdown().await;
-            groups.spawn(follow_groups(admin.clone(), config.groups().into_iter().collect()));
+            groups.spawn(refresh_groups(admin.clone(), config.groups().into_iter().collect()));
         }
         current = config;
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -65,13 +65,13 @@ fn update_streams(admin: &Admin, config: &Config, streams: &mut Streams) {
             continue;
         }
         match Client::new(plugin, config.ca_file.as_deref(), admin.hub.clone()) {
-            Ok(client) => drop(streams.push_mut((plugin.clone(), JoinSet::new())).1.spawn(client.stay_attached())),
+            Ok(client) => drop(streams.push_mut((plugin.clone(), JoinSet::new())).1.spawn(client.maintain_stream())),
             Err(error) => tracing::error!(error, "cannot attach a plug-in; correct its entry"),
         }
     }
 }
 
-async fn follow_groups(admin: Arc<Admin>, groups: Vec<String>) {
+async fn refresh_groups(admin: Arc<Admin>, groups: Vec<String>) {
     while !groups.is_empty() {
         let pause = match members(&admin, &groups).await {
             Ok(members) => {

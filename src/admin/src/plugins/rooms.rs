@@ -3,7 +3,7 @@
 use std::sync::Weak;
 
 use vesta_modules::xep0045_muc::administration::real_addresses;
-use vesta_plugins::hub::Rooms;
+use vesta_plugins::hub::OccupantResolver;
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::Admin;
@@ -12,10 +12,10 @@ use crate::Admin;
 pub(super) struct ClusterRooms(pub(super) Weak<Admin>);
 
 #[async_trait::async_trait]
-impl Rooms for ClusterRooms {
+impl OccupantResolver for ClusterRooms {
     async fn real_addresses(&self, room: &BareJid, targets: Vec<Jid>) -> Result<Vec<Jid>, String> {
         let Some(admin) = self.0.upgrade() else { return Ok(Vec::new()) };
-        real_addresses(&admin.own_call(), room, &targets)
+        real_addresses(&admin.server_call(), room, &targets)
             .await
             .map_err(|_| "The room is unavailable. Try again later.".into())
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use vesta_plugins::config::Webhook;
-use vesta_plugins::hub::{Event, Events, Reserve};
+use vesta_plugins::hub::{Event, Events, FairShare};
 use vesta_plugins::webhook::{self, Sender};
 use vesta_plugins::{Config, metrics};
 use vesta_storage::administration::webhooks::ClaimedDelivery;
@@ -21,9 +21,9 @@ const PENDING_MAX: u64 = 10_000;
 /// How many finished deliveries of a webhook stay visible.
 const HISTORY_MAX: u64 = 1_000;
 /// The pauses between attempts, in seconds. They add up to about a day.
-const PAUSES: [u64; 10] = [1, 5, 15, 60, 300, 1_800, 3_600, 10_800, 21_600, 43_200];
+const RETRY_DELAYS_SECONDS: [u64; 10] = [1, 5, 15, 60, 300, 1_800, 3_600, 10_800, 21_600, 43_200];
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-const BATCH: usize = 256;
+const BATCH_SIZE: usize = 256;
 
 pub(crate) fn new_id(time: u64) -> String {
     format!("msg_{time:013}_{}", &digest(webhook::new_secret())[..16])
@@ -31,10 +31,10 @@ pub(crate) fn new_id(time: u64) -> String {
 
 /// Writes events to the database queue as they arrive. During a database outage they wait in memory.
 pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
-    let mut reserves: HashMap<String, Reserve> = HashMap::new();
+    let mut reserves: HashMap<String, FairShare> = HashMap::new();
     while let Some(first) = events.next().await {
         let mut batch = vec![first];
-        while batch.len() < BATCH && events.has_more() {
+        while batch.len() < BATCH_SIZE && events.has_more() {
             batch.extend(events.next().await);
         }
         for webhook in admin.configuration.plugins().webhooks {
@@ -42,7 +42,7 @@ pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
                 batch.iter().filter(|it| webhook.wants(it.kind)).map(|it| (new_id(it.time), it)).collect();
             while !wanted.is_empty()
                 && let Err(error) =
-                    store(&admin, &webhook, &wanted, reserves.entry(webhook.name.clone()).or_default()).await
+                    store_events(&admin, &webhook, &wanted, reserves.entry(webhook.name.clone()).or_default()).await
             {
                 tracing::debug!(%error, "cannot queue a webhook's events; retrying");
                 tokio::time::sleep(POLL_INTERVAL).await;
@@ -51,11 +51,11 @@ pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
     }
 }
 
-async fn store(admin: &Admin, webhook: &Webhook, events: &[(String, &Event)], reserve: &mut Reserve) -> Result<()> {
+async fn store_events(admin: &Admin, webhook: &Webhook, events: &[(String, &Event)], reserve: &mut FairShare) -> Result<()> {
     let mut pending = admin.store.count_deliveries(&webhook.name, "pending").await?;
     for (id, event) in events {
         if pending >= PENDING_MAX || !reserve.admits(event, pending as usize, PENDING_MAX as usize) {
-            metrics::delivery(&webhook.name, "dropped");
+            metrics::count_delivery(&webhook.name, "dropped");
             continue;
         }
         pending += 1;
@@ -85,12 +85,12 @@ async fn deliver_due(admin: &Admin, name: &str, sender: &std::result::Result<Sen
     if rows.is_empty() {
         return Ok(false);
     }
-    join_all(rows.iter().map(|row| attempt(admin, name, sender, row))).await.into_iter().collect::<Result<()>>()?;
+    join_all(rows.iter().map(|row| attempt_delivery(admin, name, sender, row))).await.into_iter().collect::<Result<()>>()?;
     admin.store.prune_deliveries(name, HISTORY_MAX).await?;
     Ok(true)
 }
 
-async fn attempt(
+async fn attempt_delivery(
     admin: &Admin,
     name: &str,
     sender: &std::result::Result<Sender, String>,
@@ -101,10 +101,10 @@ async fn attempt(
         Ok(sender) => sender.send(id, body, now()).await,
         Err(error) => Err(error.clone()),
     };
-    let pause = PAUSES.get(attempts.saturating_sub(1) as usize);
+    let retry_delay = RETRY_DELAYS_SECONDS.get(attempts.saturating_sub(1) as usize);
     let (status, body, response) = match outcome {
         Ok(response) => ("delivered", "", response),
-        Err(error) if pause.is_some() => ("pending", body.as_str(), error),
+        Err(error) if retry_delay.is_some() => ("pending", body.as_str(), error),
         Err(error) => {
             tracing::warn!(
                 webhook = name,
@@ -114,7 +114,7 @@ async fn attempt(
             ("failed", body.as_str(), error)
         }
     };
-    metrics::delivery(name, if status == "pending" { "retried" } else { status });
-    let due = now() + 1000 * pause.unwrap_or(&0);
+    metrics::count_delivery(name, if status == "pending" { "retried" } else { status });
+    let due = now() + 1000 * retry_delay.unwrap_or(&0);
     Ok(admin.store.finish_attempt(name, id, status, body, &response, due).await?)
 }

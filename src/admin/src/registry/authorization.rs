@@ -11,30 +11,30 @@ impl Admin {
     /// Checks the caller's role and domain, and fills in an omitted domain. Returns the virtual host that the call acts on.
     pub(super) async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
         let forbidden = |text: String| Err(ErrorKind::Forbidden.with_detail(text));
-        let own = caller.grant.domain.as_ref();
-        if !command.is_open_to(caller) {
-            let scope = if own.is_some() && caller.grant.role >= command.role { " for all domains" } else { "" };
+        let own_domain = caller.grant.domain.as_ref();
+        if !command.is_permitted_for(caller) {
+            let scope = if own_domain.is_some() && caller.grant.role >= command.role { " for all domains" } else { "" };
             return forbidden(format!("{} needs the role {}{scope}", command.name, command.role.name()));
         }
         if let Some(field) = command.input("domain")
-            && let Some(domain) = own.or(field.is_required.then_some(&self.config.default_domain))
+            && let Some(domain) = own_domain.or(field.is_required.then_some(&self.config.default_domain))
         {
             input.entry("domain").or_insert_with(|| domain.as_str().into());
         }
-        let mut concerned = String::new();
+        let mut target_host = String::new();
         for (name, value) in input.iter().filter(|(name, _)| SCOPE_FIELDS.contains(&name.as_str())) {
             let address = value.as_str().and_then(|text| Jid::parse(text.trim()).ok());
             let host = address.as_ref().and_then(|address| self.host_of(address.domain()));
-            if let Some(own) = own.filter(|own| host.as_ref() != Some(own)) {
-                return forbidden(format!("your role is limited to {own}"));
+            if let Some(own_domain) = own_domain.filter(|own_domain| host.as_ref() != Some(own_domain)) {
+                return forbidden(format!("your role is limited to {own_domain}"));
             }
             if let Some(address) =
                 address.filter(|_| ["account", "session"].contains(&name.as_str()) && !command.is_read())
             {
                 self.check_outranks(caller, &address.to_bare()).await?;
             }
-            concerned = host.unwrap_or(concerned);
+            target_host = host.unwrap_or(target_host);
         }
-        Ok(concerned)
+        Ok(target_host)
     }
 }

@@ -57,7 +57,7 @@ fn choices(schema: &Value) -> Vec<String> {
 }
 
 impl Field {
-    pub(super) fn all(object: &Value) -> Vec<Field> {
+    pub(super) fn from_schema(object: &Value) -> Vec<Field> {
         let field = |(name, schema): (&String, &Value)| {
             let types = text_of(&schema["type"]);
             let kind = match types.lines().find(|it| *it != "null") {
@@ -107,7 +107,7 @@ impl Field {
     }
 
     /// Parses `text` as this field's type and adds it to `input`. Text that does not parse stays a string, which `check` refuses later.
-    pub(super) fn read_text(&self, text: &str, input: &mut Input) {
+    pub(super) fn parse_into(&self, text: &str, input: &mut Input) {
         let value = match (self.kind, text.trim()) {
             (Kind::List, _) => {
                 let items = text.lines().map(str::trim).filter(|line| !line.is_empty()).map(Value::from);

@@ -140,8 +140,8 @@ impl Registry {
         let (method, path) = route.split_once(' ').expect("a route is a method and a path");
         let (title, details) = description.split_once(". ").unwrap_or((description, ""));
         let items = output_schema.pointer("/properties/items/items");
-        let (outputs, is_list) = (Field::all(items.unwrap_or(&output_schema)), items.is_some());
-        let inputs = Field::all(&input_schema);
+        let (outputs, is_list) = (Field::from_schema(items.unwrap_or(&output_schema)), items.is_some());
+        let inputs = Field::from_schema(&input_schema);
         self.0.push_mut(Command {
             name,
             method,
@@ -165,11 +165,11 @@ impl Registry {
         let readers = self.0.iter().filter(|it| it.method == "GET" && !it.is_list && it.path.ends_with('}'));
         let objects = Vec::from_iter(readers.map(|it| (it.path, it.outputs.clone())));
         for command in self.0.iter_mut().filter(|it| matches!(it.method, "POST" | "PUT" | "PATCH")) {
-            let is_its = |path: &str| match command.method {
+            let writes_object = |path: &str| match command.method {
                 "POST" => path.rsplit_once('/').is_some_and(|(parent, _)| parent == command.path),
                 _ => path == command.path,
             };
-            let fields = objects.iter().filter(|(path, _)| is_its(path)).flat_map(|(_, fields)| fields);
+            let fields = objects.iter().filter(|(path, _)| writes_object(path)).flat_map(|(_, fields)| fields);
             let message = command.name.ends_with(".update").then(|| "message".to_owned());
             command.read_only =
                 fields.map(|it| it.name.clone()).chain(message).filter(|name| command.input(name).is_none()).collect();
@@ -189,7 +189,7 @@ impl Command {
     }
 
     /// Whether the caller may run the command with at least one input.
-    pub(crate) fn is_open_to(&self, caller: &Caller) -> bool {
+    pub(crate) fn is_permitted_for(&self, caller: &Caller) -> bool {
         let has_scope = SCOPE_FIELDS.iter().any(|name| self.input(name).is_some());
         caller.grant.role >= self.role && (caller.grant.domain.is_none() || has_scope)
     }
@@ -200,7 +200,7 @@ impl Command {
         let mut input = Input::new();
         for (name, text) in pairs {
             match self.input(name.as_ref()) {
-                Some(field) => field.read_text(text.as_ref(), &mut input),
+                Some(field) => field.parse_into(text.as_ref(), &mut input),
                 None => drop(input.insert(name.as_ref().into(), text.as_ref().into())),
             }
         }

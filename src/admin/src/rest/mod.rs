@@ -15,10 +15,10 @@ use vesta_management::front_ends::problem;
 
 use crate::Admin;
 use crate::error::{Result, invalid, missing};
-use crate::listener::{body, credentials, pairs};
+use crate::listener::{read_body, credentials, parse_urlencoded};
 use crate::registry::{Command, Input, commands, text_of};
 
-const BASE: &str = "/api/v1";
+const BASE_PATH: &str = "/api/v1";
 
 pub(crate) fn routes() -> Router<Arc<Admin>> {
     let mut routes = Router::new().route("/openapi.json", get(async || Json(openapi::document())));
@@ -35,7 +35,7 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
     }
     let wrong_method = async || problem(StatusCode::METHOD_NOT_ALLOWED, "this path does not take that method");
     let unknown = any(async || missing("such route; see /api/v1/openapi.json"));
-    Router::new().nest(BASE, routes.method_not_allowed_fallback(wrong_method).fallback(unknown))
+    Router::new().nest(BASE_PATH, routes.method_not_allowed_fallback(wrong_method).fallback(unknown))
 }
 
 async fn call(
@@ -46,12 +46,12 @@ async fn call(
 ) -> Result<Value> {
     let (head, content) = request.into_parts();
     let caller = admin.token_caller(credentials(&head.headers, "Bearer").unwrap_or_default(), "rest").await?;
-    let mut input = match body(content).await? {
+    let mut input = match read_body(content).await? {
         bytes if bytes.is_empty() => Input::new(),
         bytes => serde_json::from_slice(&bytes)
             .map_err(|error| invalid(format!("the body is not a JSON object: {error}")))?,
     };
-    input.extend(command.input_from_text(pairs(head.uri.query().unwrap_or_default().as_bytes())));
+    input.extend(command.input_from_text(parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes())));
     for (name, value) in command.input_from_text(&path.map_err(|_| invalid("the path is not UTF-8"))?) {
         let differs =
             |other: &Value| !other.is_null() && text_of(other).to_lowercase() != text_of(&value).to_lowercase();

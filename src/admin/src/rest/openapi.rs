@@ -18,7 +18,7 @@ pub(super) fn document() -> Value {
     json!({
         "openapi": "3.1.0",
         "info": { "title": "Vesta administration API", "version": env!("CARGO_PKG_VERSION") },
-        "servers": [{ "url": super::BASE }],
+        "servers": [{ "url": super::BASE_PATH }],
         "security": [{ "token": [] }],
         "paths": paths,
         "components": {

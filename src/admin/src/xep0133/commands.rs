@@ -14,35 +14,35 @@ use crate::error::{Result, invalid};
 use crate::registry::text_of;
 
 /// A form field's name, type and label.
-type Question = (&'static str, FieldKind, &'static str);
+type FieldDefinition = (&'static str, FieldKind, &'static str);
 
-pub(super) struct Definition {
+pub(super) struct CommandDefinition {
     pub(super) name: &'static str,
     pub(super) title: &'static str,
     /// The registry command that a caller must be allowed to run in order to use this ad-hoc command.
-    pub(super) needs: &'static str,
-    pub(super) fields: &'static [Question],
+    pub(super) required_command: &'static str,
+    pub(super) fields: &'static [FieldDefinition],
 }
 
 const fn define(
     name: &'static str,
     title: &'static str,
-    needs: &'static str,
-    fields: &'static [Question],
-) -> Definition {
-    Definition { name, title, needs, fields }
+    required_command: &'static str,
+    fields: &'static [FieldDefinition],
+) -> CommandDefinition {
+    CommandDefinition { name, title, required_command, fields }
 }
 
 /// The most items in a list that a command returns.
 const ITEMS_MAX: usize = 2_000;
-const ACCOUNT: Question = ("accountjid", JidSingle, "Account");
-const ACCOUNTS: Question = ("accountjids", JidMulti, "Accounts");
-const PASSWORD: Question = ("password", TextPrivate, "Password");
-const MAX_ITEMS: Question = ("max_items", ListSingle, "Maximum number of items");
-const ANNOUNCEMENT: Question = ("announcement", TextMulti, "Announcement");
-const MOTD: Question = ("motd", TextMulti, "Message of the day");
-const DELAY: Question = ("delay", ListSingle, "Delay in seconds");
-const NEW_USER: [Question; 6] = [
+const ACCOUNT: FieldDefinition = ("accountjid", JidSingle, "Account");
+const ACCOUNTS: FieldDefinition = ("accountjids", JidMulti, "Accounts");
+const PASSWORD: FieldDefinition = ("password", TextPrivate, "Password");
+const MAX_ITEMS: FieldDefinition = ("max_items", ListSingle, "Maximum number of items");
+const ANNOUNCEMENT: FieldDefinition = ("announcement", TextMulti, "Announcement");
+const MOTD: FieldDefinition = ("motd", TextMulti, "Message of the day");
+const DELAY: FieldDefinition = ("delay", ListSingle, "Delay in seconds");
+const NEW_USER: [FieldDefinition; 6] = [
     ACCOUNT,
     PASSWORD,
     ("password-verify", TextPrivate, "Password again"),
@@ -52,7 +52,7 @@ const NEW_USER: [Question; 6] = [
 ];
 
 #[rustfmt::skip]
-pub(super) const COMMANDS: [Definition; 30] = [
+pub(super) const COMMANDS: [CommandDefinition; 30] = [
     define("add-user", "Add user", "user.add", &NEW_USER),
     define("delete-user", "Delete users", "user.remove", &[ACCOUNTS]),
     define("disable-user", "Disable users", "user.lock", &[ACCOUNTS]),
@@ -86,18 +86,18 @@ pub(super) const COMMANDS: [Definition; 30] = [
 ];
 
 /// One execution of an ad-hoc command, for the domain that the request was sent to.
-pub(super) struct Run<'a> {
+pub(super) struct Execution<'a> {
     pub(super) admin: &'a Arc<Admin>,
     pub(super) caller: &'a Caller,
     pub(super) domain: &'a str,
     pub(super) form: Option<&'a Form>,
 }
 
-fn answer(name: &str, kind: FieldKind, values: impl IntoIterator<Item = String>) -> Field {
+fn form_field(name: &str, kind: FieldKind, values: impl IntoIterator<Item = String>) -> Field {
     Field { kind: Some(kind), ..Field::new(name, values) }
 }
 
-impl Run<'_> {
+impl Execution<'_> {
     async fn call(&self, command: &str, input: Value) -> Result<Value> {
         self.admin.run(self.caller, command, input).await
     }
@@ -133,9 +133,9 @@ impl Run<'_> {
     }
 
     /// The form's fields, with the current values.
-    pub(super) async fn questions(&self, definition: &Definition) -> Result<Vec<Field>> {
-        let split = |text: String, by: char| {
-            text.split(by).map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
+    pub(super) async fn form_fields(&self, definition: &CommandDefinition) -> Result<Vec<Field>> {
+        let split = |text: String, separator: char| {
+            text.split(separator).map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
         };
         let mut fields = Vec::new();
         for &(name, kind, label) in definition.fields {
@@ -150,7 +150,7 @@ impl Run<'_> {
             };
             let options = options.iter().map(|value| FieldOption { label: None, value: value.to_string() }).collect();
             let required = name.starts_with("account") || name == "password";
-            fields.push(Field { label: Some(label.into()), options, required, ..answer(name, kind, values) });
+            fields.push(Field { label: Some(label.into()), options, required, ..form_field(name, kind, values) });
         }
         Ok(fields)
     }
@@ -159,9 +159,9 @@ impl Run<'_> {
     pub(super) async fn complete(&self, name: &str) -> Result<(Vec<Field>, Option<Element>)> {
         let fields = match name {
             "get-user-roster" => return self.roster().await,
-            "get-user-lastlogin" | "user-stats" => self.about_user(name).await?,
-            _ if name.starts_with("get-") => vec![self.users(name).await?],
-            _ => self.change(name).await.map(|()| Vec::new())?,
+            "get-user-lastlogin" | "user-stats" => self.user_details(name).await?,
+            _ if name.starts_with("get-") => vec![self.count_or_list_users(name).await?],
+            _ => self.apply_change(name).await.map(|()| Vec::new())?,
         };
         Ok((fields, None))
     }
@@ -177,19 +177,19 @@ impl Run<'_> {
             item.with("subscription", text_of(&it["subscription"])).with_children(groups)
         });
         Ok((
-            vec![answer("accountjids", JidMulti, [account.clone()])],
+            vec![form_field("accountjids", JidMulti, [account.clone()])],
             Some(Element::new(ns::ROSTER, "query").with_children(items)),
         ))
     }
 
-    async fn about_user(&self, name: &str) -> Result<Vec<Field>> {
+    async fn user_details(&self, name: &str) -> Result<Vec<Field>> {
         let account = &self.accounts()?[0];
         let input = json!({ "account": account });
         if name == "get-user-lastlogin" {
             let time = text_of(&self.call("user.show", input).await?["last_seen"]);
             return Ok(vec![
-                answer("accountjids", JidMulti, [account.clone()]),
-                answer("lastlogin", TextSingle, [time]),
+                form_field("accountjids", JidMulti, [account.clone()]),
+                form_field("lastlogin", TextSingle, [time]),
             ]);
         }
         let (contacts, sessions) = (
@@ -198,14 +198,14 @@ impl Run<'_> {
         );
         let resources = sessions.iter().filter_map(|it| Some(it["session"].as_str()?.split_once('/')?.1.to_owned()));
         Ok(vec![
-            answer("accountjid", JidSingle, [account.clone()]),
-            answer("rostersize", TextSingle, [contacts.len().to_string()]),
-            answer("onlineresources", TextMulti, resources),
+            form_field("accountjid", JidSingle, [account.clone()]),
+            form_field("rostersize", TextSingle, [contacts.len().to_string()]),
+            form_field("onlineresources", TextMulti, resources),
         ])
     }
 
     /// Executes the commands that count or list users. A session is idle if its presence is `away` or `xa`.
-    async fn users(&self, name: &str) -> Result<Field> {
+    async fn count_or_list_users(&self, name: &str) -> Result<Field> {
         let kind = name.split('-').nth(1).unwrap_or_default();
         let is_accounts = matches!(kind, "registered" | "disabled");
         let sessions = json!({ "domain": self.domain, "away": (kind != "online").then_some(kind == "idle") });
@@ -216,7 +216,7 @@ impl Run<'_> {
                 self.call("session.count", sessions).await?
             };
             let count = text_of(&counts[if kind == "disabled" { "locked" } else { "users" }]);
-            return Ok(answer(&format!("{kind}usersnum"), TextSingle, [count]));
+            return Ok(form_field(&format!("{kind}usersnum"), TextSingle, [count]));
         }
         let (command, input, column) = match is_accounts {
             true => ("user.list", json!({ "domain": self.domain, "locked": kind == "disabled" }), "account"),
@@ -225,12 +225,12 @@ impl Run<'_> {
         let rows = self.list(command, input).await?;
         let accounts: BTreeSet<_> =
             rows.iter().filter_map(|it| Some(it[column].as_str()?.split('/').next()?.to_owned())).collect();
-        Ok(answer(&format!("{kind}userjids"), JidMulti, accounts))
+        Ok(form_field(&format!("{kind}userjids"), JidMulti, accounts))
     }
 
-    async fn change(&self, name: &str) -> Result<()> {
+    async fn apply_change(&self, name: &str) -> Result<()> {
         let domain = self.domain;
-        let each = |command, field: &str| {
+        let for_each_account = |command, field: &str| {
             Result::Ok(self.accounts()?.iter().map(|it| (command, json!({ field: it }))).collect())
         };
         let access_list = |key, field| {
@@ -250,10 +250,10 @@ impl Run<'_> {
                     json!({ "account": self.text("accountjid"), "password": self.text("password"), "name": name, "email": self.text("email") }),
                 )]
             }
-            "delete-user" => each("user.remove", "account")?,
-            "disable-user" => each("user.lock", "account")?,
-            "reenable-user" => each("user.unlock", "account")?,
-            "end-user-session" => each("session.close", "session")?,
+            "delete-user" => for_each_account("user.remove", "account")?,
+            "disable-user" => for_each_account("user.lock", "account")?,
+            "reenable-user" => for_each_account("user.unlock", "account")?,
+            "end-user-session" => for_each_account("session.close", "session")?,
             "change-user-password" => {
                 vec![("user.passwd", json!({ "account": self.text("accountjid"), "password": self.text("password") }))]
             }
@@ -277,7 +277,7 @@ impl Run<'_> {
                     )
                     .collect()
             }
-            _ => return self.stop(if name == "restart" { "cluster.restart" } else { "cluster.shutdown" }).await,
+            _ => return self.schedule_stop(if name == "restart" { "cluster.restart" } else { "cluster.shutdown" }).await,
         };
         for (command, input) in calls {
             self.call(command, input).await?;
@@ -285,7 +285,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    async fn stop(&self, command: &'static str) -> Result<()> {
+    async fn schedule_stop(&self, command: &'static str) -> Result<()> {
         let delay = self
             .text("delay")
             .map_or(Ok(0), |text| text.parse::<u16>())

@@ -14,15 +14,15 @@ use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
 use vesta_xmpp::{BareJid, Element, Envelope, ns};
 
-use self::commands::{COMMANDS, Run};
+use self::commands::{COMMANDS, Execution};
 use crate::access::Caller;
 use crate::{Admin, Error, ErrorKind, registry};
 
 const NAMESPACE: &str = "http://jabber.org/protocol/admin";
-const VIA: &str = "xmpp";
+const FRONT_END: &str = "xmpp";
 /// The most concurrent commands per router, and per sender (P7). The limit applies before the sender's role is checked. Further requests
 /// are answered as unknown commands.
-const RUNNING: Budget = Budget { capacity: 64, share: 8 };
+const CONCURRENCY_BUDGET: Budget = Budget { capacity: 64, share: 8 };
 
 /// The XEP-0133 module. One instance serves all hosts, and is kept when the engine is replaced.
 pub struct ServiceAdministration {
@@ -32,7 +32,7 @@ pub struct ServiceAdministration {
 
 impl Default for ServiceAdministration {
     fn default() -> Self {
-        Self { admin: OnceLock::new(), running: Pool::new(RUNNING) }
+        Self { admin: OnceLock::new(), running: Pool::new(CONCURRENCY_BUDGET) }
     }
 }
 
@@ -63,14 +63,14 @@ impl Module for ServiceAdministration {
     }
 }
 
-fn name_of(node: &str) -> Option<&str> {
+fn command_name(node: &str) -> Option<&str> {
     node.strip_prefix(NAMESPACE)?.strip_prefix('#')
 }
 
 /// The names and titles of the commands that a caller may run.
-fn offered(caller: &Caller) -> impl Iterator<Item = (&'static str, &'static str)> {
-    let is_open = |needs| registry::command(needs).is_ok_and(|command| command.is_open_to(caller));
-    COMMANDS.iter().filter(move |it| is_open(it.needs)).map(|it| (it.name, it.title))
+fn permitted_commands(caller: &Caller) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let is_permitted = |needs| registry::command(needs).is_ok_and(|command| command.is_permitted_for(caller));
+    COMMANDS.iter().filter(move |it| is_permitted(it.required_command)).map(|it| (it.name, it.title))
 }
 
 #[async_trait]
@@ -78,10 +78,10 @@ impl DiscoNodes for ServiceAdministration {
     async fn node(&self, context: &mut Context<'_>, request: &IqRequest<'_>, query: &Element) -> IqAnswer {
         let node = query.attribute("node").unwrap_or_default();
         let is_list = node == ns::COMMANDS && query.namespace() == ns::DISCO_ITEMS;
-        let is_ours = request.scope == Scope::Server && (is_list || name_of(node).is_some());
+        let is_ours = request.scope == Scope::Server && (is_list || command_name(node).is_some());
         let Some(admin) = self.admin().filter(|_| is_ours) else { return Ok(None) };
-        let caller = admin.caller(&request.from.to_bare(), VIA).await?;
-        let mut commands = caller.iter().flat_map(offered);
+        let caller = admin.caller(&request.from.to_bare(), FRONT_END).await?;
+        let mut commands = caller.iter().flat_map(permitted_commands);
         if is_list {
             let host = request.stanza.to.clone().unwrap_or_else(|| context.account.jid.to_domain().into());
             let item = |(name, title): (&str, &str)| Item {
@@ -91,7 +91,7 @@ impl DiscoNodes for ServiceAdministration {
             };
             return Ok(Some(Items { node: Some(node.into()), items: commands.map(item).collect() }.to_element()));
         }
-        let found = commands.find(|(name, _)| name_of(node) == Some(name) && query.namespace() == ns::DISCO_INFO);
+        let found = commands.find(|(name, _)| command_name(node) == Some(name) && query.namespace() == ns::DISCO_INFO);
         Ok(found.map(|(_, title)| {
             let identities = vec![Identity::new("automation", "command-node").with_name(title)];
             let features = vec![ns::COMMANDS.into(), ns::DATA_FORMS.into()];
@@ -108,7 +108,7 @@ impl DeferredIq for ServiceAdministration {
             return false;
         }
         let command = request.payload().ok().and_then(|payload| Command::parse(&payload).ok());
-        let Some((command, admin)) = command.filter(|it| name_of(&it.node).is_some()).zip(self.admin()) else {
+        let Some((command, admin)) = command.filter(|it| command_name(&it.node).is_some()).zip(self.admin()) else {
             return false;
         };
         let party = admin.router.engine().routes().party(request.from).to_owned();
@@ -121,7 +121,7 @@ impl DeferredIq for ServiceAdministration {
             };
             let respond = Element::new(admin_requests::NAMESPACE, "respond")
                 .with_children(response.and_then(|it| it.to_element().ok()));
-            if let Err(error) = admin.ask(&account, true, respond).await {
+            if let Err(error) = admin.send_iq(&account, true, respond).await {
                 tracing::debug!(%account, %error, "cannot answer an ad-hoc command");
             }
             drop(permit);
@@ -137,13 +137,13 @@ async fn execute(
     command: &Command,
 ) -> Result<Element, Error> {
     let forbidden = || ErrorKind::Forbidden.with_detail("your role does not allow this command");
-    let caller = admin.caller(account, VIA).await?.ok_or_else(forbidden)?;
-    let definition = COMMANDS.iter().find(|it| name_of(&command.node) == Some(it.name));
+    let caller = admin.caller(account, FRONT_END).await?.ok_or_else(forbidden)?;
+    let definition = COMMANDS.iter().find(|it| command_name(&command.node) == Some(it.name));
     let definition = definition.ok_or_else(|| crate::error::missing("such command"))?;
-    offered(&caller).find(|(name, _)| *name == definition.name).ok_or_else(forbidden)?;
+    permitted_commands(&caller).find(|(name, _)| *name == definition.name).ok_or_else(forbidden)?;
     let domain = stanza.to.as_ref().map_or(account.domain(), |to| to.domain());
     let submitted = command.form.as_ref().filter(|form| form.kind == FormKind::Submit);
-    let run = Run { admin, caller: &caller, domain, form: submitted };
+    let execution = Execution { admin, caller: &caller, domain, form: submitted };
     let form = |kind, fields: Vec<_>| {
         let empty = Form { title: Some(definition.title.into()), ..Form::of_type(kind, NAMESPACE) };
         fields.into_iter().fold(empty, Form::with)
@@ -153,10 +153,10 @@ async fn execute(
     }
     if submitted.is_none() && !definition.fields.is_empty() {
         return Ok(command
-            .answer(Status::Executing, Some(form(FormKind::Form, run.questions(definition).await?)))
+            .answer(Status::Executing, Some(form(FormKind::Form, execution.form_fields(definition).await?)))
             .to_element());
     }
-    let (fields, roster) = run.complete(definition.name).await?;
+    let (fields, roster) = execution.complete(definition.name).await?;
     let mut answer = command.answer(Status::Completed, None).to_element();
     if !fields.is_empty() {
         answer.push(form(FormKind::Result, fields).to_element().with_children(roster));

@@ -171,7 +171,7 @@ impl Config {
                 "pool_size must be 1 to 1024, and page_size above 0",
             ),
         ];
-        rules.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, rule)| Err(rule.into()))
+        rules.into_iter().find(|(is_satisfied, _)| !is_satisfied).map_or(Ok(()), |(_, rule)| Err(rule.into()))
     }
 
     /// Each entry of `room_members`, as a room and a group.

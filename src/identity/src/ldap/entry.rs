@@ -5,11 +5,11 @@ use vesta_engine::login::Identity;
 use vesta_xmpp::BareJid;
 
 use super::Ldap;
-use crate::{account_named, field_text};
+use crate::{account_from_username, sanitize_vcard_field};
 
 /// Attributes that change with the password: Active Directory's, OpenLDAP's ppolicy, and shadow accounts.
 const PASSWORD_STAMPS: [&str; 3] = ["pwdLastSet", "pwdChangedTime", "shadowLastChange"];
-const STATES: [&str; 4] = ["userAccountControl", "accountExpires", "nsAccountLock", "pwdAccountLockedTime"];
+const STATE_ATTRIBUTES: [&str; 4] = ["userAccountControl", "accountExpires", "nsAccountLock", "pwdAccountLockedTime"];
 /// The bit ACCOUNTDISABLE of `userAccountControl`.
 const DISABLED: u64 = 2;
 /// The seconds from the Windows epoch (1601) to the Unix epoch (1970).
@@ -31,18 +31,18 @@ pub(super) fn values<'a>(entry: &'a SearchEntry, attribute: &str) -> &'a [String
     entry.attrs.iter().find(|(name, _)| name.eq_ignore_ascii_case(attribute)).map_or(&[], |(_, values)| values)
 }
 
-fn first<'a>(entry: &'a SearchEntry, attribute: &str) -> Option<&'a str> {
+fn first_value<'a>(entry: &'a SearchEntry, attribute: &str) -> Option<&'a str> {
     values(entry, attribute).first().map(String::as_str)
 }
 
 /// Whether the entry is disabled or expired. A lockout after failed logins does not count, or an attacker could end anyone's sessions.
 fn is_disabled(entry: &SearchEntry) -> bool {
-    let number = |attribute| first(entry, attribute).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
+    let number = |attribute| first_value(entry, attribute).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
     let now = jsonwebtoken::get_current_timestamp() + WINDOWS_EPOCH_SECONDS;
     number("userAccountControl") & DISABLED != 0
         || (1..now).contains(&(number("accountExpires") / 10_000_000))
-        || first(entry, "nsAccountLock").is_some_and(|value| value.eq_ignore_ascii_case("true"))
-        || first(entry, "pwdAccountLockedTime") == Some("000001010000Z")
+        || first_value(entry, "nsAccountLock").is_some_and(|value| value.eq_ignore_ascii_case("true"))
+        || first_value(entry, "pwdAccountLockedTime") == Some("000001010000Z")
 }
 
 impl Ldap {
@@ -50,13 +50,13 @@ impl Ldap {
     pub(super) fn user_attributes(&self) -> Vec<String> {
         let profile =
             self.config.vcard.fields().flat_map(|(_, attributes)| attributes).chain([&self.config.username_attribute]);
-        profile.cloned().chain(PASSWORD_STAMPS.into_iter().chain(STATES).map(Into::into)).collect()
+        profile.cloned().chain(PASSWORD_STAMPS.into_iter().chain(STATE_ATTRIBUTES).map(Into::into)).collect()
     }
 
     /// Converts a value of the user name attribute to the account's JID.
     pub(super) fn account_of(&self, value: &str) -> Option<BareJid> {
         let (name, suffix) = value.split_at_checked(value.len().checked_sub(self.suffix.len())?)?;
-        account_named(name, &self.host).filter(|_| suffix.eq_ignore_ascii_case(&self.suffix))
+        account_from_username(name, &self.host).filter(|_| suffix.eq_ignore_ascii_case(&self.suffix))
     }
 
     /// One user for each of the entry's names that is a valid localpart.
@@ -64,12 +64,12 @@ impl Ldap {
         let field = |(path, attributes): (&str, &[String])| {
             (
                 path.to_owned(),
-                field_text(attributes.iter().find_map(|attribute| first(entry, attribute)).unwrap_or_default()),
+                sanitize_vcard_field(attributes.iter().find_map(|attribute| first_value(entry, attribute)).unwrap_or_default()),
             )
         };
         let user = |account| {
             let password_stamp =
-                field_text(PASSWORD_STAMPS.iter().find_map(|attribute| first(entry, attribute)).unwrap_or_default());
+                sanitize_vcard_field(PASSWORD_STAMPS.iter().find_map(|attribute| first_value(entry, attribute)).unwrap_or_default());
             let identity = Identity {
                 password_stamp,
                 profile: self.config.vcard.fields().map(field).collect(),

@@ -38,7 +38,7 @@ struct Group {
 }
 
 /// Removes the differences in letter case and spacing between two spellings of a DN.
-fn normalize(dn: &str) -> String {
+fn normalize_dn(dn: &str) -> String {
     let dn = dn.to_lowercase().replace("\\2c", "\\,");
     let parts = dn.split(',').map(|part| part.split('=').map(str::trim).collect::<Vec<_>>().join("="));
     parts.collect::<Vec<_>>().join(",")
@@ -57,18 +57,18 @@ impl Listing {
     pub fn members(&self, name: &str) -> Result<BTreeSet<&BareJid>, String> {
         let lower = name.to_lowercase();
         let named = (0..self.groups.len()).filter(|index| self.groups[*index].name.to_lowercase() == lower);
-        let mut open: Vec<_> =
-            self.groups_by_dn.get(&normalize(name)).map_or_else(|| named.collect(), |index| vec![*index]);
-        match open.len() {
+        let mut to_visit: Vec<_> =
+            self.groups_by_dn.get(&normalize_dn(name)).map_or_else(|| named.collect(), |index| vec![*index]);
+        match to_visit.len() {
             0 => return Err(format!("the directory has no group {name:?}")),
             1 => {}
             _ => return Err(format!("several groups are called {name:?}; name one by its DN")),
         }
         let (mut seen, mut members) = (HashSet::new(), BTreeSet::new());
-        while let Some(index) = open.pop() {
+        while let Some(index) = to_visit.pop() {
             if seen.insert(index) {
                 let group = &self.groups[index];
-                open.extend(group.members.iter().filter_map(|dn| self.groups_by_dn.get(dn)));
+                to_visit.extend(group.members.iter().filter_map(|dn| self.groups_by_dn.get(dn)));
                 members.extend(group.members.iter().filter_map(|dn| self.users_by_dn.get(dn)).chain(&group.accounts));
             }
         }
@@ -78,7 +78,7 @@ impl Listing {
 
     /// The `cn` of the group with this name or DN.
     pub fn display_name<'a>(&'a self, name: &'a str) -> &'a str {
-        self.groups_by_dn.get(&normalize(name)).map_or(name, |index| &self.groups[*index].name)
+        self.groups_by_dn.get(&normalize_dn(name)).map_or(name, |index| &self.groups[*index].name)
     }
 }
 
@@ -98,7 +98,7 @@ impl Ldap {
             listing.skipped += usize::from(users.iter().all(|user| user.is_disabled));
             listing.disabled.extend(users.iter().filter(|it| it.is_disabled).map(|it| it.identity.account.clone()));
             for user in users.into_iter().filter(|user| !user.is_disabled) {
-                listing.users_by_dn.entry(normalize(&user.dn)).or_insert_with(|| user.identity.account.clone());
+                listing.users_by_dn.entry(normalize_dn(&user.dn)).or_insert_with(|| user.identity.account.clone());
                 ambiguous.extend(
                     listing.users.insert(user.identity.account.clone(), user).map(|other| other.identity.account),
                 );
@@ -123,9 +123,9 @@ impl Ldap {
                 .iter()
                 .filter_map(|name| self.account_of(&format!("{name}{}", self.suffix)))
                 .collect();
-            let name = crate::field_text(values(&entry, "cn").first().unwrap_or(&entry.dn));
-            listing.groups_by_dn.insert(normalize(&entry.dn), listing.groups.len());
-            listing.groups.push(Group { name, members: members.iter().map(|dn| normalize(dn)).collect(), accounts });
+            let name = crate::sanitize_vcard_field(values(&entry, "cn").first().unwrap_or(&entry.dn));
+            listing.groups_by_dn.insert(normalize_dn(&entry.dn), listing.groups.len());
+            listing.groups.push(Group { name, members: members.iter().map(|dn| normalize_dn(dn)).collect(), accounts });
         }
         Ok(listing)
     }
@@ -136,7 +136,7 @@ impl Ldap {
         base: &str,
         filter: &str,
         attributes: Vec<String>,
-        mut take: impl FnMut(SearchEntry),
+        mut on_entry: impl FnMut(SearchEntry),
     ) -> Result<(), LdapError> {
         let adapters: Vec<Box<dyn Adapter<_, _>>> =
             vec![Box::new(EntriesOnly::new()), Box::new(PagedResults::new(self.config.page_size.into()))];
@@ -147,7 +147,7 @@ impl Ldap {
             .await?;
         for _ in 0..ENTRIES_MAX {
             match search.next().await? {
-                Some(entry) => take(SearchEntry::construct(entry)),
+                Some(entry) => on_entry(SearchEntry::construct(entry)),
                 None => return search.finish().await.success().map(drop),
             }
         }
@@ -157,7 +157,7 @@ impl Ldap {
     /// Active Directory returns a large group's members in ranges, as `member;range=0-1499` and so on until `member;range=N-*`.
     async fn ranged_members(&self, ldap: &mut ldap3::Ldap, entry: &SearchEntry) -> Result<Vec<String>, LdapError> {
         let (mut members, mut next) = (Vec::new(), None);
-        while let Some((end, more)) = range(next.as_ref().unwrap_or(entry)).filter(|_| members.len() < ENTRIES_MAX) {
+        while let Some((end, more)) = member_range(next.as_ref().unwrap_or(entry)).filter(|_| members.len() < ENTRIES_MAX) {
             members.extend_from_slice(more);
             if end == "*" || more.is_empty() {
                 break;
@@ -176,7 +176,7 @@ impl Ldap {
 }
 
 /// The end of an entry's range of members, and its values.
-fn range(entry: &SearchEntry) -> Option<(&str, &[String])> {
+fn member_range(entry: &SearchEntry) -> Option<(&str, &[String])> {
     entry
         .attrs
         .iter()
@@ -190,9 +190,9 @@ mod tests {
     #[test]
     fn spellings_of_one_dn_are_equal() {
         assert_eq!(
-            normalize("CN=Lee\\2C Ann, OU = People,DC=example"),
-            normalize("cn=lee\\2c ann,ou=people,dc=example")
+            normalize_dn("CN=Lee\\2C Ann, OU = People,DC=example"),
+            normalize_dn("cn=lee\\2c ann,ou=people,dc=example")
         );
-        assert_eq!(normalize("cn=Lee\\2C Ann,dc=example"), normalize("cn=Lee\\, Ann,dc=example"));
+        assert_eq!(normalize_dn("cn=Lee\\2C Ann,dc=example"), normalize_dn("cn=Lee\\, Ann,dc=example"));
     }
 }

@@ -24,13 +24,13 @@ pub use self::config::{Attributes, Config};
 pub use self::entry::User;
 pub use self::listing::Listing;
 use self::pool::{Pool, Purpose};
-use crate::{Steps, describe_profile};
+use crate::{TestSteps, describe_profile};
 
 /// The provider's name.
 pub const NAME: &str = "ldap";
 /// The result codes with which servers refuse a user: constraint violation, no such object, inappropriate authentication, invalid
 /// credentials, insufficient access, and unwilling to perform.
-const REFUSALS: [u32; 6] = [19, 32, 48, 49, 50, 53];
+const REJECTION_CODES: [u32; 6] = [19, 32, 48, 49, 50, 53];
 
 /// One virtual host's directory.
 #[derive(Debug)]
@@ -69,7 +69,7 @@ impl Ldap {
     }
 
     /// Finds the users with exactly this account name. The server's matching rules may return more entries, which are filtered out.
-    async fn find(&self, account: &BareJid) -> Result<Vec<User>, String> {
+    async fn find_users(&self, account: &BareJid) -> Result<Vec<User>, String> {
         let (filter, attributes) = (&self.filter_for(account), &self.user_attributes());
         let search = |mut ldap: ldap3::Ldap| async move {
             ldap.with_timeout(self.config.timeout.0)
@@ -90,13 +90,13 @@ impl Ldap {
         }
         let bind = |mut ldap: ldap3::Ldap| async move {
             let result = ldap.with_timeout(self.config.timeout.0).simple_bind(dn, password).await?;
-            if REFUSALS.contains(&result.rc) { Ok(false) } else { result.success().map(|_| true) }
+            if REJECTION_CODES.contains(&result.rc) { Ok(false) } else { result.success().map(|_| true) }
         };
         self.pool.run(Purpose::Bind, bind).await
     }
 
-    async fn check(&self, account: &BareJid, password: &Secret) -> Result<Outcome, String> {
-        let mut users = self.find(account).await?;
+    async fn check_login(&self, account: &BareJid, password: &Secret) -> Result<Outcome, String> {
+        let mut users = self.find_users(account).await?;
         if users.len() > 1 {
             tracing::warn!(%account, "refused a login, because several directory entries have this user name");
         }
@@ -106,13 +106,13 @@ impl Ldap {
             self.bind(&format!("cn=vesta-unknown-user,{}", self.config.base_dn), "unknown").await?;
             return Ok(refusal);
         };
-        let is_right = self.bind(&user.dn, &String::from_utf8_lossy(password.expose())).await?;
-        Ok(if is_right { Outcome::Accepted(Some(user.identity)) } else { refusal })
+        let is_valid = self.bind(&user.dn, &String::from_utf8_lossy(password.expose())).await?;
+        Ok(if is_valid { Outcome::Accepted(Some(user.identity)) } else { refusal })
     }
 
     /// Tests the connection to each server, the user listing, and optionally one user's login.
-    pub async fn test(&self, account: Option<&BareJid>, password: Option<&Secret>) -> Steps {
-        let mut steps = Steps::default();
+    pub async fn test(&self, account: Option<&BareJid>, password: Option<&Secret>) -> TestSteps {
+        let mut steps = TestSteps::default();
         for (server, url) in self.config.urls.iter().enumerate() {
             let security = if url.starts_with("ldaps") || self.config.starttls {
                 "with TLS and a valid certificate"
@@ -155,17 +155,17 @@ impl Ldap {
         steps
     }
 
-    async fn test_user(&self, account: &BareJid, password: Option<&Secret>, steps: &mut Steps) -> Option<()> {
-        let found = self.find(account).await.and_then(|users| match <[User; 1]>::try_from(users) {
+    async fn test_user(&self, account: &BareJid, password: Option<&Secret>, steps: &mut TestSteps) -> Option<()> {
+        let found = self.find_users(account).await.and_then(|users| match <[User; 1]>::try_from(users) {
             Ok([user]) if user.is_disabled => Err(format!("{} is disabled", user.dn)),
             Ok([user]) => Ok(user),
             Err(users) => Err(format!("{} entries match {}", users.len(), self.filter_for(account))),
         });
         let user = steps.record(found, |user| format!("{account} is {}", user.dn))?;
-        steps.note(describe_profile(&user.identity.profile));
+        steps.add_info(describe_profile(&user.identity.profile));
         let bound = self.bind(&user.dn, &String::from_utf8_lossy(password?.expose())).await;
         steps.record(
-            bound.and_then(|is_right| is_right.then_some(()).ok_or("the directory has refused the password".into())),
+            bound.and_then(|is_valid| is_valid.then_some(()).ok_or("the directory has refused the password".into())),
             |()| "the password is right".into(),
         )
     }
@@ -182,14 +182,14 @@ impl Authenticator for Ldap {
     }
 
     async fn check_password(&self, account: &BareJid, password: &Secret) -> Outcome {
-        self.check(account, password).await.unwrap_or_else(|cause| {
+        self.check_login(account, password).await.unwrap_or_else(|cause| {
             tracing::debug!(%account, cause, "a login fails temporarily, because the directory is unavailable");
             Outcome::Unavailable
         })
     }
 
     async fn look_up(&self, account: &BareJid) -> Option<Outcome> {
-        Some(match self.find(account).await.as_deref() {
+        Some(match self.find_users(account).await.as_deref() {
             Ok([]) => Outcome::Unknown,
             Ok([user]) if !user.is_disabled => Outcome::Accepted(Some(user.identity.clone())),
             Ok(_) => Outcome::Rejected,

@@ -15,14 +15,14 @@ use crate::metrics;
 /// How long a failed server is skipped. While all servers are skipped, logins fail immediately.
 const BACKOFF: Duration = Duration::from_secs(3);
 /// Older connections are closed. This also returns the traffic to the preferred server.
-const AGE_MAX: Duration = Duration::from_secs(300);
+const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
 
 /// A pooled connection to one LDAP server.
 #[derive(Debug)]
 pub(super) struct Connection {
     pub(super) ldap: ldap3::Ldap,
     server: usize,
-    opened: Instant,
+    opened_at: Instant,
     /// Aborts the connection's task when it is dropped.
     _driver: JoinSet<Result<(), LdapError>>,
 }
@@ -46,7 +46,7 @@ pub(super) struct Pool {
 }
 
 /// An error's cause, for an operator.
-pub(super) fn describe(error: &LdapError) -> String {
+pub(super) fn describe_error(error: &LdapError) -> String {
     match error {
         LdapError::Timeout { .. } => "no answer in time".into(),
         LdapError::LdapResult { result } if result.rc == 32 => "there is no entry with that base DN".into(),
@@ -68,10 +68,10 @@ impl Pool {
             .set_starttls(self.config.starttls)
             .set_config(self.tls.clone());
         let connected = Box::pin(LdapConnAsync::with_settings(settings, &self.config.urls[server])).await;
-        metrics::count("ldap", "connect", connected.is_ok());
+        metrics::count_request("ldap", "connect", connected.is_ok());
         let (driver, ldap) = connected
-            .map_err(|error| format!("cannot connect to {}: {}", self.config.urls[server], describe(&error)))?;
-        Ok(Connection { ldap, server, opened: Instant::now(), _driver: JoinSet::from_iter([driver.drive()]) })
+            .map_err(|error| format!("cannot connect to {}: {}", self.config.urls[server], describe_error(&error)))?;
+        Ok(Connection { ldap, server, opened_at: Instant::now(), _driver: JoinSet::from_iter([driver.drive()]) })
     }
 
     /// Binds as the service account, if there is one.
@@ -88,7 +88,7 @@ impl Pool {
             .simple_bind(bind_dn, &password)
             .await
             .and_then(ldap3::LdapResult::success);
-        bound.map(drop).map_err(|error| format!("cannot bind as {bind_dn}: {}", describe(&error)))
+        bound.map(drop).map_err(|error| format!("cannot bind as {bind_dn}: {}", describe_error(&error)))
     }
 
     async fn open(&self, server: usize, purpose: Purpose) -> Result<Connection, String> {
@@ -109,13 +109,13 @@ impl Pool {
         let (idle, request) = (&self.idle[purpose as usize], &request);
         let attempt = |connection: Connection| async move {
             let outcome = request(connection.ldap.clone()).await;
-            metrics::count("ldap", if matches!(purpose, Purpose::Search) { "search" } else { "bind" }, outcome.is_ok());
+            metrics::count_request("ldap", if matches!(purpose, Purpose::Search) { "search" } else { "bind" }, outcome.is_ok());
             let value =
-                outcome.map_err(|error| format!("{}: {}", self.config.urls[connection.server], describe(&error)))?;
+                outcome.map_err(|error| format!("{}: {}", self.config.urls[connection.server], describe_error(&error)))?;
             idle.lock().push(connection);
             Ok::<_, String>(value)
         };
-        idle.lock().retain(|connection| connection.opened.elapsed() < AGE_MAX);
+        idle.lock().retain(|connection| connection.opened_at.elapsed() < CONNECTION_AGE_MAX);
         let reused = idle.lock().pop();
         if let Some(connection) = reused {
             match attempt(connection).await {
@@ -129,7 +129,7 @@ impl Pool {
                 continue;
             }
             let outcome = async { attempt(self.open(server, purpose).await?).await }.await;
-            self.note(server, outcome.as_ref().err());
+            self.record_server_state(server, outcome.as_ref().err());
             if outcome.is_ok() {
                 return outcome;
             }
@@ -138,7 +138,7 @@ impl Pool {
     }
 
     /// Records a server's failure or recovery. Logs only when its state changes.
-    fn note(&self, server: usize, failure: Option<&String>) {
+    fn record_server_state(&self, server: usize, failure: Option<&String>) {
         let before =
             std::mem::replace(&mut self.failures.lock()[server], failure.map(|cause| (Instant::now(), cause.clone())));
         match (before, failure) {

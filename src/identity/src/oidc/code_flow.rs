@@ -9,14 +9,14 @@ use reqwest::StatusCode;
 use vesta_xmpp::Secret;
 use vesta_xmpp::sasl::Hash;
 
-use super::config::secure_url;
+use super::config::parse_secure_url;
 use super::{Failure, Oidc, User, refused};
 
 fn digest(text: &str) -> String {
     URL_SAFE_NO_PAD.encode(Hash::Sha256.of(text.as_bytes()))
 }
 
-fn derive(purpose: &str, secret: &str) -> String {
+fn derive_from_secret(purpose: &str, secret: &str) -> String {
     digest(&format!("{purpose} {secret}"))
 }
 
@@ -26,7 +26,7 @@ impl Oidc {
     /// # Errors
     /// The provider is unavailable.
     pub async fn authorization_url(&self, redirect_uri: &str, secret: &str) -> Result<String, Failure> {
-        let endpoint = self.discover(|_| true).await?.metadata.authorization_endpoint.as_deref().and_then(secure_url);
+        let endpoint = self.discover(|_| true).await?.metadata.authorization_endpoint.as_deref().and_then(parse_secure_url);
         let mut url = endpoint
             .ok_or_else(|| Failure::Unavailable("the provider has no authorization endpoint with HTTPS".into()))?;
         url.query_pairs_mut().extend_pairs([
@@ -34,9 +34,9 @@ impl Oidc {
             ("client_id", &self.config.client_id),
             ("redirect_uri", redirect_uri),
             ("scope", &self.config.scopes.join(" ")),
-            ("state", &derive("state", secret)),
-            ("nonce", &derive("nonce", secret)),
-            ("code_challenge", &digest(&derive("verifier", secret))),
+            ("state", &derive_from_secret("state", secret)),
+            ("nonce", &derive_from_secret("nonce", secret)),
+            ("code_challenge", &digest(&derive_from_secret("verifier", secret))),
             ("code_challenge_method", "S256"),
         ]);
         Ok(url.into())
@@ -53,10 +53,10 @@ impl Oidc {
         state: &str,
         code: &str,
     ) -> Result<User, Failure> {
-        if secret.is_empty() || !Secret::from(state).matches(derive("state", secret).as_bytes()) {
+        if secret.is_empty() || !Secret::from(state).matches(derive_from_secret("state", secret).as_bytes()) {
             return Err(refused("the login has expired, or was begun in another browser"));
         }
-        let (discovered, verifier) = (self.discover(|_| true).await?, derive("verifier", secret));
+        let (discovered, verifier) = (self.discover(|_| true).await?, derive_from_secret("verifier", secret));
         let fields = [
             ("grant_type", "authorization_code"),
             ("code", code),
@@ -70,9 +70,9 @@ impl Oidc {
             refused(format!("the provider has returned no ID token ({status}, error {})", tokens["error"]))
         })?;
         let claims = self.validate_jwt(id_token, std::slice::from_ref(&self.config.client_id)).await?;
-        if claims["nonce"] != *derive("nonce", secret) {
+        if claims["nonce"] != *derive_from_secret("nonce", secret) {
             return Err(refused("the ID token belongs to another login"));
         }
-        self.user_of(claims, tokens["access_token"].as_str().unwrap_or_default(), true).await
+        self.user_from_claims(claims, tokens["access_token"].as_str().unwrap_or_default(), true).await
     }
 }

@@ -71,7 +71,7 @@ impl Default for Config {
 }
 
 /// Parses a URL that uses HTTPS, or HTTP on loopback.
-pub(super) fn secure_url(text: &str) -> Option<Url> {
+pub(super) fn parse_secure_url(text: &str) -> Option<Url> {
     Url::parse(text).ok().filter(|url| match (url.scheme(), url.host()) {
         ("https", Some(_)) | ("http", Some(Host::Domain("localhost"))) => true,
         ("http", Some(Host::Ipv4(address))) => address.is_loopback(),
@@ -86,7 +86,7 @@ impl Config {
     /// # Errors
     /// Names the first invalid key and the value that it needs.
     pub fn validate(&self) -> Result<(), String> {
-        match (secure_url(&self.issuer), self.client_id.is_empty()) {
+        match (parse_secure_url(&self.issuer), self.client_id.is_empty()) {
             (None, _) => Err("issuer must be an https:// URL, or an http:// URL on loopback".into()),
             (_, true) => Err("client_id is missing".into()),
             _ => Ok(()),

@@ -9,14 +9,14 @@ use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::config::secure_url;
+use super::config::parse_secure_url;
 use super::{Failure, Oidc};
 use crate::metrics;
 
 /// After this time, a key that the provider has withdrawn is no longer accepted.
-const FRESH_FOR: Duration = Duration::from_secs(600);
+const CACHE_TTL: Duration = Duration::from_secs(600);
 /// How long the cache stays in use while the provider is unavailable.
-const STALE_FOR: Duration = Duration::from_secs(24 * 3600);
+const STALE_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// The minimum time between two loads, however many tokens name unknown keys.
 const LOAD_INTERVAL: Duration = Duration::from_secs(1);
 const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
@@ -33,22 +33,22 @@ pub(super) struct Metadata {
 }
 
 #[derive(Debug)]
-pub(super) struct Discovered {
+pub(super) struct ProviderInfo {
     pub(super) metadata: Metadata,
     pub(super) keys: Vec<Jwk>,
-    at: Instant,
+    loaded_at: Instant,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cache {
-    current: Option<Arc<Discovered>>,
+    current: Option<Arc<ProviderInfo>>,
     /// When the last load finished, and its error if it failed.
-    attempt: Option<(Instant, Option<String>)>,
+    last_attempt: Option<(Instant, Option<String>)>,
 }
 
 impl Oidc {
     pub(super) fn request(&self, method: Method, url: &str) -> Result<RequestBuilder, Failure> {
-        secure_url(url)
+        parse_secure_url(url)
             .ok_or_else(|| Failure::Unavailable(format!("the provider names an endpoint without HTTPS: {url:?}")))?;
         Ok(self.http.request(method, url).map_err(Failure::Unavailable)?.header("accept", "application/json"))
     }
@@ -60,7 +60,7 @@ impl Oidc {
         request: RequestBuilder,
     ) -> Result<(StatusCode, Value), Failure> {
         let response = vesta_common::http::send(request, RESPONSE_BYTES_MAX).await;
-        metrics::count("oidc", operation, response.as_ref().is_ok_and(|(status, _)| !status.is_server_error()));
+        metrics::count_request("oidc", operation, response.as_ref().is_ok_and(|(status, _)| !status.is_server_error()));
         let (status, body) =
             response.map_err(|cause| Failure::Unavailable(format!("the {operation} request has failed: {cause}")))?;
         Ok((status, serde_json::from_slice(&body).unwrap_or_default()))
@@ -73,7 +73,7 @@ impl Oidc {
         }
     }
 
-    async fn load(&self) -> Result<Discovered, Failure> {
+    async fn load(&self) -> Result<ProviderInfo, Failure> {
         let url = self.config.discovery_url();
         let metadata = serde_json::from_value::<Metadata>(self.get("discovery", &url).await?);
         let metadata =
@@ -91,32 +91,32 @@ impl Oidc {
             .flatten()
             .filter_map(|key| serde_json::from_value::<Jwk>(key.clone()).ok());
         let keys = keys.filter(|key| key.common.public_key_use != Some(PublicKeyUse::Encryption)).collect();
-        Ok(Discovered { metadata, keys, at: Instant::now() })
+        Ok(ProviderInfo { metadata, keys, loaded_at: Instant::now() })
     }
 
     /// Returns the cached metadata and keys. Reloads them if they have expired or `is_sufficient` returns false.
-    pub(super) async fn discover(&self, is_enough: impl Fn(&Discovered) -> bool) -> Result<Arc<Discovered>, Failure> {
-        let (asked, cached) = (Instant::now(), self.cache.lock().current.clone());
-        if let Some(cached) = cached.filter(|it| it.at.elapsed() < FRESH_FOR && is_enough(it)) {
+    pub(super) async fn discover(&self, is_sufficient: impl Fn(&ProviderInfo) -> bool) -> Result<Arc<ProviderInfo>, Failure> {
+        let (requested_at, cached) = (Instant::now(), self.cache.lock().current.clone());
+        if let Some(cached) = cached.filter(|it| it.loaded_at.elapsed() < CACHE_TTL && is_sufficient(it)) {
             return Ok(cached);
         }
-        let _loading = self.loading.acquire().await;
+        let _loading = self.load_permit.acquire().await;
         let mut cache = self.cache.lock().clone();
         // If another task finished a load while this one waited for the permit, reuse its result.
-        if cache.attempt.as_ref().is_none_or(|(at, _)| *at < asked) {
-            tokio::time::sleep_until(cache.attempt.as_ref().map_or(asked, |(at, _)| *at + LOAD_INTERVAL)).await;
+        if cache.last_attempt.as_ref().is_none_or(|(at, _)| *at < requested_at) {
+            tokio::time::sleep_until(cache.last_attempt.as_ref().map_or(requested_at, |(at, _)| *at + LOAD_INTERVAL)).await;
             let error =
                 self.load().await.map(|loaded| cache.current = Some(Arc::new(loaded))).err().map(|it| it.to_string());
             if let Some(cause) =
-                error.as_ref().filter(|_| cache.attempt.as_ref().is_none_or(|(_, before)| *before != error))
+                error.as_ref().filter(|_| cache.last_attempt.as_ref().is_none_or(|(_, before)| *before != error))
             {
                 tracing::warn!(cause, "the OpenID provider is unavailable; run `vesta ctl oidc test`");
             }
-            cache.attempt = Some((Instant::now(), error));
+            cache.last_attempt = Some((Instant::now(), error));
             *self.cache.lock() = cache.clone();
         }
-        let error = cache.attempt.and_then(|(_, error)| error);
-        let usable = cache.current.filter(|it| error.is_none() || (it.at.elapsed() < STALE_FOR && is_enough(it)));
+        let error = cache.last_attempt.and_then(|(_, error)| error);
+        let usable = cache.current.filter(|it| error.is_none() || (it.loaded_at.elapsed() < STALE_AGE_MAX && is_sufficient(it)));
         usable.ok_or_else(|| Failure::Unavailable(error.unwrap_or_default()))
     }
 }

@@ -22,12 +22,12 @@ use vesta_engine::login::{Authenticator, Identity, Outcome};
 use vesta_xmpp::Secret;
 
 pub use self::config::Config;
-use crate::{Steps, account_named, describe_profile, field_text};
+use crate::{TestSteps, account_from_username, describe_profile, sanitize_vcard_field};
 
 /// The provider's name.
 pub const NAME: &str = "oidc";
 /// The vCard fields that standard claims fill.
-const PROFILE: [(&str, &str); 4] =
+const PROFILE_CLAIMS: [(&str, &str); 4] =
     [("FN", "name"), ("N/GIVEN", "given_name"), ("N/FAMILY", "family_name"), ("EMAIL/USERID", "email")];
 
 /// Why authentication failed.
@@ -51,7 +51,7 @@ fn refused(reason: impl Into<String>) -> Failure {
 }
 
 /// The values of a claim that is either a string or a list of strings.
-fn texts(claim: &Value) -> impl Iterator<Item = &str> {
+fn claim_strings(claim: &Value) -> impl Iterator<Item = &str> {
     claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice).iter().filter_map(Value::as_str)
 }
 
@@ -77,7 +77,7 @@ pub struct Oidc {
     http: Client,
     cache: Mutex<discovery::Cache>,
     /// Allows only one load of the metadata at a time.
-    loading: Semaphore,
+    load_permit: Semaphore,
 }
 
 impl Oidc {
@@ -87,7 +87,7 @@ impl Oidc {
     /// The configuration is invalid.
     pub fn new(config: &Config, host: &str) -> Result<Self, String> {
         config.validate()?;
-        let issuer = config::secure_url(&config.issuer).and_then(|url| url.host_str().map(str::to_owned));
+        let issuer = config::parse_secure_url(&config.issuer).and_then(|url| url.host_str().map(str::to_owned));
         let http =
             Client::new(Allowed { host: issuer, ..Allowed::default() }, config.ca_file.as_deref(), config.timeout.0)?;
         Ok(Self {
@@ -95,7 +95,7 @@ impl Oidc {
             host: host.into(),
             http,
             cache: Mutex::default(),
-            loading: Semaphore::new(1),
+            load_permit: Semaphore::new(1),
         })
     }
 
@@ -117,7 +117,7 @@ impl Oidc {
     }
 
     /// Maps a valid token's claims to a user.
-    async fn user_of(&self, mut claims: Value, token: &str, needs_groups: bool) -> Result<User, Failure> {
+    async fn user_from_claims(&self, mut claims: Value, token: &str, needs_groups: bool) -> Result<User, Failure> {
         let config = &self.config;
         let needs_groups = needs_groups || !config.allowed_groups.is_empty();
         if claim(&claims, &config.username_claim).is_null()
@@ -137,32 +137,32 @@ impl Oidc {
         }
         let domain = config.username_domain.as_ref().unwrap_or(&self.host);
         let local =
-            name.rsplit_once('@').map_or(Some(name), |(local, its)| its.eq_ignore_ascii_case(domain).then_some(local));
-        let account = local.and_then(|local| account_named(local, &self.host));
+            name.rsplit_once('@').map_or(Some(name), |(local, name_domain)| name_domain.eq_ignore_ascii_case(domain).then_some(local));
+        let account = local.and_then(|local| account_from_username(local, &self.host));
         let account = account.ok_or_else(|| refused(format!("{name:?} is not a user name at {domain}")))?;
-        let is_in = |groups: &[String]| {
-            texts(claim(&claims, &config.groups_claim)).any(|own| groups.iter().any(|group| group == own))
+        let is_member = |groups: &[String]| {
+            claim_strings(claim(&claims, &config.groups_claim)).any(|own| groups.iter().any(|group| group == own))
         };
-        if !config.allowed_groups.is_empty() && !is_in(&config.allowed_groups) {
+        if !config.allowed_groups.is_empty() && !is_member(&config.allowed_groups) {
             return Err(refused(format!("{name:?} is in none of allowed_groups")));
         }
-        let profile = PROFILE
+        let profile = PROFILE_CLAIMS
             .iter()
-            .filter_map(|(path, name)| Some((path.to_string(), field_text(claims[name].as_str()?))))
+            .filter_map(|(path, name)| Some((path.to_string(), sanitize_vcard_field(claims[name].as_str()?))))
             .collect();
-        let subject = field_text(claims["sub"].as_str().ok_or_else(|| refused("the token names no subject"))?);
-        let role = config.roles.by_rank().into_iter().find(|(_, groups)| is_in(groups)).map(|(role, _)| role);
+        let subject = sanitize_vcard_field(claims["sub"].as_str().ok_or_else(|| refused("the token names no subject"))?);
+        let role = config.roles.by_rank().into_iter().find(|(_, groups)| is_member(groups)).map(|(role, _)| role);
         Ok(User { identity: Identity { subject, profile, ..Identity::new(NAME, account) }, role })
     }
 
-    async fn check(&self, token: &Secret, needs_groups: bool) -> Result<User, Failure> {
+    async fn authenticate_token(&self, token: &Secret, needs_groups: bool) -> Result<User, Failure> {
         let token = String::from_utf8_lossy(token.expose());
-        self.user_of(self.validate(&token).await?, &token, needs_groups).await
+        self.user_from_claims(self.validate(&token).await?, &token, needs_groups).await
     }
 
     /// Tries discovery, the client's credentials, and optionally an access token.
-    pub async fn test(&self, token: Option<&Secret>, redirect_uri: &str) -> Steps {
-        let (mut steps, text) = (Steps::default(), |failure: Failure| failure.to_string());
+    pub async fn test(&self, token: Option<&Secret>, redirect_uri: &str) -> TestSteps {
+        let (mut steps, text) = (TestSteps::default(), |failure: Failure| failure.to_string());
         let Some(discovered) = steps
             .record(self.discover(|_| true).await.map_err(text), |_| format!("read {}", self.config.discovery_url()))
         else {
@@ -172,20 +172,20 @@ impl Oidc {
             .filter(|count| *count > 0)
             .ok_or("the provider publishes no signing key".into());
         steps.record(keys, |count| format!("the provider has {count} signing keys"));
-        match self.ask_about("vesta-test").await {
-            Ok(_) => steps.note("the provider accepts the client id and secret".into()),
+        match self.request_introspection("vesta-test").await {
+            Ok(_) => steps.add_info("the provider accepts the client id and secret".into()),
             Err(Failure::Refused(reason)) if !self.config.introspect => {
-                steps.note(format!("only JWTs will be accepted: {reason}"))
+                steps.add_info(format!("only JWTs will be accepted: {reason}"))
             }
             Err(failure) => steps.0.push(Err(text(failure))),
         }
-        steps.note(format!("the console's login needs the redirect URI {redirect_uri} at the provider"));
+        steps.add_info(format!("the console's login needs the redirect URI {redirect_uri} at the provider"));
         let Some(token) = token else { return steps };
         let describe = |user: &User| {
             format!("the token is valid for {}, with the role {}", user.identity.account, user.role.unwrap_or("none"))
         };
-        if let Some(user) = steps.record(self.check(token, true).await.map_err(text), describe) {
-            steps.note(describe_profile(&user.identity.profile));
+        if let Some(user) = steps.record(self.authenticate_token(token, true).await.map_err(text), describe) {
+            steps.add_info(describe_profile(&user.identity.profile));
         }
         steps
     }
@@ -198,7 +198,7 @@ impl Authenticator for Oidc {
     }
 
     async fn check_token(&self, token: &Secret) -> Outcome {
-        let checked = self.check(token, false).await;
+        let checked = self.authenticate_token(token, false).await;
         match checked.inspect_err(|cause| tracing::debug!(host = self.host, %cause, "an access token was not accepted"))
         {
             Ok(user) => Outcome::Accepted(Some(user.identity)),

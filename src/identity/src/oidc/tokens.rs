@@ -7,7 +7,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use url::form_urlencoded::{Serializer, byte_serialize};
 
-use super::{Failure, Oidc, refused, texts};
+use super::{Failure, Oidc, refused, claim_strings};
 
 /// The tolerated difference between clocks.
 const LEEWAY_SECONDS: u64 = 10;
@@ -30,7 +30,7 @@ impl Oidc {
         let has_scope = |wanted: &str| {
             ["scope", "scp"]
                 .iter()
-                .flat_map(|name| texts(&claims[name]))
+                .flat_map(|name| claim_strings(&claims[name]))
                 .any(|list| list.split(' ').any(|it| it == wanted))
         };
         if let Some(scope) = self.config.required_scope.as_ref().filter(|scope| !has_scope(scope)) {
@@ -46,14 +46,14 @@ impl Oidc {
     /// Validates a JWT. Accepts only the provider's published keys and public-key algorithms. The library does not support `alg=none`.
     pub(super) async fn validate_jwt(&self, token: &str, audiences: &[String]) -> Result<Value, Failure> {
         let header = jsonwebtoken::decode_header(token).map_err(|_| refused("the token is malformed or unsigned"))?;
-        let is_named = |key: &Jwk| header.kid.is_none() || key.common.key_id == header.kid;
-        let discovered = self.discover(|it| it.keys.iter().any(is_named)).await?;
+        let matches_kid = |key: &Jwk| header.kid.is_none() || key.common.key_id == header.kid;
+        let discovered = self.discover(|it| it.keys.iter().any(matches_kid)).await?;
         let mut validation = Validation::new(header.alg);
         validation.set_issuer(&[&self.config.issuer]);
         validation.set_audience(audiences);
         validation.set_required_spec_claims(&["exp", "iss", "aud", "sub"]);
         (validation.leeway, validation.validate_nbf) = (LEEWAY_SECONDS, true);
-        let keys = discovered.keys.iter().filter(|key| is_named(key)).filter_map(|key| DecodingKey::from_jwk(key).ok());
+        let keys = discovered.keys.iter().filter(|key| matches_kid(key)).filter_map(|key| DecodingKey::from_jwk(key).ok());
         for key in
             keys.filter(|key| key.family() != AlgorithmFamily::Hmac && key.family().algorithms().contains(&header.alg))
         {
@@ -98,7 +98,7 @@ impl Oidc {
     }
 
     /// Calls the provider's introspection endpoint, and returns its response without validating it.
-    pub(super) async fn ask_about(&self, token: &str) -> Result<Value, Failure> {
+    pub(super) async fn request_introspection(&self, token: &str) -> Result<Value, Failure> {
         let discovered = self.discover(|_| true).await?;
         let endpoint = discovered
             .metadata
@@ -117,14 +117,14 @@ impl Oidc {
     }
 
     async fn introspect(&self, token: &str, audiences: &[String]) -> Result<Value, Failure> {
-        let claims = self.ask_about(token).await?;
+        let claims = self.request_introspection(token).await?;
         // For a token without an audience, the client that it was issued to counts as the audience.
-        let named = if claims["aud"].is_null() { &claims["client_id"] } else { &claims["aud"] };
+        let token_audience = if claims["aud"].is_null() { &claims["client_id"] } else { &claims["aud"] };
         let rules = [
             (claims["active"] == true, "the token has expired, was revoked or is unknown"),
             (claims["iss"].is_null() || claims["iss"] == *self.config.issuer, "the token is from another issuer"),
             (
-                texts(named).any(|it| audiences.iter().any(|audience| audience == it)),
+                claim_strings(token_audience).any(|it| audiences.iter().any(|audience| audience == it)),
                 "the token is for another audience",
             ),
             (

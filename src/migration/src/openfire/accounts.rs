@@ -10,44 +10,44 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Element, Envelope, PresenceType, Secret, StanzaType, ns};
 
-use super::secrets::{Blowfish, Security};
+use super::secrets::{Blowfish, SecurityConfig};
 use super::tables::Row;
 use super::{Context, Import, RowResult};
-use crate::importer::{List, entry};
+use crate::importer::{MessageList, message_entry};
 use crate::{Result, xep0227, xml};
 
-pub(super) fn import(import: &mut Import<'_>, security: &Security) -> Result<()> {
-    let cipher = import.context.property("passwordKey").map(|key| security.blowfish(key));
+pub(super) fn import(import: &mut Import<'_>, security: &SecurityConfig) -> Result<()> {
+    let cipher = import.context.property("passwordKey").map(|key| security.derive_blowfish_key(key));
     let mut emails = HashMap::new();
-    import.rows("ofuser", "accounts", &["username"], |context, row| {
-        let account = context.address(row.text("username"))?;
-        context.names.extend(row.label("name").map(|name| (account.clone(), name)));
-        if user(context, &account, row, cipher.as_ref())? {
-            emails.insert(account, row.label("email"));
+    import.for_each_row("ofuser", "accounts", &["username"], |context, row| {
+        let account = context.account_jid(row.text("username"))?;
+        context.names.extend(row.clean_text("name").map(|name| (account.clone(), name)));
+        if import_user(context, &account, row, cipher.as_ref())? {
+            emails.insert(account, row.clean_text("email"));
         }
         Ok(())
     })?;
-    profiles(import, emails)?;
-    rosters(import)?;
-    import.rows("ofuserflag", "lockouts", &["username"], lockout)?;
-    import.rows("ofoffline", "offline messages", &["username", "messageid"], offline)?;
-    import.rows("ofpresence", "times of last logout", &["username"], |context, row| {
-        let (account, at) = (context.owner(row)?, row.time("offlinedate")?);
-        context.importer.add(&account, Imported::Seen(at))?;
-        Ok(context.importer.change(&account, [stored::last_activity(at)])?)
+    import_profiles(import, emails)?;
+    import_rosters(import)?;
+    import.for_each_row("ofuserflag", "lockouts", &["username"], import_lockout)?;
+    import.for_each_row("ofoffline", "offline messages", &["username", "messageid"], import_offline_message)?;
+    import.for_each_row("ofpresence", "times of last logout", &["username"], |context, row| {
+        let (account, at) = (context.row_account(row)?, row.time("offlinedate")?);
+        context.importer.add_row(&account, Imported::Seen(at))?;
+        Ok(context.importer.add_changes(&account, [stored::last_activity(at)])?)
     })?;
-    import.rows("ofprivacylist", "privacy lists", &["username", "name"], |context, row| {
-        let account = context.owner(row)?;
-        Ok(context.importer.privacy_list(&account, &xml::payload(row.text("list"))?, row.flag("isdefault"))?)
+    import.for_each_row("ofprivacylist", "privacy lists", &["username", "name"], |context, row| {
+        let account = context.row_account(row)?;
+        Ok(context.importer.add_privacy_list(&account, &xml::parse_payload(row.text("list"))?, row.flag("isdefault"))?)
     })?;
-    properties(import)?;
-    administrators(&mut import.context)
+    import_properties(import)?;
+    import_administrators(&mut import.context)
 }
 
 /// Returns whether the account is imported. Like Openfire, it prefers the encrypted password, then the plain one, then the SCRAM keys.
-fn user(context: &mut Context<'_>, account: &BareJid, row: &Row<'_>, cipher: Option<&Blowfish>) -> RowResult<bool> {
+fn import_user(context: &mut Context<'_>, account: &BareJid, row: &Row<'_>, cipher: Option<&Blowfish>) -> RowResult<bool> {
     let keys = row.get("storedkey").map(|stored| {
-        xep0227::verifier(Hash::Sha1, row.text("iterations"), [row.text("salt"), stored, row.text("serverkey")])
+        xep0227::parse_verifier(Hash::Sha1, row.text("iterations"), [row.text("salt"), stored, row.text("serverkey")])
     });
     let decrypted = row.get("encryptedpassword").and_then(|text| cipher?.decrypt(text));
     // A wrong key occasionally yields valid padding, so check the decrypted password against the SCRAM keys.
@@ -84,8 +84,8 @@ fn user(context: &mut Context<'_>, account: &BareJid, row: &Row<'_>, cipher: Opt
         );
     }
     match (password, keys) {
-        (Some(password), _) => importer.password(account, password)?,
-        (None, Some(keys)) => importer.verifiers(account, Credentials { verifiers: [(Hash::Sha1, keys)].into() })?,
+        (Some(password), _) => importer.add_password(account, password)?,
+        (None, Some(keys)) => importer.add_verifiers(account, Credentials { verifiers: [(Hash::Sha1, keys)].into() })?,
         (None, None) => importer.report.changed(
             "accounts",
             account,
@@ -96,18 +96,18 @@ fn user(context: &mut Context<'_>, account: &BareJid, row: &Row<'_>, cipher: Opt
 }
 
 /// Vesta keeps a user's name and email address in the vCard.
-fn profiles(import: &mut Import<'_>, mut emails: HashMap<BareJid, Option<String>>) -> Result<()> {
+fn import_profiles(import: &mut Import<'_>, mut emails: HashMap<BareJid, Option<String>>) -> Result<()> {
     let save = |context: &mut Context<'_>, account: &BareJid, card: Element, email: Option<String>| {
         let card = xml::with_profile(card, context.names.get(account).map(String::as_str), email.as_deref(), false);
-        context.importer.change(account, (!card.nodes().is_empty()).then(|| stored::element(stored::VCARD, &card)))
+        context.importer.add_changes(account, (!card.nodes().is_empty()).then(|| stored::element(stored::VCARD, &card)))
     };
-    import.rows("ofvcard", "vCards", &["username"], |context, row| {
-        let (account, card) = (context.owner(row)?, xml::payload(row.text("vcard"))?);
+    import.for_each_row("ofvcard", "vCards", &["username"], |context, row| {
+        let (account, card) = (context.row_account(row)?, xml::parse_payload(row.text("vcard"))?);
         if !card.is(ns::VCARD, "vCard") {
             return Err("not a vCard".into());
         }
         context.importer.report.imported("vCards", 1);
-        context.photos.extend(card.child(ns::VCARD, "PHOTO").map(|_| account.clone()));
+        context.accounts_with_photo.extend(card.child(ns::VCARD, "PHOTO").map(|_| account.clone()));
         Ok(save(context, &account, card, emails.remove(&account).flatten())?)
     })?;
     emails
@@ -115,33 +115,33 @@ fn profiles(import: &mut Import<'_>, mut emails: HashMap<BareJid, Option<String>
         .try_for_each(|(account, email)| save(&mut import.context, &account, Element::new(ns::VCARD, "vCard"), email))
 }
 
-fn rosters(import: &mut Import<'_>) -> Result<()> {
+fn import_rosters(import: &mut Import<'_>) -> Result<()> {
     // Each row is kept as (roster item id, rank, index of the group name), which takes only 16 bytes.
     let (mut groups, mut numbers) = (Vec::<(i64, i32, u32)>::new(), HashMap::<String, u32>::new());
-    import.rows("ofrostergroups", "roster groups", &["rosterid"], |_, row| {
+    import.for_each_row("ofrostergroups", "roster groups", &["rosterid"], |_, row| {
         let (item, next) = (row.number("rosterid").ok_or("rosterID is not a number")?, numbers.len() as u32);
-        let number = *numbers.entry(row.label("groupname").ok_or("the name is empty")?).or_insert(next);
+        let number = *numbers.entry(row.clean_text("groupname").ok_or("the name is empty")?).or_insert(next);
         groups.push((item, row.number("rank").unwrap_or(0) as i32, number));
         Ok(())
     })?;
     groups.sort_unstable();
     let names: HashMap<u32, String> = numbers.into_iter().map(|(name, number)| (number, name)).collect();
-    import.rows("ofroster", "contacts", &["username", "jid"], |context, row| {
-        let (account, id, mut own) = (context.owner(row)?, row.number("rosterid").unwrap_or(-1), Vec::new());
+    import.for_each_row("ofroster", "contacts", &["username", "jid"], |context, row| {
+        let (account, id, mut item_groups) = (context.row_account(row)?, row.number("rosterid").unwrap_or(-1), Vec::new());
         for (_, _, number) in
             groups[groups.partition_point(|group| group.0 < id)..].iter().take_while(|group| group.0 == id)
         {
-            if !own.contains(&names[number]) {
-                own.push(names[number].clone());
+            if !item_groups.contains(&names[number]) {
+                item_groups.push(names[number].clone());
             }
         }
-        let item = contact(&account, row, own)?;
-        Ok(context.importer.contact(&account, item)?)
+        let item = roster_item(&account, row, item_groups)?;
+        Ok(context.importer.add_contact(&account, item)?)
     })
 }
 
-fn contact(account: &BareJid, row: &Row<'_>, groups: Vec<String>) -> RowResult<RosterItem> {
-    let (contact, name) = (xml::jid(row.text("jid"))?, row.label("nick"));
+fn roster_item(account: &BareJid, row: &Row<'_>, groups: Vec<String>) -> RowResult<RosterItem> {
+    let (contact, name) = (xml::parse_jid(row.text("jid"))?, row.clean_text("nick"));
     let subscription = match row.number("sub") {
         Some(0) => Subscription::None,
         Some(1) => Subscription::To,
@@ -150,8 +150,8 @@ fn contact(account: &BareJid, row: &Row<'_>, groups: Vec<String>) -> RowResult<R
         _ => return Err("it is being removed, or its subscription is invalid".into()),
     };
     let pending_out = row.number("ask") == Some(0) && matches!(subscription, Subscription::None | Subscription::From);
-    let is_asked = row.number("recv") == Some(1) && matches!(subscription, Subscription::None | Subscription::To);
-    let pending_in = is_asked.then(|| {
+    let has_request = row.number("recv") == Some(1) && matches!(subscription, Subscription::None | Subscription::To);
+    let pending_in = has_request.then(|| {
         let kind = StanzaType::Presence(PresenceType::Subscribe);
         let saved =
             row.get("stanza").and_then(|text| xml::parse_stanza(text).ok()).filter(|stanza| stanza.kind == kind);
@@ -161,15 +161,15 @@ fn contact(account: &BareJid, row: &Row<'_>, groups: Vec<String>) -> RowResult<R
         .into()
     });
     // Openfire does not show an item that only holds a request.
-    let listed = !(is_asked && subscription == Subscription::None && !pending_out);
+    let listed = !(has_request && subscription == Subscription::None && !pending_out);
     Ok(RosterItem { contact, name, groups, subscription, pending_out, pending_in, approved: false, listed })
 }
 
-fn lockout(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
+fn import_lockout(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
     if row.text("name") != "lockout" {
         return Ok(());
     }
-    let (account, now) = (context.owner(row)?, context.importer.options.now);
+    let (account, now) = (context.row_account(row)?, context.importer.options.now);
     match (row.time("starttime"), row.time("endtime")) {
         (_, Ok(end)) if end <= now => return Err("it has ended".into()),
         (Ok(start), _) if start > now => return Err("it has not begun; use `vesta ctl user lock` then".into()),
@@ -181,31 +181,31 @@ fn lockout(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
         _ => {}
     }
     context.importer.report.imported("lockouts", 1);
-    Ok(context.importer.add(&account, Imported::Locked)?)
+    Ok(context.importer.add_row(&account, Imported::Locked)?)
 }
 
-fn offline(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
-    let account = context.owner(row)?;
+fn import_offline_message(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
+    let account = context.row_account(row)?;
     let id = context.importer.message_id(
-        List::Offline,
+        MessageList::Offline,
         row.time("creationdate")?,
         row.number("messageid").unwrap_or(0).unsigned_abs(),
     )?;
-    let entry = entry(&account, id, xml::parse_stanza(row.text("stanza"))?, None, List::Offline)?;
+    let entry = message_entry(&account, id, xml::parse_stanza(row.text("stanza"))?, None, MessageList::Offline)?;
     context.importer.report.imported("offline messages", 1);
-    Ok(context.importer.change(&account, [Change::Log(entry)])?)
+    Ok(context.importer.add_changes(&account, [Change::Log(entry)])?)
 }
 
 /// Properties as the administration layer stores them.
-pub(super) fn property_list(properties: &[String]) -> Imported {
+pub(super) fn properties_row(properties: &[String]) -> Imported {
     Imported::Properties(serde_json::json!({ "properties": properties }).to_string())
 }
 
-fn properties(import: &mut Import<'_>) -> Result<()> {
+fn import_properties(import: &mut Import<'_>) -> Result<()> {
     let mut all: BTreeMap<BareJid, Vec<String>> = BTreeMap::new();
-    import.rows("ofuserprop", "user properties", &["username", "name"], |context, row| {
+    import.for_each_row("ofuserprop", "user properties", &["username", "name"], |context, row| {
         if !row.text("name").starts_with("console.") {
-            all.entry(context.owner(row)?).or_default().push(xml::clean(&format!(
+            all.entry(context.row_account(row)?).or_default().push(xml::sanitize(&format!(
                 "{}={}",
                 row.text("name"),
                 row.text("propvalue")
@@ -214,21 +214,21 @@ fn properties(import: &mut Import<'_>) -> Result<()> {
         }
         Ok(())
     })?;
-    all.iter().try_for_each(|(account, properties)| import.context.importer.add(account, property_list(properties)))
+    all.iter().try_for_each(|(account, properties)| import.context.importer.add_row(account, properties_row(properties)))
 }
 
-fn administrators(context: &mut Context<'_>) -> Result<()> {
+fn import_administrators(context: &mut Context<'_>) -> Result<()> {
     let names = context
         .property("admin.authorizedJIDs")
         .or(context.property("admin.authorizedUsernames"))
         .unwrap_or("admin")
         .to_owned();
     for name in names.split(',').map(str::trim).filter(|name| !name.is_empty()) {
-        let account = if name.contains('@') { BareJid::parse(name).ok() } else { context.address(name).ok() };
-        match account.filter(|account| context.check_open(account).is_ok()) {
+        let account = if name.contains('@') { BareJid::parse(name).ok() } else { context.account_jid(name).ok() };
+        match account.filter(|account| context.ensure_importing(account).is_ok()) {
             Some(account) => {
                 context.importer.report.imported("administrators", 1);
-                context.importer.add(&account, Imported::Role("administrator".into(), String::new()))?;
+                context.importer.add_row(&account, Imported::Role("administrator".into(), String::new()))?;
             }
             None => context.importer.report.skipped("administrators", name, "their account is not imported"),
         }

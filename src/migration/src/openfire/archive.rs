@@ -9,48 +9,48 @@ use vesta_xmpp::hash::digest128;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, StanzaType, ns};
 
-use super::rooms::{Room, Rooms, groupchat};
+use super::rooms::{Room, Rooms, groupchat_message};
 use super::tables::Row;
 use super::{Context, Import, RowResult};
-use crate::importer::{List, entry};
+use crate::importer::{MessageList, message_entry};
 use crate::{Result, xml};
 
 /// By how much the two tables' times for one room message may differ.
 const SKEW_MS: u64 = 1_000;
 
 pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Rooms) -> Result<()> {
-    import.rows("ofmucconversationlog", "room messages", &["roomid", "messageid"], |context, row| {
+    import.for_each_row("ofmucconversationlog", "room messages", &["roomid", "messageid"], |context, row| {
         let room = row.number("roomid").and_then(|id| rooms.get_mut(&id)).ok_or("their room is not imported")?;
-        let (at, sender) = (row.time("logtime")?, xml::jid(row.text("sender")).ok().map(|jid| jid.to_bare()));
+        let (at, sender) = (row.time("logtime")?, xml::parse_jid(row.text("sender")).ok().map(|jid| jid.to_bare()));
         let message = row.get("stanza").map_or_else(
-            || groupchat([("subject", row.label("subject")), ("body", row.label("body"))]),
+            || groupchat_message([("subject", row.clean_text("subject")), ("body", row.clean_text("body"))]),
             xml::parse_stanza,
         )?;
-        let id = context.importer.message_id(List::RoomLog, at, number(row))?;
-        room_message(context, room, id, message, row.get("nickname"), sender.as_ref())?;
-        room.logged = Some(room.logged.map_or((at, at), |(first, last)| (first.min(at), last.max(at))));
+        let id = context.importer.message_id(MessageList::RoomHistory, at, message_number(row))?;
+        import_room_message(context, room, id, message, row.get("nickname"), sender.as_ref())?;
+        room.history_range = Some(room.history_range.map_or((at, at), |(first, last)| (first.min(at), last.max(at))));
         if row.get("subject").is_some() && row.get("body").is_none() {
             room.subject_author = room.subject_author.take().max(sender.map(|sender| (at, sender)));
         }
         Ok(())
     })?;
-    rooms.values_mut().try_for_each(|room| subject(&mut import.context, room))?;
+    rooms.values_mut().try_for_each(|room| import_subject(&mut import.context, room))?;
     let services = Vec::from_iter(services.iter().map(|subdomain| format!("{subdomain}.{}", import.context.domain)));
     let rooms: HashMap<&str, &Room> = rooms.values().map(|room| (room.stored.jid.as_str(), room)).collect();
-    import.rows("ofmessagearchive", "archived messages", &["messageid", "fromjid"], |context, row| {
+    import.for_each_row("ofmessagearchive", "archived messages", &["messageid", "fromjid"], |context, row| {
         let (from, to, at) =
-            (xml::jid(row.text("fromjid"))?.to_bare(), xml::jid(row.text("tojid"))?.to_bare(), row.time("sentdate")?);
-        let id = context.importer.message_id(List::Archive, at, number(row))?;
-        let message = row.get("stanza").map_or_else(|| groupchat([("body", row.label("body"))]), xml::parse_stanza)?;
+            (xml::parse_jid(row.text("fromjid"))?.to_bare(), xml::parse_jid(row.text("tojid"))?.to_bare(), row.time("sentdate")?);
+        let id = context.importer.message_id(MessageList::Archive, at, message_number(row))?;
+        let message = row.get("stanza").map_or_else(|| groupchat_message([("body", row.clean_text("body"))]), xml::parse_stanza)?;
         let kind = if row.get("stanza").is_some() { message.kind } else { StanzaType::Message(MessageType::Chat) };
-        let occupant = || full(&to, row.get("tojidresource"));
+        let occupant = || with_optional_resource(&to, row.get("tojidresource"));
         if let Some(recipient) = row.get("ispmforjid") {
-            let (recipient, message) = (xml::jid(recipient)?.to_bare(), Envelope { kind, ..message });
+            let (recipient, message) = (xml::parse_jid(recipient)?.to_bare(), Envelope { kind, ..message });
             // Only the stanza contains the recipient's nickname.
             let addressed =
                 message.to.clone().filter(|it| it.bare_str() == to.as_str()).unwrap_or_else(|| to.clone().into());
-            let sent = message.clone().with_from(full(&from, row.get("fromjidresource"))).with_to(addressed);
-            return personal(
+            let sent = message.clone().with_from(with_optional_resource(&from, row.get("fromjidresource"))).with_to(addressed);
+            return import_direct_message(
                 context,
                 id,
                 [(&from, sent), (&recipient, message.with_from(occupant()).with_to(recipient.clone()))],
@@ -59,38 +59,38 @@ pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Ro
         if services.iter().any(|service| service == to.domain()) {
             let room = rooms.get(to.as_str()).ok_or("their room is not imported")?;
             if room
-                .logged
+                .history_range
                 .is_some_and(|(first, last)| (first.0.saturating_sub(SKEW_MS)..=last.0 + SKEW_MS).contains(&at.0))
             {
                 return Err("the room's own log covers that time".into());
             }
-            return room_message(context, room, id, message, row.get("tojidresource"), Some(&from));
+            return import_room_message(context, room, id, message, row.get("tojidresource"), Some(&from));
         }
-        let sender = message.from.clone().unwrap_or_else(|| full(&from, row.get("fromjidresource")));
+        let sender = message.from.clone().unwrap_or_else(|| with_optional_resource(&from, row.get("fromjidresource")));
         let message =
             Envelope { kind, to: message.to.clone().or_else(|| Some(occupant())), ..message }.with_from(sender);
-        personal(context, id, [(&from, message.clone()), (&to, message)])
+        import_direct_message(context, id, [(&from, message.clone()), (&to, message)])
     })
 }
 
 /// A number that distinguishes a message from others with the same millisecond timestamp.
-fn number(row: &Row<'_>) -> u64 {
+fn message_number(row: &Row<'_>) -> u64 {
     let hash = || {
         digest128(&["stanza", "body", "fromjid", "tojid", "sender"].map(|column| row.text(column).as_bytes())) as u64
     };
     row.number("messageid").filter(|id| *id > 0).map_or_else(hash, i64::unsigned_abs)
 }
 
-fn full(bare: &BareJid, resource: Option<&str>) -> Jid {
+fn with_optional_resource(bare: &BareJid, resource: Option<&str>) -> Jid {
     resource.and_then(|resource| bare.with_resource(resource).ok()).map_or_else(|| bare.clone().into(), Into::into)
 }
 
 /// Imports a one-to-one message. Openfire has one row for it, which goes into both the sender's and the recipient's archive.
-fn personal(context: &mut Context<'_>, id: StoredId, copies: [(&BareJid, Envelope); 2]) -> RowResult {
+fn import_direct_message(context: &mut Context<'_>, id: StoredId, copies: [(&BareJid, Envelope); 2]) -> RowResult {
     let mut is_imported = false;
     for (owner, message) in copies {
-        if context.check_open(owner).is_ok() {
-            context.importer.change(owner, [Change::Log(entry(owner, id, message, None, List::Archive)?)])?;
+        if context.ensure_importing(owner).is_ok() {
+            context.importer.add_changes(owner, [Change::Log(message_entry(owner, id, message, None, MessageList::Archive)?)])?;
             is_imported = true;
         }
     }
@@ -98,7 +98,7 @@ fn personal(context: &mut Context<'_>, id: StoredId, copies: [(&BareJid, Envelop
     if is_imported { Ok(()) } else { Err("their account is not imported".into()) }
 }
 
-fn room_message(
+fn import_room_message(
     context: &mut Context<'_>,
     room: &Room,
     id: StoredId,
@@ -112,16 +112,16 @@ fn room_message(
     if message.content.windows(ADDRESSES.len()).any(|window| window == ADDRESSES.as_bytes()) {
         let mut element = message.to_element().map_err(|error| error.to_string())?;
         element.take_child(ADDRESSES, "addresses");
-        message = xml::stanza(&element)?;
+        message = xml::to_client_stanza(&element)?;
     }
-    let from = message.from.clone().filter(|from| from.bare_str() == jid.as_str()).unwrap_or_else(|| full(jid, nick));
+    let from = message.from.clone().filter(|from| from.bare_str() == jid.as_str()).unwrap_or_else(|| with_optional_resource(jid, nick));
     let message = room.stored.message(message, from.clone(), sender).ok_or("invalid XML")?;
-    let entry = entry(jid, id, message, Some(from), List::RoomLog)?;
+    let entry = message_entry(jid, id, message, Some(from), MessageList::RoomHistory)?;
     context.importer.report.imported("room messages", 1);
-    Ok(context.importer.change(jid, [Change::Log(entry)])?)
+    Ok(context.importer.add_changes(jid, [Change::Log(entry)])?)
 }
 
-fn subject(context: &mut Context<'_>, room: &mut Room) -> Result<()> {
+fn import_subject(context: &mut Context<'_>, room: &mut Room) -> Result<()> {
     let Some((message, modified)) = room.subject.take() else { return Ok(()) };
     let (stored, author) = (&room.stored, room.subject_author.as_ref());
     let stamp = |element: Element| {
@@ -136,5 +136,5 @@ fn subject(context: &mut Context<'_>, room: &mut Room) -> Result<()> {
     let author = author.map(|(_, author)| author).filter(|_| from.is_full());
     context
         .importer
-        .change(&stored.jid, stored.message(message, from, author).and_then(|message| stored.subject(message, at)))
+        .add_changes(&stored.jid, stored.message(message, from, author).and_then(|message| stored.subject(message, at)))
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use vesta_modules::groups::{group_address, stored_group};
 use vesta_xmpp::BareJid;
 
-use super::accounts::property_list;
+use super::accounts::properties_row;
 use super::{Context, Import};
 use crate::{Result, xml};
 
@@ -20,20 +20,20 @@ pub(super) type Groups = BTreeMap<String, Group>;
 
 pub(super) fn import(import: &mut Import<'_>) -> Result<Groups> {
     let mut groups = Groups::new();
-    import.rows("ofgroup", "groups", &["groupname"], |_, row| {
+    import.for_each_row("ofgroup", "groups", &["groupname"], |_, row| {
         let group = groups.entry(row.text("groupname").into()).or_default();
-        group.properties.extend(row.label("description").map(|text| ("description".into(), text)));
+        group.properties.extend(row.clean_text("description").map(|text| ("description".into(), text)));
         Ok(())
     })?;
-    import.rows("ofgroupprop", "group properties", &["groupname", "name"], |_, row| {
+    import.for_each_row("ofgroupprop", "group properties", &["groupname", "name"], |_, row| {
         let group = groups.get_mut(row.text("groupname")).ok_or("the group is not in the database")?;
-        group.properties.extend(row.label("name").zip(row.label("propvalue")));
+        group.properties.extend(row.clean_text("name").zip(row.clean_text("propvalue")));
         Ok(())
     })?;
-    import.rows("ofgroupuser", "group members", &["groupname", "username"], |context, row| {
+    import.for_each_row("ofgroupuser", "group members", &["groupname", "username"], |context, row| {
         let (group, name) =
             (groups.get_mut(row.text("groupname")).ok_or("the group is not in the database")?, row.text("username"));
-        let member = if name.contains('@') { xml::jid(name)?.to_bare() } else { context.address(name)? };
+        let member = if name.contains('@') { xml::parse_jid(name)?.to_bare() } else { context.account_jid(name)? };
         if row.flag("administrator") {
             let list = group.properties.entry("administrators".into()).or_default();
             list.extend([if list.is_empty() { "" } else { "," }, member.as_str()]);
@@ -41,16 +41,16 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<Groups> {
         group.members.insert(member);
         Ok(())
     })?;
-    groups.iter().try_for_each(|(name, group)| save(&mut import.context, name, group))?;
+    groups.iter().try_for_each(|(name, group)| save_group(&mut import.context, name, group))?;
     Ok(groups)
 }
 
-fn save(context: &mut Context<'_>, name: &str, group: &Group) -> Result<()> {
+fn save_group(context: &mut Context<'_>, name: &str, group: &Group) -> Result<()> {
     let sharing = |key: &str| {
         group.properties.get(&format!("sharedRoster.{key}")).map(|value| value.trim()).filter(|value| !value.is_empty())
     };
     let (local, others): (Vec<_>, Vec<_>) = group.members.iter().partition(|member| {
-        member.domain() == context.domain && (context.check_open(member).is_ok() || context.importer.knows(member))
+        member.domain() == context.domain && (context.ensure_importing(member).is_ok() || context.importer.is_known(member))
     });
     let members = Vec::from_iter(
         local.into_iter().map(|member| (member.clone(), context.names.get(member).cloned().unwrap_or_default())),
@@ -83,6 +83,6 @@ fn save(context: &mut Context<'_>, name: &str, group: &Group) -> Result<()> {
         .iter()
         .filter(|(key, _)| !key.starts_with("sharedRoster."))
         .map(|(key, value)| format!("{key}={value}"));
-    importer.add(&entity, property_list(&Vec::from_iter(notes)))?;
-    importer.change(&entity, changes)
+    importer.add_row(&entity, properties_row(&Vec::from_iter(notes)))?;
+    importer.add_changes(&entity, changes)
 }

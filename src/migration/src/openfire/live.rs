@@ -8,7 +8,7 @@ use futures_util::{Stream, TryStreamExt};
 use sqlx::{AssertSqlSafe, Column, Connection as _, Executor, MySqlConnection, PgConnection};
 use tokio::runtime::Handle;
 
-use super::tables::{Each, Row, Tables};
+use super::tables::{RowCallback, Row, Tables};
 use crate::{Error, Result};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
@@ -18,49 +18,49 @@ enum Connection {
     MySql(MySqlConnection),
 }
 
-pub(super) struct Live {
+pub(super) struct LiveDatabase {
     runtime: Handle,
     connection: Option<Connection>,
     /// The quoted name of each table, by its name in lower case.
     tables: HashMap<String, String>,
 }
 
-fn failed(error: impl std::fmt::Display) -> Error {
+fn read_error(error: impl std::fmt::Display) -> Error {
     Error::Input(format!("cannot read Openfire's database: {error}"))
 }
 
-impl Live {
+impl LiveDatabase {
     pub(super) fn connect(runtime: Handle, url: &str) -> Result<Self> {
         let url = url.trim_start_matches("jdbc:");
         let connect = async {
             Ok(match url.split("://").next() {
                 Some("postgres" | "postgresql") => {
-                    let mut connection = PgConnection::connect(url).await.map_err(failed)?;
-                    connection.execute("SET idle_in_transaction_session_timeout = 0; SET statement_timeout = 0; BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY").await.map_err(failed)?;
+                    let mut connection = PgConnection::connect(url).await.map_err(read_error)?;
+                    connection.execute("SET idle_in_transaction_session_timeout = 0; SET statement_timeout = 0; BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY").await.map_err(read_error)?;
                     let sql = "SELECT relname AS name, oid::regclass::text AS quoted FROM pg_class WHERE relkind IN ('r', 'p', 'v') AND pg_table_is_visible(oid)";
                     (Connection::Postgres(connection), sql)
                 }
                 Some("mysql" | "mariadb") => {
-                    let mut connection = MySqlConnection::connect(url).await.map_err(failed)?;
+                    let mut connection = MySqlConnection::connect(url).await.map_err(read_error)?;
                     for sql in [
                         "SET SESSION net_write_timeout = 3600",
                         "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ",
                         "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
                     ] {
-                        connection.execute(sql).await.map_err(failed)?;
+                        connection.execute(sql).await.map_err(read_error)?;
                     }
                     let sql = "SELECT table_name AS name, CONCAT('`', table_name, '`') AS quoted FROM information_schema.tables WHERE table_schema = DATABASE()";
                     (Connection::MySql(connection), sql)
                 }
-                _ => return Err(failed("the URL must begin with postgres:// or mysql://")),
+                _ => return Err(read_error("the URL must begin with postgres:// or mysql://")),
             })
         };
         let connected = runtime.block_on(async { tokio::time::timeout(CONNECT_TIMEOUT, connect).await });
-        let (connection, list) = connected.map_err(|_| failed("no answer within 20 seconds"))??;
+        let (connection, list) = connected.map_err(|_| read_error("no answer within 20 seconds"))??;
         let (mut live, mut tables) =
             (Self { runtime, connection: Some(connection), tables: HashMap::new() }, HashMap::new());
         live.query(list.into(), &mut |row| {
-            let row = row.map_err(failed)?;
+            let row = row.map_err(read_error)?;
             tables.insert(row.text("name").to_lowercase(), row.text("quoted").to_owned());
             Ok(())
         })?;
@@ -68,31 +68,31 @@ impl Live {
         Ok(live)
     }
 
-    fn query(&mut self, sql: String, each: &mut Each<'_>) -> Result<()> {
+    fn query(&mut self, sql: String, each: &mut RowCallback<'_>) -> Result<()> {
         let sql = sqlx::raw_sql(AssertSqlSafe(sql));
         match &mut self.connection {
-            Some(Connection::Postgres(connection)) => read(&self.runtime, sql.fetch(connection), each),
-            Some(Connection::MySql(connection)) => read(&self.runtime, sql.fetch(connection), each),
+            Some(Connection::Postgres(connection)) => read_rows(&self.runtime, sql.fetch(connection), each),
+            Some(Connection::MySql(connection)) => read_rows(&self.runtime, sql.fetch(connection), each),
             None => Ok(()),
         }
     }
 }
 
-impl Drop for Live {
+impl Drop for LiveDatabase {
     fn drop(&mut self) {
         let _context = self.runtime.enter();
         self.connection = None;
     }
 }
 
-fn read<R>(runtime: &Handle, mut rows: impl Stream<Item = sqlx::Result<R>> + Unpin, each: &mut Each<'_>) -> Result<()>
+fn read_rows<R>(runtime: &Handle, mut rows: impl Stream<Item = sqlx::Result<R>> + Unpin, each: &mut RowCallback<'_>) -> Result<()>
 where
     R: sqlx::Row,
     usize: sqlx::ColumnIndex<R>,
     for<'r> &'r str: sqlx::Decode<'r, R::Database>,
 {
     let (mut columns, mut number) = (Vec::new(), 0);
-    while let Some(row) = runtime.block_on(rows.try_next()).map_err(failed)? {
+    while let Some(row) = runtime.block_on(rows.try_next()).map_err(read_error)? {
         if columns.is_empty() {
             columns.extend(row.columns().iter().map(|column| column.name().to_lowercase()));
         }
@@ -107,21 +107,21 @@ where
     Ok(())
 }
 
-impl Tables for Live {
-    fn has(&self, table: &str) -> bool {
+impl Tables for LiveDatabase {
+    fn has_table(&self, table: &str) -> bool {
         self.tables.contains_key(table)
     }
 
     fn count(&mut self, table: &str) -> Result<u64> {
         let (Some(quoted), mut count) = (self.tables.get(table), 0) else { return Ok(0) };
         self.query(format!("SELECT COUNT(*) AS count FROM {quoted}"), &mut |row| {
-            count = row.map_err(failed)?.number("count").unwrap_or(0).unsigned_abs();
+            count = row.map_err(read_error)?.number("count").unwrap_or(0).unsigned_abs();
             Ok(())
         })?;
         Ok(count)
     }
 
-    fn scan(&mut self, table: &str, order: &[&str], each: &mut Each<'_>) -> Result<()> {
+    fn scan(&mut self, table: &str, order: &[&str], each: &mut RowCallback<'_>) -> Result<()> {
         let Some(quoted) = self.tables.get(table) else { return Ok(()) };
         // MySQL's usual collations treat different names as equal, so sort by bytes.
         let key = |column: &&str| {

@@ -23,10 +23,10 @@ use std::path::{Path, PathBuf};
 
 use vesta_xmpp::{BareJid, Jid};
 
-use self::secrets::Security;
+use self::secrets::SecurityConfig;
 pub use self::settings::Configuration;
 use self::tables::{Row, Tables};
-use crate::xml::Reason;
+use crate::xml::SkipReason;
 use crate::{Error, Importer, Result};
 
 /// The tables whose rows count towards the progress display.
@@ -54,32 +54,32 @@ pub struct Source {
 }
 
 /// Why a row was not imported.
-enum Failure {
+enum RowError {
     /// The row is skipped.
-    Row(Reason),
+    Row(SkipReason),
     /// The import stops.
     Import(Error),
 }
 
-impl From<Reason> for Failure {
-    fn from(reason: Reason) -> Self {
+impl From<SkipReason> for RowError {
+    fn from(reason: SkipReason) -> Self {
         Self::Row(reason)
     }
 }
 
-impl From<&str> for Failure {
+impl From<&str> for RowError {
     fn from(reason: &str) -> Self {
         Self::Row(reason.into())
     }
 }
 
-impl From<Error> for Failure {
+impl From<Error> for RowError {
     fn from(error: Error) -> Self {
         Self::Import(error)
     }
 }
 
-type RowResult<T = ()> = std::result::Result<T, Failure>;
+type RowResult<T = ()> = std::result::Result<T, RowError>;
 
 /// The state that row handlers share.
 struct Context<'a> {
@@ -90,7 +90,7 @@ struct Context<'a> {
     /// The accounts' full names.
     names: HashMap<BareJid, String>,
     /// The accounts whose vCards have a photo.
-    photos: HashSet<BareJid>,
+    accounts_with_photo: HashSet<BareJid>,
 }
 
 struct Import<'a> {
@@ -100,16 +100,16 @@ struct Import<'a> {
 
 /// Imports an installation, and returns the configuration that matches it.
 pub fn import(importer: &mut Importer, source: &Source) -> Result<Configuration> {
-    let (mut tables, nearby): (Box<dyn Tables>, _) = match source.location.contains("://") {
-        true => (Box::new(live::Live::connect(importer.runtime.clone(), &source.location)?), None),
+    let (mut tables, default_security): (Box<dyn Tables>, _) = match source.location.contains("://") {
+        true => (Box::new(live::LiveDatabase::connect(importer.runtime.clone(), &source.location)?), None),
         false => {
             dump::Dump::open(Path::new(&source.location)).map(|(dump, security)| (Box::new(dump) as _, security))?
         }
     };
-    if !tables.has("ofuser") {
+    if !tables.has_table("ofuser") {
         return Err(Error::Input("this is not Openfire's database: it has no table ofUser".into()));
     }
-    let security = Security::read(source.security.as_deref().or(nearby.as_deref()))?;
+    let security = SecurityConfig::read(source.security.as_deref().or(default_security.as_deref()))?;
     importer.progress.begin(LARGE_TABLES.iter().map(|table| tables.count(table)).sum::<Result<_>>()?);
     let mut import = Import {
         tables,
@@ -118,12 +118,12 @@ pub fn import(importer: &mut Importer, source: &Source) -> Result<Configuration>
             domain: String::new(),
             properties: HashMap::new(),
             names: HashMap::new(),
-            photos: HashSet::new(),
+            accounts_with_photo: HashSet::new(),
         },
     };
-    import.rows("ofproperty", "properties", &["name"], |context, row| {
+    import.for_each_row("ofproperty", "properties", &["name"], |context, row| {
         let value = if row.flag("encrypted") {
-            security.property(row.text("propvalue"), row.get("iv"))?
+            security.decrypt_property(row.text("propvalue"), row.get("iv"))?
         } else {
             row.text("propvalue").into()
         };
@@ -136,29 +136,29 @@ pub fn import(importer: &mut Importer, source: &Source) -> Result<Configuration>
     })?;
     import.context.domain =
         vesta_xmpp::jid::prepare_domain(domain).map_err(|error| Error::Input(format!("{domain}: {error}")))?.into();
-    import.context.importer.host(&import.context.domain);
+    import.context.importer.ensure_host(&import.context.domain);
     accounts::import(&mut import, &security)?;
     let groups = groups::import(&mut import)?;
     pubsub::import(&mut import)?;
     let mut rooms = rooms::import(&mut import, &groups)?;
     archive::import(&mut import, &mut rooms)?;
-    settings::configuration(&mut import, &rooms.services)
+    settings::build_configuration(&mut import, &rooms.services)
 }
 
 impl Import<'_> {
     /// Calls `each` for every row of a table, if the table exists. A bad row is reported under `kind`, identified by its `key` columns.
-    fn rows(
+    fn for_each_row(
         &mut self,
         table: &str,
         kind: &'static str,
         key: &[&str],
         each: impl FnMut(&mut Context<'_>, &Row<'_>) -> RowResult,
     ) -> Result<()> {
-        self.ordered_rows(table, &[], kind, key, each)
+        self.for_each_row_ordered(table, &[], kind, key, each)
     }
 
     /// Like [`Import::for_each_row`], but rows with equal values in the `order` columns are adjacent.
-    fn ordered_rows(
+    fn for_each_row_ordered(
         &mut self,
         table: &str,
         order: &[&str],
@@ -171,8 +171,8 @@ impl Import<'_> {
             context.importer.progress.advance(weight);
             let (subject, reason) = match row.map(|row| (each(context, row), row)) {
                 Ok((Ok(()), _)) => return Ok(()),
-                Ok((Err(Failure::Import(error)), _)) => return Err(error),
-                Ok((Err(Failure::Row(reason)), row)) => {
+                Ok((Err(RowError::Import(error)), _)) => return Err(error),
+                Ok((Err(RowError::Row(reason)), row)) => {
                     (Vec::from_iter(key.iter().map(|column| row.text(column))).join(" "), reason)
                 }
                 Err(place) => (place, "the row cannot be read".into()),
@@ -188,7 +188,7 @@ impl Context<'_> {
         self.properties.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
     }
 
-    fn address(&self, name: &str) -> RowResult<BareJid> {
+    fn account_jid(&self, name: &str) -> RowResult<BareJid> {
         Ok(Jid::from_parts(Some(name), &self.domain, None)
             .map_err(|error| format!("invalid address: {error}"))?
             .to_bare())
@@ -200,19 +200,19 @@ impl Context<'_> {
     }
 
     /// The account that a row belongs to. Fails unless this import is writing that account.
-    fn owner(&mut self, row: &Row<'_>) -> RowResult<BareJid> {
-        let account = self.address(row.text("username"))?;
-        self.check_open(&account).map(|()| account)
+    fn row_account(&mut self, row: &Row<'_>) -> RowResult<BareJid> {
+        let account = self.account_jid(row.text("username"))?;
+        self.ensure_importing(&account).map(|()| account)
     }
 
-    fn check_open(&mut self, account: &BareJid) -> RowResult {
-        if self.importer.is_open(account) {
+    fn ensure_importing(&mut self, account: &BareJid) -> RowResult {
+        if self.importer.is_importing(account) {
             return Ok(());
         }
         let may_be_new = self.has_external_users()
             && account.domain() == self.domain
             && account.local().is_some()
-            && !self.importer.was_refused(account);
+            && !self.importer.was_skipped(account);
         let now = self.importer.options.now;
         match may_be_new && self.importer.create("accounts", account, account.as_str(), now)? {
             true => Ok(()),

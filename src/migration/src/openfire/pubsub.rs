@@ -10,11 +10,11 @@ use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
 use super::tables::Row;
-use super::{Context, Failure, Import};
+use super::{Context, RowError, Import};
 use crate::{Result, xml};
 
-const GENERAL: &str = "pubsub";
-const FLAGS: [(&str, &str); 6] = [
+const PUBSUB_SERVICE_ID: &str = "pubsub";
+const FLAG_OPTIONS: [(&str, &str); 6] = [
     ("deliverpayloads", "deliver_payloads"),
     ("persistitems", "persist_items"),
     ("notifyconfigchanges", "notify_config"),
@@ -22,7 +22,7 @@ const FLAGS: [(&str, &str); 6] = [
     ("notifyretract", "notify_retract"),
     ("subscriptionenabled", "subscribe"),
 ];
-const TEXTS: [(&str, &str); 6] = [
+const TEXT_OPTIONS: [(&str, &str); 6] = [
     ("name", "title"),
     ("description", "description"),
     ("payloadtype", "type"),
@@ -38,11 +38,11 @@ struct Node {
     name: Box<str>,
     created: Timestamp,
     options: Rc<Options>,
-    relations: Option<Box<Relations>>,
+    members: Option<Box<NodeMembers>>,
 }
 
 #[derive(Default)]
-struct Relations {
+struct NodeMembers {
     creator: Option<BareJid>,
     affiliations: Vec<(BareJid, String)>,
     subscriptions: Vec<(Jid, bool)>,
@@ -51,17 +51,17 @@ struct Relations {
 
 /// Identifies the account or entity that will store a node: an account for its PEP nodes, or one entity per node of the pubsub service.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Holder {
+struct OwnerKey {
     service: String,
     node: String,
 }
 
-impl Holder {
-    fn of(row: &Row<'_>) -> Self {
+impl OwnerKey {
+    fn from_row(row: &Row<'_>) -> Self {
         let service = row.text("serviceid");
         Self {
             service: service.into(),
-            node: if service == GENERAL { row.text("nodeid").into() } else { String::new() },
+            node: if service == PUBSUB_SERVICE_ID { row.text("nodeid").into() } else { String::new() },
         }
     }
 }
@@ -69,21 +69,21 @@ impl Holder {
 pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
     let mut nodes = read_nodes(import)?;
     let mut private: HashMap<BareJid, Vec<Element>> = HashMap::new();
-    import.rows("ofprivate", "private XML elements", &["username", "namespace"], |context, row| {
-        let element = xml::payload(row.text("privatedata"))?;
-        private.entry(context.owner(row)?).or_default().push(element);
+    import.for_each_row("ofprivate", "private XML elements", &["username", "namespace"], |context, row| {
+        let element = xml::parse_payload(row.text("privatedata"))?;
+        private.entry(context.row_account(row)?).or_default().push(element);
         Ok(())
     })?;
-    let (mut holder, mut items) = (Holder::default(), Vec::new());
-    import.ordered_rows(
+    let (mut owner_key, mut items) = (OwnerKey::default(), Vec::new());
+    import.for_each_row_ordered(
         "ofpubsubitem",
         &["serviceid", "nodeid"],
         "pubsub items",
         &["serviceid", "nodeid", "id"],
         |context, row| {
-            if Holder::of(row) != holder {
-                let done = std::mem::replace(&mut holder, Holder::of(row));
-                save(
+            if OwnerKey::from_row(row) != owner_key {
+                let done = std::mem::replace(&mut owner_key, OwnerKey::from_row(row));
+                save_nodes(
                     context,
                     &done,
                     nodes.remove(&done).unwrap_or_default(),
@@ -91,15 +91,15 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
                     &mut private,
                 )?;
             }
-            if !nodes.get(&holder).is_some_and(|nodes| nodes.iter().any(|node| *node.name == *row.text("nodeid"))) {
+            if !nodes.get(&owner_key).is_some_and(|nodes| nodes.iter().any(|node| *node.name == *row.text("nodeid"))) {
                 return Err("their node is not imported".into());
             }
             let (id, payload) =
-                (row.label("id").ok_or("the id is empty")?, row.get("payload").map(xml::payload).transpose()?);
+                (row.clean_text("id").ok_or("the id is empty")?, row.get("payload").map(xml::parse_payload).transpose()?);
             let item = Item {
                 id,
                 payload,
-                publisher: xml::jid(row.text("jid"))?.bare_str().into(),
+                publisher: xml::parse_jid(row.text("jid"))?.bare_str().into(),
                 published: row.time("creationdate")?,
             };
             items.push((row.text("nodeid").to_owned(), item));
@@ -107,26 +107,26 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
         },
     )?;
     let context = &mut import.context;
-    save(context, &holder, nodes.remove(&holder).unwrap_or_default(), items, &mut private)?;
-    nodes.into_iter().try_for_each(|(holder, nodes)| save(context, &holder, nodes, Vec::new(), &mut private))?;
+    save_nodes(context, &owner_key, nodes.remove(&owner_key).unwrap_or_default(), items, &mut private)?;
+    nodes.into_iter().try_for_each(|(owner_key, nodes)| save_nodes(context, &owner_key, nodes, Vec::new(), &mut private))?;
     private.into_iter().try_for_each(|(account, elements)| save_private(context, &account, elements).map(drop))
 }
 
-fn options(row: &Row<'_>) -> Options {
-    let flags = FLAGS.iter().map(|(column, option)| (*option, u8::from(row.flag(column)).to_string()));
-    let texts = TEXTS.iter().filter_map(|(column, option)| Some((*option, row.label(column)?)));
+fn node_options(row: &Row<'_>) -> Options {
+    let flags = FLAG_OPTIONS.iter().map(|(column, option)| (*option, u8::from(row.flag(column)).to_string()));
+    let texts = TEXT_OPTIONS.iter().filter_map(|(column, option)| Some((*option, row.clean_text(column)?)));
     let limit = row.number("maxitems").filter(|count| *count > 0).map_or("max".into(), |count| count.to_string());
     let last_item = match row.flag("senditemsubscribe") {
-        true if row.text("serviceid") == GENERAL || row.text("nodeid") == "urn:xmpp:avatar:data" => "on_sub",
+        true if row.text("serviceid") == PUBSUB_SERVICE_ID || row.text("nodeid") == "urn:xmpp:avatar:data" => "on_sub",
         true => "on_sub_and_presence",
         false => "never",
     };
     flags.chain(texts).chain([("max_items", limit), ("send_last_published_item", last_item.into())]).collect()
 }
 
-fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<Holder, Vec<Node>>> {
-    let (mut nodes, mut shared): (BTreeMap<Holder, Vec<Node>>, HashSet<Rc<Options>>) = Default::default();
-    import.rows("ofpubsubnode", "pubsub nodes", &["serviceid", "nodeid"], |context, row| {
+fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> {
+    let (mut nodes, mut shared): (BTreeMap<OwnerKey, Vec<Node>>, HashSet<Rc<Options>>) = Default::default();
+    import.for_each_row("ofpubsubnode", "pubsub nodes", &["serviceid", "nodeid"], |context, row| {
         let (service, name) = (row.text("serviceid"), row.text("nodeid"));
         if !row.flag("leaf") {
             // Each service has a root collection that Openfire has made.
@@ -136,54 +136,54 @@ fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<Holder, Vec<Node>>> {
                 Err("Vesta has no collection nodes; their leaves are imported".into())
             };
         }
-        if name.is_empty() || xml::clean(name) != name {
+        if name.is_empty() || xml::sanitize(name) != name {
             return Err("the name is invalid".into());
         }
-        let relations = match service {
-            GENERAL => Some(Box::new(Relations {
-                creator: Some(xml::jid(row.text("creator"))?.to_bare()),
-                ..Relations::default()
+        let members = match service {
+            PUBSUB_SERVICE_ID => Some(Box::new(NodeMembers {
+                creator: Some(xml::parse_jid(row.text("creator"))?.to_bare()),
+                ..NodeMembers::default()
             })),
-            _ => context.check_open(&xml::jid(service)?.to_bare()).map(|()| None)?,
+            _ => context.ensure_importing(&xml::parse_jid(service)?.to_bare()).map(|()| None)?,
         };
-        let options = options(row);
+        let options = node_options(row);
         let options = shared.get(&options).cloned().unwrap_or_else(|| Rc::new(options));
         shared.insert(options.clone());
-        nodes.entry(Holder::of(row)).or_default().push(Node {
+        nodes.entry(OwnerKey::from_row(row)).or_default().push(Node {
             name: name.into(),
             created: row.time("creationdate")?,
             options,
-            relations,
+            members,
         });
         Ok(())
     })?;
     for table in ["ofpubsubaffiliation", "ofpubsubsubscription", "ofpubsubnodegroups"] {
-        import.rows(table, "pubsub members", &["serviceid", "nodeid", "jid"], |_, row| {
+        import.for_each_row(table, "pubsub members", &["serviceid", "nodeid", "jid"], |_, row| {
             let node = nodes
-                .get_mut(&Holder::of(row))
+                .get_mut(&OwnerKey::from_row(row))
                 .and_then(|nodes| nodes.iter_mut().find(|node| *node.name == *row.text("nodeid")));
             let Some(node) = node.filter(|_| row.text("jid") != row.text("serviceid") && row.text("state") != "none")
             else {
                 return Ok(());
             };
-            let relations = node.relations.get_or_insert_default();
+            let relations = node.members.get_or_insert_default();
             match table {
                 "ofpubsubaffiliation" => {
-                    relations.affiliations.push((xml::jid(row.text("jid"))?.to_bare(), row.text("affiliation").into()))
+                    relations.affiliations.push((xml::parse_jid(row.text("jid"))?.to_bare(), row.text("affiliation").into()))
                 }
                 "ofpubsubsubscription" => {
-                    relations.subscriptions.push((xml::jid(row.text("jid"))?, row.text("state") == "pending"))
+                    relations.subscriptions.push((xml::parse_jid(row.text("jid"))?, row.text("state") == "pending"))
                 }
-                _ => relations.roster_groups.extend(row.label("rostergroup")),
+                _ => relations.roster_groups.extend(row.clean_text("rostergroup")),
             }
-            Ok::<_, Failure>(())
+            Ok::<_, RowError>(())
         })?;
     }
     Ok(nodes)
 }
 
-fn whole(node: Node, owner: &BareJid, items: Vec<Item>) -> WholeNode {
-    let Relations { creator, mut affiliations, subscriptions, roster_groups } = *node.relations.unwrap_or_default();
+fn to_whole_node(node: Node, owner: &BareJid, items: Vec<Item>) -> WholeNode {
+    let NodeMembers { creator, mut affiliations, subscriptions, roster_groups } = *node.members.unwrap_or_default();
     let fields = node.options.iter().map(|(name, value)| Field::new(&format!("pubsub#{name}"), [value]));
     let options = fields
         .chain([Field::new("pubsub#roster_groups_allowed", roster_groups)])
@@ -201,29 +201,29 @@ fn whole(node: Node, owner: &BareJid, items: Vec<Item>) -> WholeNode {
     }
 }
 
-fn save(
+fn save_nodes(
     context: &mut Context<'_>,
-    holder: &Holder,
+    owner_key: &OwnerKey,
     nodes: Vec<Node>,
     mut items: Vec<(String, Item)>,
     private: &mut HashMap<BareJid, Vec<Element>>,
 ) -> Result<()> {
-    let subdomain = context.importer.host(&context.domain).pubsub;
+    let subdomain = context.importer.ensure_host(&context.domain).pubsub;
     let owner =
-        if holder.service == GENERAL { format!("{subdomain}.{}", context.domain) } else { holder.service.clone() };
+        if owner_key.service == PUBSUB_SERVICE_ID { format!("{subdomain}.{}", context.domain) } else { owner_key.service.clone() };
     let Some(owner) = BareJid::parse(&owner).ok().filter(|_| !nodes.is_empty()) else { return Ok(()) };
     items.sort_by(|(_, one), (_, other)| (one.published, &one.id).cmp(&(other.published, &other.id)));
     let mut convert = |node: Node| {
         let own = items.extract_if(.., |(name, _)| **name == *node.name).map(|(_, item)| item).collect();
-        whole(node, &owner, own)
+        to_whole_node(node, &owner, own)
     };
     let mut nodes = Vec::from_iter(nodes.into_iter().map(&mut convert));
-    if holder.service == GENERAL {
+    if owner_key.service == PUBSUB_SERVICE_ID {
         return nodes.into_iter().try_for_each(|node| save_service_node(context, &owner, node));
     }
     // Openfire shows a vCard's photo to everyone. Vesta shows it to those who may read the avatar.
     for node in
-        nodes.iter_mut().filter(|node| node.name.starts_with("urn:xmpp:avatar:") && context.photos.contains(&owner))
+        nodes.iter_mut().filter(|node| node.name.starts_with("urn:xmpp:avatar:") && context.accounts_with_photo.contains(&owner))
     {
         node.options.fields.push(Field::new("pubsub#access_model", ["open"]));
     }
@@ -233,13 +233,13 @@ fn save(
         elements.extend(payloads.filter(|payload| payload.namespace() == node.name).cloned());
     }
     let private = save_private(context, &owner, elements)?;
-    context.importer.personal_nodes(&owner, nodes, Some(&private))
+    context.importer.add_pep_nodes(&owner, nodes, Some(&private))
 }
 
 fn save_private(context: &mut Context<'_>, account: &BareJid, elements: Vec<Element>) -> Result<Element> {
     context.importer.report.imported("private XML elements", elements.len());
     let query = Element::new(ns::PRIVATE, "query").with_children(elements);
-    context.importer.change(account, (!query.nodes().is_empty()).then(|| stored::element(stored::PRIVATE, &query)))?;
+    context.importer.add_changes(account, (!query.nodes().is_empty()).then(|| stored::element(stored::PRIVATE, &query)))?;
     Ok(query)
 }
 
@@ -254,5 +254,5 @@ fn save_service_node(context: &mut Context<'_>, service: &BareJid, node: WholeNo
     if had_invalid_option {
         importer.report.changed("pubsub nodes", name, "an unsupported option has its default");
     }
-    importer.change(&entity, changes)
+    importer.add_changes(&entity, changes)
 }

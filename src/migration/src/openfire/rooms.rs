@@ -14,7 +14,7 @@ use super::tables::Row;
 use super::{Context, Import, RowResult};
 use crate::{Result, xml};
 
-const FLAGS: [(&str, &str); 6] = [
+const FLAG_OPTIONS: [(&str, &str); 6] = [
     ("publicroom", "publicroom"),
     ("moderated", "moderatedroom"),
     ("membersonly", "membersonly"),
@@ -22,7 +22,7 @@ const FLAGS: [(&str, &str); 6] = [
     ("canchangesubject", "changesubject"),
     ("logenabled", "enablelogging"),
 ];
-const TEXTS: [(&str, &str); 3] =
+const TEXT_OPTIONS: [(&str, &str); 3] =
     [("naturalname", "roomname"), ("description", "roomdesc"), ("roompassword", "roomsecret")];
 const TEXT_BYTES_MAX: usize = 1_024;
 
@@ -33,7 +33,7 @@ pub(super) struct Room {
     /// When the subject was last set according to the room history, and by whom.
     pub(super) subject_author: Option<(Timestamp, BareJid)>,
     /// The times of the first and the last message in the room history.
-    pub(super) logged: Option<(Timestamp, Timestamp)>,
+    pub(super) history_range: Option<(Timestamp, Timestamp)>,
 }
 
 #[derive(Default)]
@@ -46,31 +46,31 @@ pub(super) struct Rooms {
 
 pub(super) fn import(import: &mut Import<'_>, groups: &Groups) -> Result<Rooms> {
     let (mut services, mut rooms) = (BTreeMap::new(), HashMap::new());
-    import.rows("ofmucservice", "room services", &["subdomain"], |context, row| {
+    import.for_each_row("ofmucservice", "room services", &["subdomain"], |context, row| {
         let subdomain = vesta_xmpp::jid::prepare_domain(row.text("subdomain")).map_err(|error| error.to_string())?;
-        context.importer.room_service(&context.domain, &subdomain);
+        context.importer.ensure_room_service(&context.domain, &subdomain);
         services.insert(row.number("serviceid"), subdomain.into_owned());
         Ok(())
     })?;
-    import.rows("ofmucroom", "rooms", &["name"], |context, row| {
+    import.for_each_row("ofmucroom", "rooms", &["name"], |context, row| {
         let subdomain = services.get(&row.number("serviceid")).ok_or("its service does not exist")?;
         let jid = Jid::from_parts(Some(row.text("name")), &format!("{subdomain}.{}", context.domain), None);
         let id = row.number("roomid").ok_or("roomID is not a number")?;
         rooms.extend(
-            room(context, jid.map_err(|error| format!("invalid address: {error}"))?.to_bare(), row)?
+            import_room(context, jid.map_err(|error| format!("invalid address: {error}"))?.to_bare(), row)?
                 .map(|room| (id, room)),
         );
         Ok(())
     })?;
-    affiliations(import, &rooms, groups)?;
+    import_affiliations(import, &rooms, groups)?;
     Ok(Rooms { services: services.into_values().collect(), rooms })
 }
 
-fn configuration(row: &Row<'_>) -> Form {
+fn config_form(row: &Row<'_>) -> Form {
     let field = |name: &str, values: Vec<String>| Field::new(&format!("muc#roomconfig_{name}"), values);
-    let flags = FLAGS.iter().map(|(column, name)| field(name, vec![u8::from(row.flag(column)).to_string()]));
+    let flags = FLAG_OPTIONS.iter().map(|(column, name)| field(name, vec![u8::from(row.flag(column)).to_string()]));
     let cut = |text: String| text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned();
-    let texts = TEXTS.iter().filter_map(|(column, name)| Some(field(name, vec![cut(row.label(column)?)])));
+    let texts = TEXT_OPTIONS.iter().filter_map(|(column, name)| Some(field(name, vec![cut(row.clean_text(column)?)])));
     let broadcast = row.number("rolestobroadcast").unwrap_or(7);
     let roles =
         [(4, "moderator"), (2, "participant"), (1, "visitor")].into_iter().filter(|(bit, _)| broadcast & bit != 0);
@@ -88,15 +88,15 @@ fn configuration(row: &Row<'_>) -> Form {
     flags.chain(texts).chain(others).fold(Form::new(FormKind::Submit), Form::with)
 }
 
-fn room(context: &mut Context<'_>, jid: BareJid, row: &Row<'_>) -> RowResult<Option<Room>> {
+fn import_room(context: &mut Context<'_>, jid: BareJid, row: &Row<'_>) -> RowResult<Option<Room>> {
     let importer = &mut *context.importer;
-    let stored = StoredRoom::new(jid.clone(), &configuration(row), importer.room_secret(&jid))?;
+    let stored = StoredRoom::new(jid.clone(), &config_form(row), importer.room_secret(&jid))?;
     let [created, modified] =
         ["creationdate", "modificationdate"].map(|column| row.time(column).unwrap_or(importer.options.now));
     if !importer.create("rooms", &jid, jid.as_str(), created)? {
         return Ok(None);
     }
-    importer.change(&jid, stored.changes())?;
+    importer.add_changes(&jid, stored.changes())?;
     let dropped = [
         (row.number("lockeddate").is_some_and(|time| time > 0), "it is no longer locked"),
         (
@@ -112,21 +112,21 @@ fn room(context: &mut Context<'_>, jid: BareJid, row: &Row<'_>) -> RowResult<Opt
         .for_each(|(_, reason)| importer.report.changed("rooms", &jid, reason));
     let subject = row.get("subject").map(|text| match text.starts_with("<message ") {
         true => xml::parse_stanza(text),
-        false => groupchat([("subject", Some(xml::clean(text)))]),
+        false => groupchat_message([("subject", Some(xml::sanitize(text)))]),
     });
     let subject = subject.transpose().unwrap_or_else(|reason| {
         importer.report.skipped("room subjects", &jid, reason);
         None
     });
-    Ok(Some(Room { stored, subject: subject.map(|message| (message, modified)), subject_author: None, logged: None }))
+    Ok(Some(Room { stored, subject: subject.map(|message| (message, modified)), subject_author: None, history_range: None }))
 }
 
 /// A room message with these children.
-pub(super) fn groupchat<const N: usize>(
+pub(super) fn groupchat_message<const N: usize>(
     texts: [(&str, Option<String>); N],
-) -> std::result::Result<Envelope, xml::Reason> {
+) -> std::result::Result<Envelope, xml::SkipReason> {
     let children = texts.into_iter().filter_map(|(name, text)| Some(Element::new(ns::CLIENT, name).with_text(text?)));
-    xml::stanza(&Element::new(ns::CLIENT, "message").with("type", "groupchat").with_children(children))
+    xml::to_client_stanza(&Element::new(ns::CLIENT, "message").with("type", "groupchat").with_children(children))
 }
 
 /// Openfire writes a group as `BASE32HEX(NAME)@DOMAIN/MD5(NAME)`.
@@ -136,7 +136,7 @@ fn group_name(text: &str) -> Option<String> {
     String::from_utf8(BASE32HEX.decode(name.to_uppercase().as_bytes()).ok()?).ok()
 }
 
-fn affiliations(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, groups: &Groups) -> Result<()> {
+fn import_affiliations(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, groups: &Groups) -> Result<()> {
     let mut people: BTreeMap<(BareJid, BareJid), Person> = BTreeMap::new();
     // A user with several affiliations gets the first one in this list, as in Openfire.
     let rank = |it: Affiliation| {
@@ -145,7 +145,7 @@ fn affiliations(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, groups: &Gr
             .position(|other| *other == it)
     };
     for table in ["ofmucaffiliation", "ofmucmember"] {
-        import.rows(table, "room affiliations", &["roomid", "jid"], |context, row| {
+        import.for_each_row(table, "room affiliations", &["roomid", "jid"], |context, row| {
             let room =
                 &row.number("roomid").and_then(|id| rooms.get(&id)).ok_or("their room is not imported")?.stored.jid;
             let affiliation = match row.number("affiliation") {
@@ -167,7 +167,7 @@ fn affiliations(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, groups: &Gr
                     );
                     (group.members.clone(), None)
                 }
-                None => (BTreeSet::from([xml::jid(row.text("jid"))?.to_bare()]), row.label("nickname")),
+                None => (BTreeSet::from([xml::parse_jid(row.text("jid"))?.to_bare()]), row.clean_text("nickname")),
             };
             for jid in members {
                 let person =
@@ -179,5 +179,5 @@ fn affiliations(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, groups: &Gr
         })?;
     }
     import.context.importer.report.imported("room affiliations", people.len());
-    people.into_iter().try_for_each(|((room, _), person)| import.context.importer.change(&room, [person.change()]))
+    people.into_iter().try_for_each(|((room, _), person)| import.context.importer.add_changes(&room, [person.change()]))
 }

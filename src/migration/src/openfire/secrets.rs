@@ -12,8 +12,8 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use vesta_xmpp::Element;
 use vesta_xmpp::sasl::{Hash, decode_base64};
 
-use crate::xml::Reason;
-use crate::{Result, unreadable};
+use crate::xml::SkipReason;
+use crate::{Result, input_error};
 
 /// The AES key and IV that are built into every Openfire.
 const BUILT_IN_KEY: [u8; 16] = 0xf246_5d2a_d173_0b18_cb86_95a3_b1e5_8927_u128.to_be_bytes();
@@ -21,7 +21,7 @@ const BUILT_IN_IV: [u8; 16] = 0xcd91_a7c5_278b_39e0_fa72_d029_8365_9d74_u128.to_
 const PBKDF2_ROUNDS: NonZeroU32 = NonZeroU32::new(100_000).expect("not zero");
 
 #[derive(Default)]
-pub(super) struct Security {
+pub(super) struct SecurityConfig {
     uses_aes: bool,
     /// The key that encrypts properties, if one is set.
     property_key: Option<String>,
@@ -37,7 +37,7 @@ fn base64(text: &str) -> Option<Vec<u8>> {
     decode_base64(&text.split_whitespace().collect::<String>()).ok()
 }
 
-impl Security {
+impl SecurityConfig {
     pub(super) fn read(path: Option<&Path>) -> Result<Self> {
         let Some(path) = path else { return Ok(Self::default()) };
         let root = crate::xep0227::read_document(path)?;
@@ -49,15 +49,15 @@ impl Security {
                 .filter(|it| !it.is_empty())
         };
         if root.name() != "security" {
-            return Err(unreadable(path, "not Openfire's security.xml"));
+            return Err(input_error(path, "not Openfire's security.xml"));
         }
         let salt = || {
             text(&["encrypt", "blowfish", "salt"])
                 .and_then(|salt| base64(&salt))
-                .ok_or_else(|| unreadable(path, "encrypt/blowfish/salt is missing or not base64"))
+                .ok_or_else(|| input_error(path, "encrypt/blowfish/salt is missing or not base64"))
         };
         let key = |key: String| {
-            aes(&key, &BUILT_IN_KEY, BUILT_IN_IV).ok_or_else(|| unreadable(path, "encrypt/key/current is invalid"))
+            decrypt_aes(&key, &BUILT_IN_KEY, BUILT_IN_IV).ok_or_else(|| input_error(path, "encrypt/key/current is invalid"))
         };
         Ok(Self {
             uses_aes: text(&["encrypt", "algorithm"]).is_some_and(|name| name.eq_ignore_ascii_case("AES")),
@@ -70,18 +70,18 @@ impl Security {
         })
     }
 
-    pub(super) fn blowfish(&self, secret: &str) -> Blowfish {
+    pub(super) fn derive_blowfish_key(&self, secret: &str) -> Blowfish {
         let Some(salt) = &self.salt else { return Blowfish(Hash::Sha1.of(secret.as_bytes())) };
         let mut key = vec![0; 32];
         pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA512, PBKDF2_ROUNDS, salt, secret.as_bytes(), &mut key);
         Blowfish(key)
     }
 
-    pub(super) fn property(&self, value: &str, iv: Option<&str>) -> std::result::Result<String, Reason> {
+    pub(super) fn decrypt_property(&self, value: &str, iv: Option<&str>) -> std::result::Result<String, SkipReason> {
         if !self.uses_aes {
             let cipher = self
                 .property_cipher
-                .get_or_init(|| self.blowfish(self.property_key.as_deref().unwrap_or("Blowfish-CBC")));
+                .get_or_init(|| self.derive_blowfish_key(self.property_key.as_deref().unwrap_or("Blowfish-CBC")));
             return cipher
                 .decrypt(value)
                 .ok_or_else(|| "cannot be decrypted; name conf/security.xml with --security-xml".into());
@@ -91,11 +91,11 @@ impl Security {
             .zip(self.property_key.as_deref().unwrap_or_default().bytes())
             .for_each(|(byte, own)| *byte = own);
         let iv = iv.and_then(|iv| base64(iv)?.try_into().ok()).unwrap_or(BUILT_IN_IV);
-        aes(value, &key, iv).ok_or_else(|| "cannot be decrypted; AES-GCM is not supported".into())
+        decrypt_aes(value, &key, iv).ok_or_else(|| "cannot be decrypted; AES-GCM is not supported".into())
     }
 }
 
-fn aes(text: &str, key: &[u8; 16], iv: [u8; 16]) -> Option<String> {
+fn decrypt_aes(text: &str, key: &[u8; 16], iv: [u8; 16]) -> Option<String> {
     let (key, mut bytes) =
         (PaddedBlockDecryptingKey::cbc_pkcs7(UnboundCipherKey::new(&AES_128, key).ok()?).ok()?, base64(text)?);
     String::from_utf8(key.decrypt(&mut bytes, DecryptionContext::Iv128(iv.into())).ok()?.into()).ok()

@@ -23,9 +23,9 @@ impl Configuration {
     }
 
     /// Formats the configuration as TOML. Passwords are hidden unless `include_secrets` is set.
-    pub fn to_text(&self, has_secrets: bool) -> String {
+    pub fn to_text(&self, include_secrets: bool) -> String {
         let mut table = self.table.clone();
-        if !has_secrets {
+        if !include_secrets {
             hide_secrets(&mut table);
         }
         let notes = self.notes.iter().map(|note| format!("# {}\n", note.replace(char::is_control, " ")));
@@ -45,42 +45,42 @@ fn hide_secrets(table: &mut Table) {
 }
 
 impl Context<'_> {
-    fn is_on(&self, name: &str, default: bool) -> bool {
+    fn is_enabled(&self, name: &str, default: bool) -> bool {
         self.property(name).map_or(default, |value| value.eq_ignore_ascii_case("true"))
     }
 
     /// The listen addresses for a port property. Empty if the property `switch` is false or the port is not positive.
-    fn listener(&self, switch: &str, port: &str, default: u16) -> Vec<String> {
+    fn listen_addresses(&self, switch: &str, port: &str, default: u16) -> Vec<String> {
         let port = self.property(port).map_or(Some(default), |port| port.parse().ok().filter(|port| *port > 0));
-        port.filter(|_| self.is_on(switch, true)).map(|port: u16| format!("0.0.0.0:{port}")).into_iter().collect()
+        port.filter(|_| self.is_enabled(switch, true)).map(|port: u16| format!("0.0.0.0:{port}")).into_iter().collect()
     }
 }
 
-pub(super) fn configuration(import: &mut Import<'_>, room_services: &[String]) -> Result<Configuration> {
+pub(super) fn build_configuration(import: &mut Import<'_>, room_services: &[String]) -> Result<Configuration> {
     let (mut config, context) = (Configuration::default(), &import.context);
     config.notes.push("Certificates are not imported: set `certificate` and `key` of the host, or use [acme].".into());
     config.set("hosts", vec![Table::from_iter([("domain".into(), context.domain.as_str().into())])]);
-    config.set("clients.starttls", context.listener("xmpp.socket.plain.active", "xmpp.socket.plain.port", 5222));
-    config.set("clients.direct_tls", context.listener("xmpp.socket.ssl.active", "xmpp.socket.ssl.port", 5223));
+    config.set("clients.starttls", context.listen_addresses("xmpp.socket.plain.active", "xmpp.socket.plain.port", 5222));
+    config.set("clients.direct_tls", context.listen_addresses("xmpp.socket.ssl.active", "xmpp.socket.ssl.port", 5223));
     config.set("clients.require_tls", context.property("xmpp.client.tls.policy") == Some("required"));
-    config.set("web.https", context.listener("httpbind.enabled", "httpbind.port.secure", 7443));
-    if context.is_on("httpbind.enabled", true) {
+    config.set("web.https", context.listen_addresses("httpbind.enabled", "httpbind.port.secure", 7443));
+    if context.is_enabled("httpbind.enabled", true) {
         config.notes.push(
             "The plain HTTP port 7070 is left closed, because it would carry passwords. Behind a proxy, set web.http."
                 .into(),
         );
     }
-    if context.is_on("xmpp.proxy.enabled", true) {
+    if context.is_enabled("xmpp.proxy.enabled", true) {
         config.set("proxy.enabled", true);
-        config.set("proxy.listen", context.listener("xmpp.proxy.enabled", "xmpp.proxy.port", 7777));
+        config.set("proxy.listen", context.listen_addresses("xmpp.proxy.enabled", "xmpp.proxy.port", 7777));
     }
     config.set(
         "modules.registration.enabled",
-        context.is_on("register.inband", true) || context.is_on("register.password", true),
+        context.is_enabled("register.inband", true) || context.is_enabled("register.password", true),
     );
     config.set(
         "modules.registration.new_accounts",
-        context.is_on("register.inband", true) && !context.has_external_users(),
+        context.is_enabled("register.inband", true) && !context.has_external_users(),
     );
     if let [main, others @ ..] = room_services {
         config.set("modules.muc.subdomain", main.as_str());
@@ -91,25 +91,25 @@ pub(super) fn configuration(import: &mut Import<'_>, room_services: &[String]) -
     if let Some(days) = context.property("conversation.maxAge").and_then(|days| days.parse::<u32>().ok()) {
         config.set("modules.archive.retention_days", days);
     }
-    if context.is_on("xmpp.auth.anonymous", false) {
+    if context.is_enabled("xmpp.auth.anonymous", false) {
         config.notes.push(
             "Openfire allows guests. In Vesta they need a host of their own, with the provider \"anonymous\".".into(),
         );
     }
     match context.property("provider.auth.className").and_then(|class| class.rsplit('.').next()) {
         None | Some("DefaultAuthProvider") => {}
-        Some("LdapAuthProvider") => ldap(&mut config, context),
+        Some("LdapAuthProvider") => configure_ldap(&mut config, context),
         Some(class) => config
             .notes
             .push(format!("Openfire checks passwords with {class}. Choose authentication.providers yourself.")),
     }
-    federation(&mut config, import)?;
-    components(&mut config, import)?;
+    configure_federation(&mut config, import)?;
+    configure_components(&mut config, import)?;
     Ok(config)
 }
 
-fn ldap(config: &mut Configuration, context: &Context<'_>) {
-    let (uses_tls, port) = (context.is_on("ldap.sslEnabled", false), context.property("ldap.port").unwrap_or("389"));
+fn configure_ldap(config: &mut Configuration, context: &Context<'_>) {
+    let (uses_tls, port) = (context.is_enabled("ldap.sslEnabled", false), context.property("ldap.port").unwrap_or("389"));
     let hosts = context.property("ldap.host").unwrap_or_default().split([',', ' ']).filter(|host| !host.is_empty());
     config.set("authentication.providers", vec!["ldap"]);
     let mut set = |key: &str, value: Value| config.set(&format!("authentication.ldap.{key}"), value);
@@ -117,7 +117,7 @@ fn ldap(config: &mut Configuration, context: &Context<'_>) {
         "urls",
         Vec::from_iter(hosts.map(|host| format!("ldap{}://{host}:{port}", if uses_tls { "s" } else { "" }))).into(),
     );
-    set("starttls", (!uses_tls && context.is_on("ldap.startTlsEnabled", false)).into());
+    set("starttls", (!uses_tls && context.is_enabled("ldap.startTlsEnabled", false)).into());
     let names = [
         ("ldap.baseDN", "base_dn"),
         ("ldap.adminDN", "bind_dn"),
@@ -150,26 +150,26 @@ fn ldap(config: &mut Configuration, context: &Context<'_>) {
     );
 }
 
-fn federation(config: &mut Configuration, import: &mut Import<'_>) -> Result<()> {
+fn configure_federation(config: &mut Configuration, import: &mut Import<'_>) -> Result<()> {
     let context = &import.context;
     let (starttls, direct_tls) = (
-        context.listener("xmpp.server.socket.active", "xmpp.server.socket.port", 5269),
-        context.listener("xmpp.server.socket.ssl.active", "xmpp.server.socket.ssl.port", 5270),
+        context.listen_addresses("xmpp.server.socket.active", "xmpp.server.socket.port", 5269),
+        context.listen_addresses("xmpp.server.socket.ssl.active", "xmpp.server.socket.ssl.port", 5270),
     );
     if starttls.is_empty() && direct_tls.is_empty() {
         return Ok(());
     }
     config.set("federation.starttls", starttls);
     config.set("federation.direct_tls", direct_tls);
-    config.set("federation.dialback", context.is_on("xmpp.server.dialback.enabled", true));
+    config.set("federation.dialback", context.is_enabled("xmpp.server.dialback.enabled", true));
     let (key, permission) = if context.property("xmpp.server.permission") == Some("whitelist") {
         ("allow", "allowed")
     } else {
         ("deny", "blocked")
     };
     let mut domains = Vec::new();
-    import.rows("ofremoteserverconf", "remote servers", &["xmppdomain"], |_, row| {
-        domains.extend(row.label("xmppdomain").filter(|_| row.text("permission") == permission));
+    import.for_each_row("ofremoteserverconf", "remote servers", &["xmppdomain"], |_, row| {
+        domains.extend(row.clean_text("xmppdomain").filter(|_| row.text("permission") == permission));
         Ok(())
     })?;
     // An empty list would allow every domain.
@@ -180,19 +180,19 @@ fn federation(config: &mut Configuration, import: &mut Import<'_>) -> Result<()>
     Ok(())
 }
 
-fn components(config: &mut Configuration, import: &mut Import<'_>) -> Result<()> {
-    if !import.context.is_on("xmpp.component.socket.active", false) {
+fn configure_components(config: &mut Configuration, import: &mut Import<'_>) -> Result<()> {
+    if !import.context.is_enabled("xmpp.component.socket.active", false) {
         return Ok(());
     }
     config.set(
         "components.listen",
-        import.context.listener("xmpp.component.socket.active", "xmpp.component.socket.port", 5275),
+        import.context.listen_addresses("xmpp.component.socket.active", "xmpp.component.socket.port", 5275),
     );
     config
         .notes
         .push("Each external component needs an entry in components.external; there is no default secret.".into());
     let mut components = Vec::new();
-    import.rows("ofextcomponentconf", "components", &["subdomain"], |context, row| {
+    import.for_each_row("ofextcomponentconf", "components", &["subdomain"], |context, row| {
         if row.text("permission") == "allowed" {
             let secret =
                 row.get("secret").or(context.property("xmpp.component.defaultSecret")).ok_or("it has no secret")?;

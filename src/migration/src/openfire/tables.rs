@@ -6,17 +6,17 @@ use std::borrow::Cow;
 use vesta_engine::Timestamp;
 
 use crate::Result;
-use crate::xml::{self, Reason};
+use crate::xml::{self, SkipReason};
 
 /// A callback that receives each row, or the location of a row that cannot be read.
-pub(super) type Each<'a> = dyn FnMut(std::result::Result<&Row<'_>, String>) -> Result<()> + 'a;
+pub(super) type RowCallback<'a> = dyn FnMut(std::result::Result<&Row<'_>, String>) -> Result<()> + 'a;
 
 pub(super) trait Tables {
-    fn has(&self, table: &str) -> bool;
+    fn has_table(&self, table: &str) -> bool;
     /// Counts a table's rows. Returns 0 if the table does not exist.
     fn count(&mut self, table: &str) -> Result<u64>;
     /// Calls `each` for every row, grouped by the `order` columns. Does nothing if the table does not exist.
-    fn scan(&mut self, table: &str, order: &[&str], each: &mut Each<'_>) -> Result<()>;
+    fn scan(&mut self, table: &str, order: &[&str], each: &mut RowCallback<'_>) -> Result<()>;
 }
 
 pub(super) struct Row<'a> {
@@ -38,8 +38,8 @@ impl Row<'_> {
     }
 
     /// A column's text with invalid XML characters replaced, for values that are sent to clients.
-    pub(super) fn label(&self, column: &str) -> Option<String> {
-        self.get(column).map(xml::clean)
+    pub(super) fn clean_text(&self, column: &str) -> Option<String> {
+        self.get(column).map(xml::sanitize)
     }
 
     pub(super) fn number(&self, column: &str) -> Option<i64> {
@@ -50,7 +50,7 @@ impl Row<'_> {
         matches!(self.text(column).trim(), "1" | "t" | "true" | "TRUE")
     }
 
-    pub(super) fn time(&self, column: &str) -> std::result::Result<Timestamp, Reason> {
+    pub(super) fn time(&self, column: &str) -> std::result::Result<Timestamp, SkipReason> {
         self.number(column)
             .and_then(|time| time.try_into().ok())
             .map(Timestamp)

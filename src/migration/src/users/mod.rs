@@ -50,7 +50,7 @@ pub fn read(
 ) -> Result<Vec<User>> {
     let (mut users, mut first_lines) = (Vec::new(), HashMap::new());
     table::read(bytes, report, &mut |row| {
-        let user = user(row, domain)?;
+        let user = parse_user(row, domain)?;
         let rules = rules(user.account.domain())
             .ok_or_else(|| format!("{} is not a domain with passwords here", user.account.domain()))?;
         rules
@@ -65,7 +65,7 @@ pub fn read(
     Ok(users)
 }
 
-fn user(row: &Row, default_domain: &str) -> std::result::Result<User, String> {
+fn parse_user(row: &Row, default_domain: &str) -> std::result::Result<User, String> {
     let name = row.get(Column::Account).ok_or("the user name is empty")?;
     let domain = row.get(Column::Domain).unwrap_or(default_domain);
     let account = if name.contains('@') {
@@ -77,14 +77,14 @@ fn user(row: &Row, default_domain: &str) -> std::result::Result<User, String> {
     let parts =
         Vec::from_iter([Column::GivenName, Column::FamilyName].into_iter().filter_map(|column| row.get(column)));
     let name =
-        row.get(Column::Name).map(xml::clean).or_else(|| (!parts.is_empty()).then(|| xml::clean(&parts.join(" "))));
+        row.get(Column::Name).map(xml::sanitize).or_else(|| (!parts.is_empty()).then(|| xml::sanitize(&parts.join(" "))));
     let password = row.get(Column::Password).ok_or("the password is empty")?.to_owned();
     Ok(User {
         subject: format!("line {}: {account}", row.line),
         account,
         password,
         name,
-        email: row.get(Column::Email).map(xml::clean),
+        email: row.get(Column::Email).map(xml::sanitize),
     })
 }
 
@@ -102,18 +102,18 @@ pub fn import(
     for user in users {
         importer.progress.advance(1);
         if importer.options.overwrite && importer.exists(&user.account) {
-            update(importer, &user)?;
+            update_existing(importer, &user)?;
         } else if importer.create("accounts", &user.account, &user.subject, importer.options.now)? {
-            importer.change(&user.account, user.vcard(None).map(|card| stored::element(stored::VCARD, &card)))?;
+            importer.add_changes(&user.account, user.vcard(None).map(|card| stored::element(stored::VCARD, &card)))?;
         } else {
             continue;
         }
-        importer.password(&user.account, Secret::from(user.password.as_str()))?;
+        importer.add_password(&user.account, Secret::from(user.password.as_str()))?;
     }
     Ok(())
 }
 
-fn update(importer: &mut Importer, user: &User) -> Result<()> {
+fn update_existing(importer: &mut Importer, user: &User) -> Result<()> {
     importer.report.changed("accounts", &user.subject, "got the new password and profile");
     let Some(store) = importer.store.as_ref().filter(|_| !importer.options.dry_run) else { return Ok(()) };
     Ok(importer.runtime.block_on(async {

@@ -25,7 +25,7 @@ pub(super) enum Column {
 
 impl Column {
     /// Recognizes a column by its heading, ignoring case, spaces and punctuation.
-    fn named(heading: &str) -> Option<Self> {
+    fn from_heading(heading: &str) -> Option<Self> {
         Some(match heading.to_lowercase().replace(|it: char| !it.is_alphanumeric(), "").as_str() {
             "username" | "user" | "account" | "jid" | "login" | "userid" | "uid" => Self::Account,
             "password" | "passwd" | "pass" => Self::Password,
@@ -60,7 +60,7 @@ struct Header {
     is_padded: bool,
 }
 
-fn ambiguous(line: usize, reason: impl std::fmt::Display) -> Error {
+fn line_error(line: usize, reason: impl std::fmt::Display) -> Error {
     Error::Input(format!("line {line}: {reason}"))
 }
 
@@ -82,7 +82,7 @@ fn decode<'a>(bytes: &'a [u8], report: &mut Report) -> Result<Cow<'a, str>> {
     }
     let line = text.split('\u{fffd}').next().unwrap_or_default().matches('\n').count() + 1;
     if start > 0 || encoding != UTF_8 || text.contains(|it: char| !it.is_ascii() && it != '\u{fffd}') {
-        return Err(ambiguous(
+        return Err(line_error(
             line,
             format_args!("the file is partly {}, and partly not; save it as UTF-8", encoding.name()),
         ));
@@ -100,10 +100,10 @@ fn reader(text: &str, separator: u8) -> csv::Reader<&[u8]> {
 }
 
 /// Parses a line as the header. Returns `None` unless it has a user name column and a password column.
-fn header(number: usize, line: &str, report: &mut Report) -> Result<Option<Header>> {
+fn parse_header(number: usize, line: &str, report: &mut Report) -> Result<Option<Header>> {
     for separator in SEPARATORS {
         let Some(Ok(headings)) = reader(line, separator).into_records().next() else { continue };
-        let columns = Vec::from_iter(headings.iter().map(Column::named));
+        let columns = Vec::from_iter(headings.iter().map(Column::from_heading));
         if !columns.contains(&Some(Column::Account)) || !columns.contains(&Some(Column::Password)) {
             continue;
         }
@@ -112,7 +112,7 @@ fn header(number: usize, line: &str, report: &mut Report) -> Result<Option<Heade
                 _ if heading.trim().is_empty() => {}
                 _ if column.is_none() => report.skipped("columns", heading, "unknown"),
                 Some(first) => {
-                    return Err(ambiguous(
+                    return Err(line_error(
                         number,
                         format_args!("the columns {:?} and {heading:?} mean the same; keep one", &headings[first]),
                     ));
@@ -142,23 +142,23 @@ pub(super) fn read(
         lines().filter(|(_, line)| line.contains(char::is_alphanumeric)).take(HEADER_LINES_MAX).peekable();
     let first = candidates.peek().ok_or_else(|| Error::Input("the file is empty".into()))?.0;
     let found = candidates
-        .find_map(|(number, line)| header(number, line, report).map(|it| Some((number, it?))).transpose())
+        .find_map(|(number, line)| parse_header(number, line, report).map(|it| Some((number, it?))).transpose())
         .transpose()?;
     let (header_line, header) = found.ok_or_else(|| {
-        ambiguous(first, "expected a header with the columns \"username\" and \"password\" here or in the next lines")
+        line_error(first, "expected a header with the columns \"username\" and \"password\" here or in the next lines")
     })?;
     let body = &text[lines().take(header_line).map(|(_, line)| line.len()).sum()..];
     let (mut records, mut fields) = (reader(body, header.separator), csv::StringRecord::new());
     let (mut line, mut start) = (header_line + 1, 0);
-    while records.read_record(&mut fields).map_err(|error| ambiguous(line, error))? {
+    while records.read_record(&mut fields).map_err(|error| line_error(line, error))? {
         let raw = &body[start..records.position().byte() as usize];
         let row = Row { line: line + raw.len() - raw.trim_start_matches('\n').len(), header: &header, fields: &fields };
         (line, start) = (line + raw.matches('\n').count(), start + raw.len());
-        let is_open = |(field, column): (&str, Option<&Option<Column>>)| {
+        let has_unclosed_quote = |(field, column): (&str, Option<&Option<Column>>)| {
             field.contains('\n') && (column.is_some_and(Option::is_some) || raw.matches('"').count() % 2 == 1)
         };
-        if fields.iter().enumerate().any(|(index, field)| is_open((field, header.columns.get(index)))) {
-            return Err(ambiguous(
+        if fields.iter().enumerate().any(|(index, field)| has_unclosed_quote((field, header.columns.get(index)))) {
+            return Err(line_error(
                 row.line,
                 "a quotation mark is not closed, so the following lines would be part of one field",
             ));
@@ -166,15 +166,15 @@ pub(super) fn read(
         if fields.iter().all(|field| field.trim().is_empty()) {
             continue;
         }
-        let has_surplus = fields.iter().skip(header.columns.len()).any(|field| !field.trim().is_empty());
+        let has_extra_fields = fields.iter().skip(header.columns.len()).any(|field| !field.trim().is_empty());
         let outcome = match fields.len() {
-            _ if has_surplus => Err(format!(
+            _ if has_extra_fields => Err(format!(
                 "more fields than the header; put a field with {:?} in quotation marks",
                 char::from(header.separator)
             )),
             1 => Err(format!("only one field; the header's separator is {:?}", char::from(header.separator))),
-            _ if row.get(Column::Account).and_then(Column::named) == Some(Column::Account)
-                && row.get(Column::Password).and_then(Column::named) == Some(Column::Password) =>
+            _ if row.get(Column::Account).and_then(Column::from_heading) == Some(Column::Account)
+                && row.get(Column::Password).and_then(Column::from_heading) == Some(Column::Password) =>
             {
                 Err("repeats the header".into())
             }

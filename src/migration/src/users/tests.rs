@@ -11,7 +11,7 @@ fn parse(bytes: &[u8]) -> Result<(Vec<String>, String)> {
     Ok((users.iter().map(describe).collect(), report.to_string()))
 }
 
-fn refusal(bytes: &[u8]) -> String {
+fn parse_error(bytes: &[u8]) -> String {
     parse(bytes).unwrap_err().to_string()
 }
 
@@ -60,11 +60,11 @@ fn bad_rows_are_reported_with_their_lines() {
 
 #[test]
 fn ambiguous_files_are_refused_with_cause_and_line() {
-    assert!(refusal(b"Title\nuser,JID,password\n").starts_with(r#"line 2: the columns "user" and "JID""#));
-    assert!(refusal(b"user,password\nann,pw\nbob,\"pw\neve,pw\n").starts_with("line 3: a quotation mark"));
-    assert!(refusal(b"user,password,notes\nbob,pw,\"a\neve,pw,b\n").starts_with("line 2: a quotation mark"));
-    assert!(refusal(b"\nann,pw\n").starts_with("line 2: expected a header"));
-    assert!(refusal(b"user,password\nzo\xc3\xab,pw\nzo\xeb,pw\n").starts_with("line 3: the file is partly UTF-8"));
-    assert_eq!(refusal(b" \n"), "the file is empty");
-    assert!(refusal(b"PK\x03\x04").contains("save it as CSV"));
+    assert!(parse_error(b"Title\nuser,JID,password\n").starts_with(r#"line 2: the columns "user" and "JID""#));
+    assert!(parse_error(b"user,password\nann,pw\nbob,\"pw\neve,pw\n").starts_with("line 3: a quotation mark"));
+    assert!(parse_error(b"user,password,notes\nbob,pw,\"a\neve,pw,b\n").starts_with("line 2: a quotation mark"));
+    assert!(parse_error(b"\nann,pw\n").starts_with("line 2: expected a header"));
+    assert!(parse_error(b"user,password\nzo\xc3\xab,pw\nzo\xeb,pw\n").starts_with("line 3: the file is partly UTF-8"));
+    assert_eq!(parse_error(b" \n"), "the file is empty");
+    assert!(parse_error(b"PK\x03\x04").contains("save it as CSV"));
 }

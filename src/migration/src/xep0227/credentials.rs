@@ -5,8 +5,8 @@ use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::sasl::{Hash, Mechanism, decode_base64, encode_base64};
 use vesta_xmpp::{Element, Secret};
 
-use super::OWN;
-use crate::xml::Reason;
+use super::NS_VESTA;
+use crate::xml::SkipReason;
 
 pub(super) const SCRAM: &str = "urn:xmpp:pie:0#scram";
 /// The maximum SCRAM iteration count. With more, each wrong PLAIN password would keep a core busy for seconds.
@@ -19,7 +19,7 @@ pub(super) fn write(hash: Hash, verifier: &Verifier, encodes_twice: bool) -> Ele
     };
     let field = |name, text: String| Element::new(SCRAM, name).with_text(text);
     let alternative = |keys: &Keys| {
-        let element = Element::new(OWN, "alternative").with("stored-key", encode_base64(keys.stored_key.expose()));
+        let element = Element::new(NS_VESTA, "alternative").with("stored-key", encode_base64(keys.stored_key.expose()));
         element.with("server-key", encode_base64(keys.server_key.expose()))
     };
     Element::new(SCRAM, "scram-credentials")
@@ -31,17 +31,17 @@ pub(super) fn write(hash: Hash, verifier: &Verifier, encodes_twice: bool) -> Ele
         .with_children(verifier.alternatives.iter().map(alternative))
 }
 
-pub(super) fn read(element: &Element) -> Result<(Hash, Verifier), Reason> {
+pub(super) fn read(element: &Element) -> Result<(Hash, Verifier), SkipReason> {
     let mechanism = element.attribute("mechanism").unwrap_or_default();
     let Some(Mechanism::Scram { hash, .. }) = Mechanism::from_name(mechanism) else {
         return Err(format!("the mechanism {mechanism:?} is not supported"));
     };
     let [iterations, salt, stored, server] = ["iter-count", "salt", "stored-key", "server-key"]
         .map(|name| element.child(SCRAM, name).map(Element::text).unwrap_or_default());
-    let mut verifier = verifier(hash, &iterations, [&salt, &stored, &server])?;
-    for keys in element.children().filter(|child| child.is(OWN, "alternative")) {
+    let mut verifier = parse_verifier(hash, &iterations, [&salt, &stored, &server])?;
+    for keys in element.children().filter(|child| child.is(NS_VESTA, "alternative")) {
         let [stored, server] = ["stored-key", "server-key"].map(|name| keys.attribute(name).unwrap_or_default());
-        let Verifier { stored_key, server_key, .. } = self::verifier(hash, &iterations, [&salt, stored, server])?;
+        let Verifier { stored_key, server_key, .. } = self::parse_verifier(hash, &iterations, [&salt, stored, server])?;
         verifier.alternatives.push(Keys { stored_key, server_key });
     }
     Ok((hash, verifier))
@@ -49,7 +49,7 @@ pub(super) fn read(element: &Element) -> Result<(Hash, Verifier), Reason> {
 
 /// Parses a verifier from the salt, StoredKey and ServerKey in base64. ejabberd 23.01 encodes all three twice, which is detected from the
 /// key length.
-pub(crate) fn verifier(hash: Hash, iterations: &str, encoded: [&str; 3]) -> Result<Verifier, Reason> {
+pub(crate) fn parse_verifier(hash: Hash, iterations: &str, encoded: [&str; 3]) -> Result<Verifier, SkipReason> {
     let decode = |text: &str| decode_base64(&text.split_whitespace().collect::<String>()).unwrap_or_default();
     let mut fields = encoded.map(decode);
     if fields[1].len() != hash.output_len() {

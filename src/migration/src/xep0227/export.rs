@@ -16,12 +16,12 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{BareJid, Element, Envelope, ns};
 
-use super::{ARCHIVE, OWN, PIE, PRIVACY, credentials, nodes};
+use super::{ARCHIVE, NS_VESTA, NS_PIE, PRIVACY, credentials, nodes};
 use crate::{Error, Host, Result, xml};
 
-const PAGE: u32 = 500;
+const PAGE_SIZE: u32 = 500;
 /// The key of the value that lists an account's clients. The FAST tokens in it work only in this deployment.
-const DEVICES: &str = "devices";
+const DEVICES_KEY: &str = "devices";
 
 /// The intended consumer of an export, which determines how credentials are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,21 +45,21 @@ pub struct Exporter<'a> {
 }
 
 /// Writes an element's start tag, calls `content` to write its children, and writes its end tag.
-fn within(
+fn write_enclosed(
     out: &mut dyn Write,
     element: Element,
-    outer: &str,
+    parent_namespace: &str,
     content: impl FnOnce(&mut dyn Write) -> Result<()>,
 ) -> Result<()> {
-    let tag = element.to_bytes(outer);
+    let tag = element.to_bytes(parent_namespace);
     out.write_all(tag.strip_suffix(b"/>").unwrap_or(&tag))?;
     out.write_all(b">\n")?;
     content(out)?;
     Ok(writeln!(out, "</{}>", element.name())?)
 }
 
-fn line(out: &mut dyn Write, element: &Element, outer: &str) -> Result<()> {
-    out.write_all(&element.to_bytes(outer))?;
+fn write_line(out: &mut dyn Write, element: &Element, parent_namespace: &str) -> Result<()> {
+    out.write_all(&element.to_bytes(parent_namespace))?;
     Ok(out.write_all(b"\n")?)
 }
 
@@ -70,29 +70,29 @@ fn parse(owner: &BareJid, bytes: &[u8]) -> Result<Element> {
 
 fn with_value(element: Element, value: &[u8]) -> Element {
     match std::str::from_utf8(value) {
-        Ok(text) if xml::clean(text) == text => element.with_text(text),
+        Ok(text) if xml::sanitize(text) == text => element.with_text(text),
         _ => element.with("encoding", "base64").with_text(encode_base64(value)),
     }
 }
 
 impl Exporter<'_> {
     /// Writes the XML declaration and `<server-data/>`. `content` writes the hosts inside it.
-    pub fn document(out: &mut dyn Write, content: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
+    pub fn write_document(out: &mut dyn Write, content: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
         out.write_all(b"<?xml version='1.0' encoding='UTF-8'?>\n")?;
-        within(out, Element::new(PIE, "server-data"), "", content)
+        write_enclosed(out, Element::new(NS_PIE, "server-data"), "", content)
     }
 
     /// Writes a document with one account.
-    pub fn account(&self, out: &mut dyn Write, account: &BareJid) -> Result<()> {
-        let host = Element::new(PIE, "host").with("jid", account.domain());
-        Self::document(out, |out| within(out, host, PIE, |out| self.user(out, account)))
+    pub fn write_account(&self, out: &mut dyn Write, write_account: &BareJid) -> Result<()> {
+        let host = Element::new(NS_PIE, "host").with("jid", write_account.domain());
+        Self::write_document(out, |out| write_enclosed(out, host, NS_PIE, |out| self.write_user(out, write_account)))
     }
 
     /// Calls `each` with every account or entity of a domain.
-    pub fn for_each(&self, domain: &str, mut each: impl FnMut(&AccountRecord) -> Result<()>) -> Result<()> {
+    pub fn for_each_account(&self, domain: &str, mut each: impl FnMut(&AccountRecord) -> Result<()>) -> Result<()> {
         let mut after = None;
         loop {
-            let mut page = self.runtime.block_on(self.store.accounts(domain, after.as_ref(), PAGE))?;
+            let mut page = self.runtime.block_on(self.store.accounts(domain, after.as_ref(), PAGE_SIZE))?;
             page.iter().filter(|record| record.account.local().is_some()).try_for_each(&mut each)?;
             after = page.pop().map(|last| last.account);
             if after.is_none() {
@@ -102,20 +102,20 @@ impl Exporter<'_> {
     }
 
     /// Writes a host's accounts, and calls `done` after each.
-    pub fn host(&self, out: &mut dyn Write, domain: &str, done: &dyn Fn()) -> Result<()> {
-        let host = Element::new(PIE, "host").with("jid", domain);
-        within(out, host, PIE, |out| self.for_each(domain, |record| self.user(out, &record.account).map(|()| done())))
+    pub fn write_host(&self, out: &mut dyn Write, domain: &str, done: &dyn Fn()) -> Result<()> {
+        let host = Element::new(NS_PIE, "host").with("jid", domain);
+        write_enclosed(out, host, NS_PIE, |out| self.for_each_account(domain, |record| self.write_user(out, &record.account).map(|()| done())))
     }
 
     /// Writes a host's persistent rooms, groups and pubsub nodes.
-    pub fn services(&self, out: &mut dyn Write, domain: &str, host: &Host) -> Result<()> {
+    pub fn write_services(&self, out: &mut dyn Write, domain: &str, host: &Host) -> Result<()> {
         let mut services = Vec::from_iter(host.rooms.iter().map(|subdomain| ("room", subdomain.as_str())));
         services.sort_unstable();
         services.extend([("group", vesta_modules::groups::SUBDOMAIN), ("node", &host.pubsub)]);
-        within(out, Element::new(OWN, "services").with("jid", domain), PIE, |out| {
+        write_enclosed(out, Element::new(NS_VESTA, "services").with("jid", domain), NS_PIE, |out| {
             services.into_iter().try_for_each(|(kind, subdomain)| {
-                let head = Element::new(OWN, "entity").with("kind", kind).with("service", subdomain);
-                self.for_each(&format!("{subdomain}.{domain}"), |record| self.entity(out, head.clone(), record))
+                let head = Element::new(NS_VESTA, "entity").with("kind", kind).with("service", subdomain);
+                self.for_each_account(&format!("{subdomain}.{domain}"), |record| self.write_entity(out, head.clone(), record))
             })
         })
     }
@@ -124,10 +124,10 @@ impl Exporter<'_> {
         Ok(self
             .runtime
             .block_on(self.store.properties(owner))?
-            .map(|text| Element::new(OWN, "properties").with_text(text)))
+            .map(|text| Element::new(NS_VESTA, "properties").with_text(text)))
     }
 
-    fn entity(
+    fn write_entity(
         &self,
         out: &mut dyn Write,
         head: Element,
@@ -137,23 +137,23 @@ impl Exporter<'_> {
         if data.iter().any(|(key, _)| key == UNTIL_EMPTY) {
             return Ok(());
         }
-        within(out, head.with_optional("name", account.local()).with("created", created_at.0.to_string()), OWN, |out| {
+        write_enclosed(out, head.with_optional("name", account.local()).with("created", created_at.0.to_string()), NS_VESTA, |out| {
             for (key, value) in data.iter().filter(|(key, _)| key != UNFINISHED_IMPORT_KEY) {
-                line(out, &with_value(Element::new(OWN, "value").with("key", key), value), OWN)?;
+                write_line(out, &with_value(Element::new(NS_VESTA, "value").with("key", key), value), NS_VESTA)?;
             }
-            self.properties(account)?.map_or(Ok(()), |properties| line(out, &properties, OWN))?;
+            self.properties(account)?.map_or(Ok(()), |properties| write_line(out, &properties, NS_VESTA))?;
             for StoredItem { collection, key, position, value } in
                 self.runtime.block_on(self.store.all_items(account))?
             {
-                let item = Element::new(OWN, "item").with("collection", collection).with("key", key);
-                line(out, &with_value(item.with("position", position.to_string()), &value), OWN)?;
+                let item = Element::new(NS_VESTA, "item").with("collection", collection).with("key", key);
+                write_line(out, &with_value(item.with("position", position.to_string()), &value), NS_VESTA)?;
             }
-            self.messages(out, account, View::Archived, OWN)
+            self.write_messages(out, account, View::Archived, NS_VESTA)
         })
     }
 
-    fn user(&self, out: &mut dyn Write, account: &BareJid) -> Result<()> {
-        let mut elements = self.state(account)?;
+    fn write_user(&self, out: &mut dyn Write, account: &BareJid) -> Result<()> {
+        let mut elements = self.account_elements(account)?;
         let mut roster = self.runtime.block_on(self.store.roster(account))?.items;
         roster.sort_by(|one, other| one.contact.cmp(&other.contact));
         if !roster.is_empty() {
@@ -169,27 +169,27 @@ impl Exporter<'_> {
             match key.as_str() {
                 stored::VCARD | stored::PRIVATE => elements.push(parse(account, &value)?),
                 stored::BLOCK_LIST => elements.push(privacy_list(&String::from_utf8_lossy(&value))),
-                DEVICES if self.dialect == Dialect::Personal => elements.push(without_tokens(&parse(account, &value)?)),
-                DEVICES | UNFINISHED_IMPORT_KEY => {}
+                DEVICES_KEY if self.dialect == Dialect::Personal => elements.push(without_tokens(&parse(account, &value)?)),
+                DEVICES_KEY | UNFINISHED_IMPORT_KEY => {}
                 key if key.split(':').next() == Some("pubsub") => {}
-                key => elements.push(with_value(Element::new(OWN, "value").with("key", key), &value)),
+                key => elements.push(with_value(Element::new(NS_VESTA, "value").with("key", key), &value)),
             }
         }
         let personal = self.runtime.block_on(stored::read_nodes(self.store, account))?;
         elements.extend((!personal.is_empty()).then(|| nodes::write(personal)).into_iter().flatten());
-        within(out, Element::new(PIE, "user").with_optional("name", account.local()), PIE, |out| {
-            elements.iter().try_for_each(|element| line(out, element, PIE))?;
-            [View::Waiting, View::Archived].into_iter().try_for_each(|view| self.messages(out, account, view, PIE))
+        write_enclosed(out, Element::new(NS_PIE, "user").with_optional("name", account.local()), NS_PIE, |out| {
+            elements.iter().try_for_each(|element| write_line(out, element, NS_PIE))?;
+            [View::Waiting, View::Archived].into_iter().try_for_each(|view| self.write_messages(out, account, view, NS_PIE))
         })
     }
 
     /// Builds the credentials and `<account/>`. A locked account's credentials go inside `<account/>`, so that other servers do not unlock
     /// it.
-    fn state(&self, account: &BareJid) -> Result<Vec<Element>> {
+    fn account_elements(&self, account: &BareJid) -> Result<Vec<Element>> {
         let user = self.runtime.block_on(self.store.user(account))?;
         let user = user.ok_or_else(|| Error::Input(format!("there is no account {account}")))?;
         let (is_locked, role) = (user.is_locked, self.runtime.block_on(self.store.granted_role(account))?);
-        let state = Element::new(OWN, "account")
+        let state = Element::new(NS_VESTA, "account")
             .with("created", user.created_at.to_string())
             .with_optional("seen", user.seen_at.map(|time| time.to_string()))
             .with_optional("locked", is_locked.then_some("true"))
@@ -214,29 +214,29 @@ impl Exporter<'_> {
         Ok(elements)
     }
 
-    fn messages(&self, out: &mut dyn Write, owner: &BareJid, view: View, outer: &str) -> Result<()> {
+    fn write_messages(&self, out: &mut dyn Write, owner: &BareJid, view: View, parent_namespace: &str) -> Result<()> {
         let mut query =
-            StoredQuery { view, peer: None, after: None, before: None, ids: None, limit: PAGE, backwards: false };
+            StoredQuery { view, peer: None, after: None, before: None, ids: None, limit: PAGE_SIZE, backwards: false };
         let mut page = self.runtime.block_on(self.store.log_page(owner, &query))?;
         if page.is_empty() {
             return Ok(());
         }
         let list = if view == View::Waiting {
-            Element::new(PIE, "offline-messages")
+            Element::new(NS_PIE, "offline-messages")
         } else {
             Element::new(ARCHIVE, "archive")
         };
-        within(out, list, outer, |out| {
+        write_enclosed(out, list, parent_namespace, |out| {
             while let Some(last) = page.last() {
                 query.after = Some(last.id);
                 for message in &page {
-                    line(
+                    write_line(
                         out,
-                        &if view == View::Waiting { offline(owner, message)? } else { Self::archived(owner, message)? },
+                        &if view == View::Waiting { offline_message(owner, message)? } else { Self::archive_result(owner, message)? },
                         "",
                     )?;
                 }
-                page = if page.len() < PAGE as usize {
+                page = if page.len() < PAGE_SIZE as usize {
                     Vec::new()
                 } else {
                     self.runtime.block_on(self.store.log_page(owner, &query))?
@@ -247,7 +247,7 @@ impl Exporter<'_> {
     }
 
     /// A message as a result of XEP-0313.
-    pub(crate) fn archived(owner: &BareJid, message: &StoredMessage) -> Result<Element> {
+    pub(crate) fn archive_result(owner: &BareJid, message: &StoredMessage) -> Result<Element> {
         let delay =
             Element::new(ns::DELAY, "delay").with("stamp", DateTime::from_unix_ms(message.id.arrival_time().0).to_string());
         let forwarded =
@@ -256,7 +256,7 @@ impl Exporter<'_> {
     }
 }
 
-fn offline(owner: &BareJid, message: &StoredMessage) -> Result<Element> {
+fn offline_message(owner: &BareJid, message: &StoredMessage) -> Result<Element> {
     let corrupt = |error| StoreError::Broken(format!("a stored message of {owner} is corrupt: {error}"));
     let mut stanza = Envelope::read_standalone(&message.stanza).map_err(corrupt)?;
     if message.archived {
@@ -301,7 +301,7 @@ fn privacy_list(jids: &str) -> Element {
 
 fn without_tokens(devices: &Element) -> Element {
     let device = |it: &Element| {
-        it.attributes().fold(Element::new(OWN, "client"), |copy, (_, name, value)| copy.with(name, value))
+        it.attributes().fold(Element::new(NS_VESTA, "client"), |copy, (_, name, value)| copy.with(name, value))
     };
-    Element::new(OWN, "clients").with_children(devices.children().map(device))
+    Element::new(NS_VESTA, "clients").with_children(devices.children().map(device))
 }

@@ -10,21 +10,21 @@ use vesta_xmpp::{BareJid, Element, Jid};
 
 use super::reader::Reader;
 use super::user::{self, stored_value};
-use super::{ARCHIVE, OWN, PIE};
-use crate::importer::List;
-use crate::{Importer, Result, unreadable, xml};
+use super::{ARCHIVE, NS_VESTA, NS_PIE};
+use crate::importer::MessageList;
+use crate::{Importer, Result, input_error, xml};
 
 const XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
 /// The namespace before version 1.0.
 const OLD_PIE: &str = "http://www.xmpp.org/extensions/xep-0227.html#ns";
 /// The longest chain of files that include each other.
-const INCLUDES_MAX: usize = 8;
+const INCLUDE_DEPTH_MAX: usize = 8;
 
 struct Import<'a> {
     importer: &'a mut Importer,
-    seen: HashSet<PathBuf>,
+    visited_files: HashSet<PathBuf>,
     total_bytes: u64,
-    includes: usize,
+    include_depth: usize,
 }
 
 /// Imports files, and the `.xml` files in directories.
@@ -36,78 +36,78 @@ pub fn import(importer: &mut Importer, paths: &[PathBuf]) -> Result<()> {
             continue;
         }
         let entries = std::fs::read_dir(path).and_then(|entries| entries.map(|it| Ok(it?.path())).collect());
-        let mut found: Vec<PathBuf> = entries.map_err(|error| unreadable(path, error))?;
+        let mut found: Vec<PathBuf> = entries.map_err(|error| input_error(path, error))?;
         found.retain(|file| file.extension().is_some_and(|it| it.eq_ignore_ascii_case("xml")));
         found.sort();
         if found.is_empty() {
-            return Err(unreadable(path, "the directory has no .xml files"));
+            return Err(input_error(path, "the directory has no .xml files"));
         }
         files.extend(found);
     }
-    let total_bytes = files.iter().map(|file| size(file)).sum::<Result<_>>()?;
+    let total_bytes = files.iter().map(|file| file_size(file)).sum::<Result<_>>()?;
     importer.progress.begin(total_bytes);
-    let mut import = Import { importer, seen: HashSet::new(), total_bytes, includes: 0 };
-    files.iter().try_for_each(|file| import.file(file, None))
+    let mut import = Import { importer, visited_files: HashSet::new(), total_bytes, include_depth: 0 };
+    files.iter().try_for_each(|file| import.import_file(file, None))
 }
 
-fn size(path: &Path) -> Result<u64> {
-    std::fs::metadata(path).map(|it| it.len()).map_err(|error| unreadable(path, error))
+fn file_size(path: &Path) -> Result<u64> {
+    std::fs::metadata(path).map(|it| it.len()).map_err(|error| input_error(path, error))
 }
 
 impl Import<'_> {
-    fn file(&mut self, path: &Path, host: Option<&BareJid>) -> Result<()> {
-        if !self.seen.insert(path.canonicalize().map_err(|error| unreadable(path, error))?) {
-            self.importer.progress.advance(if self.includes == 0 { size(path)? } else { 0 });
+    fn import_file(&mut self, path: &Path, host: Option<&BareJid>) -> Result<()> {
+        if !self.visited_files.insert(path.canonicalize().map_err(|error| input_error(path, error))?) {
+            self.importer.progress.advance(if self.include_depth == 0 { file_size(path)? } else { 0 });
             return Ok(());
         }
-        if self.includes > 0 {
-            self.total_bytes += size(path)?;
+        if self.include_depth > 0 {
+            self.total_bytes += file_size(path)?;
             self.importer.progress.begin(self.total_bytes);
         }
         let mut reader = Reader::open(path)?;
-        let root = reader.enter()?.filter(|root| [PIE, OLD_PIE].contains(&root.namespace()) || self.includes > 0);
+        let root = reader.next_child()?.filter(|root| [NS_PIE, OLD_PIE].contains(&root.namespace()) || self.include_depth > 0);
         let root =
-            root.ok_or_else(|| unreadable(path, format_args!("not XEP-0227: expected <server-data xmlns='{PIE}'>")))?;
-        self.element(&mut reader, path, &root, host)?;
-        reader.enter()?.map_or(Ok(()), |_| Err(reader.error("there is more than one root element")))
+            root.ok_or_else(|| input_error(path, format_args!("not XEP-0227: expected <server-data xmlns='{NS_PIE}'>")))?;
+        self.import_element(&mut reader, path, &root, host)?;
+        reader.next_child()?.map_or(Ok(()), |_| Err(reader.error("there is more than one root element")))
     }
 
-    fn children(&mut self, reader: &mut Reader, path: &Path, host: Option<&BareJid>) -> Result<()> {
-        while let Some(child) = reader.enter()? {
-            self.element(reader, path, &child, host)?;
-            self.importer.progress.advance(reader.progress());
+    fn import_children(&mut self, reader: &mut Reader, path: &Path, host: Option<&BareJid>) -> Result<()> {
+        while let Some(child) = reader.next_child()? {
+            self.import_element(reader, path, &child, host)?;
+            self.importer.progress.advance(reader.take_progress());
         }
         Ok(())
     }
 
-    fn element(&mut self, reader: &mut Reader, path: &Path, element: &Element, host: Option<&BareJid>) -> Result<()> {
-        let text = |name| element.attribute(name).unwrap_or_default();
-        match (element.namespace(), element.name(), host) {
+    fn import_element(&mut self, reader: &mut Reader, path: &Path, import_element: &Element, host: Option<&BareJid>) -> Result<()> {
+        let text = |name| import_element.attribute(name).unwrap_or_default();
+        match (import_element.namespace(), import_element.name(), host) {
             (XINCLUDE, "include", _) => {
                 let target = Path::new(text("href"));
                 let is_inside =
                     target.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
-                if !is_inside || text("href").contains("://") || self.includes == INCLUDES_MAX {
+                if !is_inside || text("href").contains("://") || self.include_depth == INCLUDE_DEPTH_MAX {
                     return Err(reader.error(format_args!(
                         "cannot include {target:?}: only files in this directory or below, at most 8 deep"
                     )));
                 }
-                self.includes += 1;
-                self.file(&path.with_file_name(target), host)?;
-                self.includes -= 1;
+                self.include_depth += 1;
+                self.import_file(&path.with_file_name(target), host)?;
+                self.include_depth -= 1;
             }
-            (_, "server-data", None) => return self.children(reader, path, None),
-            (_, "host", None) | (OWN, "services", None) => match BareJid::parse(text("jid")) {
-                Ok(host) if host.local().is_none() => return self.children(reader, path, Some(&host)),
+            (_, "server-data", None) => return self.import_children(reader, path, None),
+            (_, "host", None) | (NS_VESTA, "services", None) => match BareJid::parse(text("jid")) {
+                Ok(host) if host.local().is_none() => return self.import_children(reader, path, Some(&host)),
                 _ => self.importer.report.skipped("hosts", text("jid"), "not a domain"),
             },
             (_, "user", Some(host)) => match Jid::from_parts(Some(text("name")), host.domain(), None) {
-                Ok(account) => return user::import(self.importer, reader, &account.to_bare(), element),
+                Ok(account) => return user::import(self.importer, reader, &account.to_bare(), import_element),
                 Err(error) => {
                     self.importer.report.skipped("accounts", text("name"), format!("invalid address: {error}"))
                 }
             },
-            (OWN, "entity", Some(host)) => return self.entity(reader, host, element),
+            (NS_VESTA, "entity", Some(host)) => return self.import_entity(reader, host, import_element),
             (_, name, _) => {
                 self.importer.report.skipped("elements", format_args!("<{name}> in {}", path.display()), "unknown here")
             }
@@ -115,11 +115,11 @@ impl Import<'_> {
         reader.skip()
     }
 
-    fn entity(&mut self, reader: &mut Reader, host: &BareJid, head: &Element) -> Result<()> {
+    fn import_entity(&mut self, reader: &mut Reader, host: &BareJid, head: &Element) -> Result<()> {
         let (text, importer) = (|name| head.attribute(name).unwrap_or_default(), &mut *self.importer);
         let (kind, subdomain) = match text("kind") {
             "room" => ("rooms", text("service").to_owned()),
-            "node" => ("pubsub nodes", importer.host(host.as_str()).pubsub),
+            "node" => ("pubsub nodes", importer.ensure_host(host.as_str()).pubsub),
             _ => ("groups", vesta_modules::groups::SUBDOMAIN.into()),
         };
         let jid = match Jid::from_parts(Some(text("name")), &format!("{subdomain}.{host}"), None) {
@@ -133,15 +133,15 @@ impl Import<'_> {
             return reader.skip();
         }
         if kind == "rooms" {
-            importer.room_service(host.as_str(), &subdomain);
+            importer.ensure_room_service(host.as_str(), &subdomain);
         }
-        while let Some(child) = reader.enter()? {
+        while let Some(child) = reader.next_child()? {
             if child.is(ARCHIVE, "archive") {
-                user::messages(importer, reader, &jid, List::RoomLog)?;
+                user::import_messages(importer, reader, &jid, MessageList::RoomHistory)?;
                 continue;
             }
-            match reader.whole()?.and_then(|element| entity_row(&element)) {
-                Ok(row) => importer.add(&jid, row)?,
+            match reader.read_element()?.and_then(|element| entity_row(&element)) {
+                Ok(row) => importer.add_row(&jid, row)?,
                 Err(reason) => importer.report.skipped("values", &jid, reason),
             }
         }
@@ -149,7 +149,7 @@ impl Import<'_> {
     }
 }
 
-fn entity_row(element: &Element) -> std::result::Result<Row, xml::Reason> {
+fn entity_row(element: &Element) -> std::result::Result<Row, xml::SkipReason> {
     let (text, value) = (|name| element.attribute(name).unwrap_or_default().to_owned(), stored_value(element)?.into());
     Ok(match element.name() {
         "value" => Row::Change(Change::DataPut { key: text("key"), value }),

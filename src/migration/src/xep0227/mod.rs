@@ -18,13 +18,13 @@ mod reader;
 mod user;
 mod vcard4;
 
-pub(crate) use credentials::verifier;
+pub(crate) use credentials::parse_verifier;
 pub use export::{Dialect, Exporter};
 pub use import::import;
 pub(crate) use reader::read_document;
 
-const PIE: &str = "urn:xmpp:pie:0";
+const NS_PIE: &str = "urn:xmpp:pie:0";
 const ARCHIVE: &str = "urn:xmpp:pie:0#mam";
 const PRIVACY: &str = "jabber:iq:privacy";
 /// The namespace of Vesta's additions.
-pub const OWN: &str = "urn:vesta:pie:0";
+pub const NS_VESTA: &str = "urn:vesta:pie:0";

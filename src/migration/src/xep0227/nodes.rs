@@ -7,17 +7,17 @@ use vesta_modules::stored::{Item, WholeNode};
 use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::{BareJid, Element, ns};
 
-use super::OWN;
+use super::NS_VESTA;
 use crate::Report;
-use crate::xml::{self, Reason};
+use crate::xml::{self, SkipReason};
 
 fn with_time(mut element: Element, time: Timestamp) -> Element {
-    element.set_namespaced(OWN, "time", &time.0.to_string());
+    element.set_namespaced(NS_VESTA, "time", &time.0.to_string());
     element
 }
 
 fn time_of(element: &Element) -> Option<Timestamp> {
-    element.attribute_namespaced(OWN, "time")?.parse().ok().map(Timestamp)
+    element.attribute_namespaced(NS_VESTA, "time")?.parse().ok().map(Timestamp)
 }
 
 pub(super) fn write(nodes: Vec<WholeNode>) -> [Element; 2] {
@@ -54,33 +54,33 @@ pub(super) fn read(
     report: &mut Report,
 ) {
     for part in pubsub.children() {
-        let Some(name) = part.attribute("node").filter(|name| !name.is_empty() && xml::clean(name) == *name) else {
+        let Some(name) = part.attribute("node").filter(|name| !name.is_empty() && xml::sanitize(name) == *name) else {
             report.skipped("PEP nodes", account, "the node's name is missing or invalid");
             continue;
         };
         let node = nodes.entry(name.into()).or_insert_with(|| WholeNode::new(name, account.clone(), now));
         node.created = time_of(part).unwrap_or(node.created);
         for child in part.children() {
-            if let Err(reason) = add(node, child, now) {
+            if let Err(reason) = add_to_node(node, child, now) {
                 report.skipped("parts of PEP nodes", format_args!("{account} {name} <{}>", child.name()), reason);
             }
         }
     }
 }
 
-fn add(node: &mut WholeNode, element: &Element, now: Timestamp) -> Result<(), Reason> {
-    xml::check(element)?;
+fn add_to_node(node: &mut WholeNode, element: &Element, now: Timestamp) -> Result<(), SkipReason> {
+    xml::check_payload(element)?;
     let text = |name| element.attribute(name).unwrap_or_default();
     match element.name() {
         "x" => node.options = Form::parse(element).map_err(|error| error.to_string())?,
-        "affiliation" => node.affiliations.push((xml::jid(text("jid"))?.to_bare(), text("affiliation").into())),
+        "affiliation" => node.affiliations.push((xml::parse_jid(text("jid"))?.to_bare(), text("affiliation").into())),
         "subscription" if text("subscription") == "none" => {}
-        "subscription" => node.subscriptions.push((xml::jid(text("jid"))?, text("subscription") == "pending")),
+        "subscription" => node.subscriptions.push((xml::parse_jid(text("jid"))?, text("subscription") == "pending")),
         "item" if text("id").is_empty() => return Err("the item has no id".into()),
         "item" => node.items.push(Item {
             id: text("id").into(),
             payload: element.children().next().cloned(),
-            publisher: xml::jid(text("publisher"))
+            publisher: xml::parse_jid(text("publisher"))
                 .map_or_else(|_| node.creator.to_string(), |jid| jid.bare_str().into()),
             published: time_of(element).unwrap_or(now),
         }),

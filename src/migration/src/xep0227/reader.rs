@@ -9,15 +9,15 @@ use vesta_engine::Timestamp;
 use vesta_xmpp::Element;
 use vesta_xmpp::element::DEPTH_MAX;
 
-use crate::{Error, Result, unreadable};
+use crate::{Error, Result, input_error};
 
 /// The largest element that is read as a whole, such as a roster.
 const ELEMENT_BYTES_MAX: u64 = 48 << 20;
 
 /// An open element.
-struct Open {
+struct OpenElement {
     /// Its start tag as written.
-    start: String,
+    start_tag: String,
     name: String,
 }
 
@@ -27,22 +27,22 @@ pub(super) struct Reader {
     pub(super) modified: Timestamp,
     xml: quick_xml::Reader<Take<BufReader<File>>>,
     buffer: Vec<u8>,
-    open: Vec<Open>,
+    open_elements: Vec<OpenElement>,
     /// The namespace declarations in each open element, as a start tag.
     scopes: Vec<String>,
-    reported: u64,
+    reported_position: u64,
 }
 
 impl Reader {
     pub(super) fn open(path: &Path) -> Result<Self> {
-        let failed = |error| unreadable(path, error);
+        let failed = |error| input_error(path, error);
         let file = File::open(path).map_err(failed)?;
         let modified = file.metadata().and_then(|it| it.modified()).map_err(failed)?;
         let modified =
             Timestamp(modified.duration_since(std::time::UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64));
         let mut input = BufReader::with_capacity(1 << 16, file);
         if matches!(input.fill_buf().map_err(failed)?, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
-            return Err(unreadable(path, "the file is UTF-16; save it as UTF-8"));
+            return Err(input_error(path, "the file is UTF-16; save it as UTF-8"));
         }
         let mut xml = quick_xml::Reader::from_reader(input.take(ELEMENT_BYTES_MAX));
         xml.config_mut().expand_empty_elements = true;
@@ -51,9 +51,9 @@ impl Reader {
             modified,
             xml,
             buffer: Vec::new(),
-            open: Vec::new(),
+            open_elements: Vec::new(),
             scopes: Vec::new(),
-            reported: 0,
+            reported_position: 0,
         })
     }
 
@@ -62,33 +62,33 @@ impl Reader {
         let before = File::open(&self.path).map(|file| BufReader::new(file).take(position));
         let line =
             before.map_or(0, |it| it.bytes().map_while(std::io::Result::ok).filter(|byte| *byte == b'\n').count()) + 1;
-        unreadable(&self.path, format_args!("line {line}, byte {position}: {reason}"))
+        input_error(&self.path, format_args!("line {line}, byte {position}: {reason}"))
     }
 
     /// The bytes that were read since the last call.
-    pub(super) fn progress(&mut self) -> u64 {
-        self.xml.buffer_position() - std::mem::replace(&mut self.reported, self.xml.buffer_position())
+    pub(super) fn take_progress(&mut self) -> u64 {
+        self.xml.buffer_position() - std::mem::replace(&mut self.reported_position, self.xml.buffer_position())
     }
 
     /// Reads one event, and appends it to `copy`. Returns by how much the depth has changed, or `None` at the end of the file.
-    fn step(&mut self, copy: &mut String) -> Result<Option<isize>> {
+    fn read_event(&mut self, copy: &mut String) -> Result<Option<isize>> {
         self.buffer.clear();
         let outcome = match self.xml.read_event_into(&mut self.buffer) {
-            Ok(Event::Start(_)) if self.open.len() + 2 >= DEPTH_MAX => {
+            Ok(Event::Start(_)) if self.open_elements.len() + 2 >= DEPTH_MAX => {
                 Err(format!("elements are nested more than {} deep", DEPTH_MAX - 2))
             }
             Ok(Event::Start(tag)) => {
                 copy.extend(["<", &tag, ">"]);
-                self.open.push(Open { start: String::from(&*tag), name: tag.name().into_inner().into() });
+                self.open_elements.push(OpenElement { start_tag: String::from(&*tag), name: tag.name().into_inner().into() });
                 Ok(Some(1))
             }
             Ok(Event::End(tag)) => {
                 copy.extend(["</", &tag, ">"]);
-                self.open.pop();
+                self.open_elements.pop();
                 Ok(Some(-1))
             }
             Ok(Event::DocType(_)) => Err("a document type declaration (DTD) is not allowed".into()),
-            Ok(Event::Eof) if self.open.is_empty() => Ok(None),
+            Ok(Event::Eof) if self.open_elements.is_empty() => Ok(None),
             Ok(Event::Eof) => Err("the file ends inside an element".into()),
             Ok(event) => {
                 match &event {
@@ -108,21 +108,21 @@ impl Reader {
     }
 
     /// Enters the next child of the current element, and returns it without content. `None`: the current element has ended.
-    pub(super) fn enter(&mut self) -> Result<Option<Element>> {
+    pub(super) fn next_child(&mut self) -> Result<Option<Element>> {
         loop {
             self.xml.get_mut().set_limit(ELEMENT_BYTES_MAX);
-            self.scopes.truncate(self.open.len());
-            match self.step(&mut String::new())? {
+            self.scopes.truncate(self.open_elements.len());
+            match self.read_event(&mut String::new())? {
                 Some(0) => {}
                 Some(1) => break,
                 _ => return Ok(None),
             }
         }
-        let Some(Open { start, name }) = self.open.last() else { return Ok(None) };
+        let Some(OpenElement { start_tag, name }) = self.open_elements.last() else { return Ok(None) };
         let head = self
-            .parse(&format!("<{start}/>"), self.scopes.len())
+            .parse(&format!("<{start_tag}/>"), self.scopes.len())
             .map_err(|reason| self.error(format_args!("<{name}>: {reason}")));
-        let tag = quick_xml::events::BytesStart::from_content(start.as_str(), name.len());
+        let tag = quick_xml::events::BytesStart::from_content(start_tag.as_str(), name.len());
         let declarations = tag.attributes().flatten().filter(|it| it.key.as_namespace_binding().is_some());
         let declarations = String::from_iter(
             declarations.map(|it| format!(" {}='{}'", it.key.into_inner(), it.value.replace('\'', "&apos;"))),
@@ -132,12 +132,12 @@ impl Reader {
     }
 
     /// Reads the rest of the element that was just entered. The inner error concerns only this element.
-    pub(super) fn whole(&mut self) -> Result<std::result::Result<Element, String>> {
-        let (mut text, mut depth) = (self.open.last().map(|it| format!("<{}>", it.start)).unwrap_or_default(), 1);
+    pub(super) fn read_element(&mut self) -> Result<std::result::Result<Element, String>> {
+        let (mut text, mut depth) = (self.open_elements.last().map(|it| format!("<{}>", it.start_tag)).unwrap_or_default(), 1);
         while depth > 0 {
-            depth += self.step(&mut text)?.unwrap_or(-1);
+            depth += self.read_event(&mut text)?.unwrap_or(-1);
         }
-        Ok(self.parse(&text, self.open.len()))
+        Ok(self.parse(&text, self.open_elements.len()))
     }
 
     /// Skips the rest of the element that was just entered.
@@ -145,7 +145,7 @@ impl Reader {
         let mut depth = 1;
         while depth > 0 {
             self.xml.get_mut().set_limit(ELEMENT_BYTES_MAX);
-            depth += self.step(&mut String::new())?.unwrap_or(-1);
+            depth += self.read_event(&mut String::new())?.unwrap_or(-1);
         }
         Ok(())
     }
@@ -167,6 +167,6 @@ impl Reader {
 /// Reads a small XML file, which may have a declaration and comments.
 pub(crate) fn read_document(path: &Path) -> Result<Element> {
     let mut reader = Reader::open(path)?;
-    reader.enter()?.ok_or_else(|| unreadable(path, "not an XML file"))?;
-    reader.whole()?.map_err(|reason| unreadable(path, reason))
+    reader.next_child()?.ok_or_else(|| input_error(path, "not an XML file"))?;
+    reader.read_element()?.map_err(|reason| input_error(path, reason))
 }

@@ -14,16 +14,16 @@ use vesta_xmpp::{BareJid, Element, Jid, PresenceType, Secret, StanzaType, ns};
 
 use super::credentials::{self, SCRAM};
 use super::reader::Reader;
-use super::{ARCHIVE, OWN, PRIVACY, nodes, vcard4};
-use crate::importer::{List, entry};
-use crate::xml::{self, Reason};
+use super::{ARCHIVE, NS_VESTA, PRIVACY, nodes, vcard4};
+use crate::importer::{MessageList, message_entry};
+use crate::xml::{self, SkipReason};
 use crate::{Importer, Result};
 
 const ROLES: [&str; 4] = ["viewer", "user-manager", "operator", "administrator"];
 
 /// Data collected from several children of `<user/>`. It is written when the element ends.
 #[derive(Default)]
-struct User {
+struct PendingUser {
     verifiers: BTreeMap<Hash, Verifier>,
     roster: BTreeMap<Jid, RosterItem>,
     vcard: Option<Element>,
@@ -36,19 +36,19 @@ struct User {
 
 pub(super) fn import(importer: &mut Importer, reader: &mut Reader, account: &BareJid, head: &Element) -> Result<()> {
     // Messages without a time must get the same ids again, even if the file has been repaired since.
-    reader.modified = importer.created_before(account).unwrap_or(reader.modified);
+    reader.modified = importer.previous_creation_time(account).unwrap_or(reader.modified);
     if !importer.create("accounts", account, account.as_str(), reader.modified)? {
         return reader.skip();
     }
-    importer.host(account.domain());
-    let mut user = User::default();
-    while let Some(child) = reader.enter()? {
+    importer.ensure_host(account.domain());
+    let mut user = PendingUser::default();
+    while let Some(child) = reader.next_child()? {
         match (child.namespace(), child.name()) {
-            (_, "offline-messages") => messages(importer, reader, account, List::Offline)?,
-            (ARCHIVE, "archive") => messages(importer, reader, account, List::Archive)?,
+            (_, "offline-messages") => import_messages(importer, reader, account, MessageList::Offline)?,
+            (ARCHIVE, "archive") => import_messages(importer, reader, account, MessageList::Archive)?,
             (namespace, name) => {
                 if let Err(reason) =
-                    reader.whole()?.and_then(|element| user.add(importer, account, element, reader.modified))
+                    reader.read_element()?.and_then(|element| user.add(importer, account, element, reader.modified))
                 {
                     importer.report.skipped("elements", format_args!("{account} <{name} xmlns='{namespace}'>"), reason);
                 }
@@ -58,14 +58,14 @@ pub(super) fn import(importer: &mut Importer, reader: &mut Reader, account: &Bar
     user.write(importer, account, head.attribute("password").filter(|password| !password.is_empty()))
 }
 
-impl User {
+impl PendingUser {
     fn add(
         &mut self,
         importer: &mut Importer,
         account: &BareJid,
         element: Element,
         now: Timestamp,
-    ) -> std::result::Result<(), Reason> {
+    ) -> std::result::Result<(), SkipReason> {
         match (element.namespace(), element.name()) {
             (SCRAM, "scram-credentials") => self.verifiers.extend([credentials::read(&element)?]),
             (ns::ROSTER, "query") => {
@@ -80,24 +80,24 @@ impl User {
                 }
             }
             (_, "presence") => {
-                let request = xml::stanza(&element)?;
+                let request = xml::to_client_stanza(&element)?;
                 let from =
                     request.from_bare().filter(|_| request.kind == StanzaType::Presence(PresenceType::Subscribe));
                 let from = from.ok_or("not a subscription request with a sender")?;
                 let request = request.with_from(from.clone()).with_to(account.clone());
-                self.contact(from.into()).pending_in = Some(xml::serialize(&request).into());
+                self.roster_entry(from.into()).pending_in = Some(xml::serialize(&request).into());
             }
             (ns::VCARD, "vCard") => {
-                xml::check(&element)?;
+                xml::check_payload(&element)?;
                 self.vcard = Some(element);
             }
-            (ns::PRIVATE, "query") => self.private = xml::check(&element).map(|()| Some(element))?,
+            (ns::PRIVATE, "query") => self.private = xml::check_payload(&element).map(|()| Some(element))?,
             (PRIVACY, "query") => self.privacy = Some(element),
             (ns::PUBSUB | ns::PUBSUB_OWNER, "pubsub") => {
                 nodes::read(&element, account, now, &mut self.nodes, &mut importer.report)
             }
-            (OWN, "account") => self.add_state(&element)?,
-            (OWN, "value") => {
+            (NS_VESTA, "account") => self.add_account_element(&element)?,
+            (NS_VESTA, "value") => {
                 let key = element.attribute("key").ok_or("the value has no key")?.into();
                 self.rows.push(Row::Change(Change::DataPut { key, value: stored_value(&element)?.into() }));
             }
@@ -106,10 +106,10 @@ impl User {
         Ok(())
     }
 
-    fn contact(&mut self, contact: Jid) -> &mut RosterItem {
+    fn roster_entry(&mut self, roster_entry: Jid) -> &mut RosterItem {
         let (name, groups, subscription, pending_in) = Default::default();
         let unlisted = RosterItem {
-            contact: contact.clone(),
+            contact: roster_entry.clone(),
             name,
             groups,
             subscription,
@@ -118,10 +118,10 @@ impl User {
             approved: false,
             listed: false,
         };
-        self.roster.entry(contact).or_insert(unlisted)
+        self.roster.entry(roster_entry).or_insert(unlisted)
     }
 
-    fn add_contact(&mut self, element: &Element) -> std::result::Result<(), Reason> {
+    fn add_contact(&mut self, element: &Element) -> std::result::Result<(), SkipReason> {
         let text = |name| element.attribute(name).unwrap_or_default();
         let subscription = match text("subscription") {
             "" | "none" => Subscription::None,
@@ -130,13 +130,13 @@ impl User {
             "both" => Subscription::Both,
             other => return Err(format!("unknown subscription {other:?}")),
         };
-        let item = self.contact(xml::jid(text("jid"))?);
+        let item = self.roster_entry(xml::parse_jid(text("jid"))?);
         (item.subscription, item.listed, item.approved) =
             (subscription, true, matches!(text("approved"), "true" | "1"));
         item.pending_out =
             text("ask") == "subscribe" && matches!(subscription, Subscription::None | Subscription::From);
-        item.name = element.attribute("name").filter(|name| !name.is_empty()).map(xml::clean);
-        for group in element.children().filter(|child| child.name() == "group").map(|it| xml::clean(&it.text())) {
+        item.name = element.attribute("name").filter(|name| !name.is_empty()).map(xml::sanitize);
+        for group in element.children().filter(|child| child.name() == "group").map(|it| xml::sanitize(&it.text())) {
             if !group.is_empty() && !item.groups.contains(&group) {
                 item.groups.push(group);
             }
@@ -144,7 +144,7 @@ impl User {
         Ok(())
     }
 
-    fn add_state(&mut self, element: &Element) -> std::result::Result<(), Reason> {
+    fn add_account_element(&mut self, element: &Element) -> std::result::Result<(), SkipReason> {
         let time = |name| element.attribute(name)?.parse().ok().map(Timestamp);
         self.is_from_vesta = true;
         let role = element.attribute("role").filter(|role| ROLES.contains(role));
@@ -153,7 +153,7 @@ impl User {
         self.rows.extend(
             role.map(|role| Row::Role(role.into(), element.attribute("role-domain").unwrap_or_default().into())),
         );
-        self.rows.extend(element.child(OWN, "properties").map(|it| Row::Properties(it.text())));
+        self.rows.extend(element.child(NS_VESTA, "properties").map(|it| Row::Properties(it.text())));
         for child in element.children().filter(|child| child.namespace() == SCRAM) {
             self.verifiers.extend([credentials::read(child)?]);
         }
@@ -161,36 +161,36 @@ impl User {
     }
 
     fn write(self, importer: &mut Importer, account: &BareJid, password: Option<&str>) -> Result<()> {
-        self.rows.into_iter().try_for_each(|row| importer.add(account, row))?;
-        let newer = self
+        self.rows.into_iter().try_for_each(|row| importer.add_row(account, row))?;
+        let from_vcard4 = self
             .nodes
             .get(vcard4::NODE)
             .filter(|_| !self.is_from_vesta)
             .and_then(|node| node.items.last()?.payload.as_ref())
             .map(vcard4::to_vcard_temp);
-        importer.report.imported("vCards", (self.vcard.is_some() || newer.is_some()).into());
-        importer.change(account, self.vcard.or(newer).map(|card| stored::element(stored::VCARD, &card)))?;
-        self.roster.into_values().try_for_each(|item| importer.contact(account, item))?;
+        importer.report.imported("vCards", (self.vcard.is_some() || from_vcard4.is_some()).into());
+        importer.add_changes(account, self.vcard.or(from_vcard4).map(|card| stored::element(stored::VCARD, &card)))?;
+        self.roster.into_values().try_for_each(|item| importer.add_contact(account, item))?;
         if let Some(query) = &self.privacy {
             let default = query.child(PRIVACY, "default").and_then(|it| it.attribute("name"));
             for list in query.children().filter(|child| child.name() == "list") {
-                importer.privacy_list(account, list, default.is_some() && list.attribute("name") == default)?;
+                importer.add_privacy_list(account, list, default.is_some() && list.attribute("name") == default)?;
             }
         }
         if let Some(private) = self.private.as_ref().filter(|query| query.children().next().is_some()) {
             importer.report.imported("private XML elements", private.children().count());
-            importer.change(account, [stored::element(stored::PRIVATE, private)])?;
+            importer.add_changes(account, [stored::element(stored::PRIVATE, private)])?;
         }
         if !self.nodes.is_empty() {
-            importer.personal_nodes(account, self.nodes.into_values().collect(), self.private.as_ref())?;
+            importer.add_pep_nodes(account, self.nodes.into_values().collect(), self.private.as_ref())?;
         }
         // Write the credentials last, so that nobody can log in to a partly imported account.
         match password {
-            Some(password) => match ejabberd_keys(password) {
+            Some(password) => match parse_ejabberd_keys(password) {
                 Some(verifier) => {
-                    importer.verifiers(account, Credentials { verifiers: [(Hash::Sha1, verifier)].into() })
+                    importer.add_verifiers(account, Credentials { verifiers: [(Hash::Sha1, verifier)].into() })
                 }
-                None => importer.password(account, Secret::from(password)),
+                None => importer.add_password(account, Secret::from(password)),
             },
             None if self.verifiers.is_empty() => {
                 importer.report.changed(
@@ -200,21 +200,21 @@ impl User {
                 );
                 Ok(())
             }
-            None => importer.verifiers(account, Credentials { verifiers: self.verifiers }),
+            None => importer.add_verifiers(account, Credentials { verifiers: self.verifiers }),
         }
     }
 }
 
 /// Older versions of ejabberd write SCRAM keys as the password `scram:STORED,SERVER,SALT,ITERATIONS`.
-fn ejabberd_keys(password: &str) -> Option<Verifier> {
+fn parse_ejabberd_keys(password: &str) -> Option<Verifier> {
     let [stored, server, salt, iterations] = password.strip_prefix("scram:")?.split(',').collect::<Vec<_>>()[..] else {
         return None;
     };
-    credentials::verifier(Hash::Sha1, iterations, [salt, stored, server]).ok()
+    credentials::parse_verifier(Hash::Sha1, iterations, [salt, stored, server]).ok()
 }
 
 /// The bytes of a `<value/>` or `<item/>`.
-pub(super) fn stored_value(element: &Element) -> std::result::Result<Vec<u8>, Reason> {
+pub(super) fn stored_value(element: &Element) -> std::result::Result<Vec<u8>, SkipReason> {
     match element.attribute("encoding") {
         Some(_) => decode_base64(element.text().trim()).map_err(|_| "invalid base64".into()),
         None => Ok(element.text().into()),
@@ -222,37 +222,37 @@ pub(super) fn stored_value(element: &Element) -> std::result::Result<Vec<u8>, Re
 }
 
 /// Imports the children of `<offline-messages/>` or `<archive/>`.
-pub(super) fn messages(importer: &mut Importer, reader: &mut Reader, owner: &BareJid, list: List) -> Result<()> {
+pub(super) fn import_messages(importer: &mut Importer, reader: &mut Reader, owner: &BareJid, list: MessageList) -> Result<()> {
     let kind = match list {
-        List::Archive => "archived messages",
-        List::Offline => "offline messages",
-        List::RoomLog => "room messages",
+        MessageList::Archive => "archived messages",
+        MessageList::Offline => "offline messages",
+        MessageList::RoomHistory => "room messages",
     };
     let mut number = 0;
-    while reader.enter()?.is_some() {
+    while reader.next_child()?.is_some() {
         number += 1;
-        match reader.whole()?.and_then(|element| message(importer, owner, &element, list, number, reader.modified)) {
+        match reader.read_element()?.and_then(|element| parse_message(importer, owner, &element, list, number, reader.modified)) {
             Ok(entry) => {
                 importer.report.imported(kind, 1);
-                importer.change(owner, [Change::Log(entry)])?;
+                importer.add_changes(owner, [Change::Log(entry)])?;
             }
             Err(reason) => importer.report.skipped(kind, format_args!("{owner} number {number}"), reason),
         }
-        importer.progress.advance(reader.progress());
+        importer.progress.advance(reader.take_progress());
     }
     Ok(())
 }
 
-fn message(
+fn parse_message(
     importer: &Importer,
     owner: &BareJid,
     element: &Element,
-    list: List,
+    list: MessageList,
     number: u64,
     now: Timestamp,
-) -> std::result::Result<MessageEntry, Reason> {
-    let (holder, stanza, old_id) = match list {
-        List::Offline => {
+) -> std::result::Result<MessageEntry, SkipReason> {
+    let (delay_parent, stanza, old_id) = match list {
+        MessageList::Offline => {
             let is_own =
                 |it: &&Element| it.is(ns::STANZA_ID, "stanza-id") && it.attribute("by") == Some(owner.as_str());
             (element, element, element.children().find(is_own).and_then(|it| it.attribute("id")))
@@ -266,7 +266,7 @@ fn message(
             )
         }
     };
-    let stamp = holder.children().filter(|it| it.is(ns::DELAY, "delay")).last().and_then(|it| it.attribute("stamp"));
+    let stamp = delay_parent.children().filter(|it| it.is(ns::DELAY, "delay")).last().and_then(|it| it.attribute("stamp"));
     let parse = |stamp| {
         DateTime::parse(stamp).and_then(|time| u64::try_from(time.0).ok()).map(Timestamp).ok_or("its time is invalid")
     };
@@ -275,11 +275,11 @@ fn message(
     // Vesta's own ids are kept, which also joins an offline message with its copy in the archive.
     let own_id =
         old_id.and_then(|id| u64::from_str_radix(id, 16).ok()).map(StoredId).filter(|id| id.arrival_time() == at && at.0 > 0);
-    let mut stanza = xml::stanza(stanza)?;
-    if list == List::Offline {
+    let mut stanza = xml::to_client_stanza(stanza)?;
+    if list == MessageList::Offline {
         stanza.to.get_or_insert_with(|| owner.clone().into());
     }
-    let peer = stanza.from.clone().filter(|_| list == List::RoomLog);
-    let entry = entry(owner, own_id.unwrap_or(new_id), stanza, peer, list)?;
+    let peer = stanza.from.clone().filter(|_| list == MessageList::RoomHistory);
+    let entry = message_entry(owner, own_id.unwrap_or(new_id), stanza, peer, list)?;
     Ok(MessageEntry { archived: entry.archived || own_id.is_some(), ..entry })
 }

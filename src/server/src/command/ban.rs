@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use vesta_connection_manager::reputation::{FAILURES_TTL, ReputationStore, Unavailable, network_of};
 
 use super::ctl::Options;
-use super::{Failure, output, period, registry};
+use super::{Failure, output, parse_period, registry};
 use crate::compose::RedisReputation;
 use crate::config::quantity::Period;
 use crate::config::{environment, load, secrets};
@@ -32,7 +32,7 @@ enum BanAction {
         #[arg(value_name = "ADDRESS")]
         network: IpAddr,
         /// Duration of the ban.
-        #[arg(long = "for", value_name = "TIME", default_value = "1 h", value_parser = period)]
+        #[arg(long = "for", value_name = "TIME", default_value = "1 h", value_parser = parse_period)]
         lasts: Period,
     },
     /// List the banned addresses and their remaining time.
@@ -55,20 +55,20 @@ impl Ban {
         match &self.action {
             BanAction::Add { network, lasts } => {
                 let network = network_of(*network);
-                redis.ban(network, lasts.0).await.map_err(unreachable)?;
+                redis.ban(network, lasts.0).await.map_err(redis_failure)?;
                 output::line(format_args!("{network} is banned for {}.", String::from(*lasts)));
             }
             BanAction::List => {
-                let mut bans: Vec<_> = redis.exchange(&[]).await.map_err(unreachable)?.bans.into_iter().collect();
+                let mut bans: Vec<_> = redis.exchange(&[]).await.map_err(redis_failure)?.bans.into_iter().collect();
                 bans.sort();
-                for (network, left) in bans {
-                    let left = Duration::from_secs(left.as_secs());
-                    output::row([network.to_string().as_str(), &format!("{} left", String::from(Period(left)))]);
+                for (network, remaining) in bans {
+                    let remaining = Duration::from_secs(remaining.as_secs());
+                    output::row([network.to_string().as_str(), &format!("{} left", String::from(Period(remaining)))]);
                 }
             }
             BanAction::Lift { network } => {
                 let network = network_of(*network);
-                redis.lift_ban(network).await.map_err(unreachable)?;
+                redis.lift_ban(network).await.map_err(redis_failure)?;
                 output::line(format_args!("{network} is not banned."));
             }
         }
@@ -90,6 +90,6 @@ impl BanAction {
     }
 }
 
-fn unreachable(Unavailable(reason): Unavailable) -> Failure {
+fn redis_failure(Unavailable(reason): Unavailable) -> Failure {
     Failure::Unreachable(format!("Redis does not answer: {reason}"))
 }

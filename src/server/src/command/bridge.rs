@@ -85,7 +85,7 @@ async fn serve(settings: &Settings, bridges: Vec<Bridge>) -> Result<(), Failure>
     let mut running = tokio::task::JoinSet::new();
     running.spawn(async { select_all(bridges).await.0 });
     let outcome = tokio::select! {
-        () = signals::stop() => Ok(()),
+        () = signals::wait_for_stop() => Ok(()),
         outcome = metrics => outcome,
         Some(ended) = running.join_next() => Err(Failure::Unreachable(ended.unwrap_or_else(|panic| panic.to_string()))),
     };

@@ -13,7 +13,7 @@ use vesta_wire::administration::{
 use vesta_wire::grpc::AdministrationClient;
 
 use super::ctl::with_wait_notice;
-use super::{Failure, output, period};
+use super::{Failure, output, parse_period};
 use crate::config::quantity::Period;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -57,7 +57,7 @@ pub struct Wait {
     #[arg(long)]
     wait: bool,
     /// Fail if --wait takes longer than this.
-    #[arg(long, value_name = "TIME", default_value = "10 min", value_parser = period, requires = "wait")]
+    #[arg(long, value_name = "TIME", default_value = "10 min", value_parser = parse_period, requires = "wait")]
     timeout: Period,
 }
 
@@ -164,7 +164,7 @@ fn print_status(status: &ClusterStatus) {
 }
 
 /// How many shards a router has a replica of, and how many it leads.
-fn load(router: &RouterStatus, status: &ClusterStatus) -> (usize, usize) {
+fn shard_counts(router: &RouterStatus, status: &ClusterStatus) -> (usize, usize) {
     let shards = || status.groups.iter().filter(|group| group.shard.is_some());
     (
         shards().filter(|group| group.voters.contains(&router.node)).count(),
@@ -173,7 +173,7 @@ fn load(router: &RouterStatus, status: &ClusterStatus) -> (usize, usize) {
 }
 
 fn router_line(router: &RouterStatus, status: &ClusterStatus) -> String {
-    let (holds, leads) = load(router, status);
+    let (replicas, leads) = shard_counts(router, status);
     let state = match (router.reachable, router.is_leaving) {
         (true, false) => "up",
         (false, false) => "unreachable",
@@ -182,7 +182,7 @@ fn router_line(router: &RouterStatus, status: &ClusterStatus) -> String {
     };
     let zone = if router.zone.is_empty() { String::new() } else { format!(" in {}", router.zone) };
     let RouterStatus { name, node, address, .. } = router;
-    format!("{name:<20} id {node:<4} {address:<24} {state}{zone}, holds {holds} shards, leads {leads}")
+    format!("{name:<20} id {node:<4} {address:<24} {state}{zone}, holds {replicas} shards, leads {leads}")
 }
 
 fn group_line(group: &GroupStatus) -> String {
@@ -197,7 +197,7 @@ fn group_line(group: &GroupStatus) -> String {
 fn to_json(status: &ClusterStatus) -> Value {
     let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<_>>();
     let router = |router: &RouterStatus| {
-        let (replicas, leads) = load(router, status);
+        let (replicas, leads) = shard_counts(router, status);
         json!({
             "name": router.name, "id": router.node.0, "address": router.address, "zone": router.zone,
             "reachable": router.reachable, "ready": router.problem.is_none(), "problem": router.problem, "leaving": router.is_leaving,

@@ -138,8 +138,8 @@ impl Ctl {
         let Self { options, subject } = &self;
         runtime(1)?.block_on(async {
             match subject {
-                Subject::User(action) => user(options, action).await,
-                Subject::Session(action) => session(&options.connect().await?, action).await,
+                Subject::User(action) => run_user_action(options, action).await,
+                Subject::Session(action) => run_session_action(&options.connect().await?, action).await,
                 Subject::Room(action) => room::run(&options.connect().await?, action).await,
                 Subject::Group(action) => group::run(&options.connect().await?, action).await,
                 Subject::Pubsub(action) => pubsub::run(&options.connect().await?, action).await,
@@ -187,7 +187,7 @@ impl Options {
     }
 }
 
-pub(super) fn account_of(text: &str) -> Result<BareJid, Failure> {
+pub(super) fn parse_account(text: &str) -> Result<BareJid, Failure> {
     let account = BareJid::parse(text);
     let account =
         account.map_err(|error| Failure::Usage(format!("{text:?} is not an account (user@domain): {error}")))?;
@@ -197,7 +197,7 @@ pub(super) fn account_of(text: &str) -> Result<BareJid, Failure> {
     }
 }
 
-pub(super) async fn carry_out(
+pub(super) async fn run_account_action(
     server: &AdministrationClient,
     account: BareJid,
     action: AccountAction,
@@ -209,8 +209,8 @@ pub(super) async fn carry_out(
 /// Awaits an answer, and prints a notice if it is slow. A router may be waiting for a shard's leader or for the database.
 pub(super) async fn with_wait_notice<T>(mut answer: impl Future<Output = T> + Unpin) -> T {
     /// The delay before the notice is printed.
-    const SOON: Duration = Duration::from_secs(1);
-    match tokio::time::timeout(SOON, &mut answer).await {
+    const NOTICE_DELAY: Duration = Duration::from_secs(1);
+    match tokio::time::timeout(NOTICE_DELAY, &mut answer).await {
         Ok(answer) => answer,
         Err(_) => {
             output::note("vesta: no answer yet, the server may be waiting for another one or for its database");
@@ -219,36 +219,36 @@ pub(super) async fn with_wait_notice<T>(mut answer: impl Future<Output = T> + Un
     }
 }
 
-async fn user(ctl: &Options, action: &UserAction) -> Result<(), Failure> {
+async fn run_user_action(options: &Options, action: &UserAction) -> Result<(), Failure> {
     match action {
         UserAction::Add { account } => {
-            let (account, server) = (account_of(account)?, ctl.connect().await?);
+            let (account, server) = (parse_account(account)?, options.connect().await?);
             let password = ask_password()?;
-            carry_out(&server, account.clone(), AccountAction::Create { password }).await?;
+            run_account_action(&server, account.clone(), AccountAction::Create { password }).await?;
             output::line(format_args!("{account} was added."));
         }
         UserAction::Passwd { account } => {
-            let (account, server) = (account_of(account)?, ctl.connect().await?);
+            let (account, server) = (parse_account(account)?, options.connect().await?);
             let password = ask_password()?;
-            carry_out(&server, account.clone(), AccountAction::SetPassword { password }).await?;
+            run_account_action(&server, account.clone(), AccountAction::SetPassword { password }).await?;
             output::line(format_args!("{account} has a new password; its sessions were ended."));
         }
         UserAction::Remove { account } => {
-            let (account, server) = (account_of(account)?, ctl.connect().await?);
-            carry_out(&server, account.clone(), AccountAction::Remove).await?;
+            let (account, server) = (parse_account(account)?, options.connect().await?);
+            run_account_action(&server, account.clone(), AccountAction::Remove).await?;
             output::line(format_args!("{account} was removed."));
         }
-        UserAction::List { domain } => list_users(&ctl.connect().await?, domain).await?,
+        UserAction::List { domain } => list_users(&options.connect().await?, domain).await?,
     }
     Ok(())
 }
 
-async fn trace(ctl: &Options, account: &str, duration: Duration) -> Result<(), Failure> {
+async fn trace(options: &Options, account: &str, duration: Duration) -> Result<(), Failure> {
     if duration > Duration::from_secs(24 * 3600) {
         return Err(Failure::Usage("--for must be one day or less".into()));
     }
-    let (account, seconds) = (account_of(account)?, duration.as_secs_f64().ceil() as u32);
-    carry_out(&ctl.connect().await?, account.clone(), AccountAction::Trace { seconds }).await?;
+    let (account, seconds) = (parse_account(account)?, duration.as_secs_f64().ceil() as u32);
+    run_account_action(&options.connect().await?, account.clone(), AccountAction::Trace { seconds }).await?;
     match seconds {
         0 => output::line(format_args!("Stopped tracing {account}.")),
         _ => output::line(format_args!(
@@ -261,26 +261,26 @@ async fn trace(ctl: &Options, account: &str, duration: Duration) -> Result<(), F
 
 async fn list_users(server: &AdministrationClient, domain: &str) -> Result<(), Failure> {
     /// Rows per request.
-    const PAGE: u32 = 1_000;
+    const PAGE_SIZE: u32 = 1_000;
     let mut after: Option<BareJid> = None;
     loop {
-        let rows = with_wait_notice(server.users(domain, after.as_ref(), PAGE)).await?;
+        let rows = with_wait_notice(server.users(domain, after.as_ref(), PAGE_SIZE)).await?;
         for row in &rows {
             output::line(&row.account);
         }
         match rows.last() {
-            Some(last) if rows.len() == PAGE as usize => after = Some(last.account.clone()),
+            Some(last) if rows.len() == PAGE_SIZE as usize => after = Some(last.account.clone()),
             _ => return Ok(()),
         }
     }
 }
 
-async fn session(server: &AdministrationClient, action: &SessionAction) -> Result<(), Failure> {
+async fn run_session_action(server: &AdministrationClient, action: &SessionAction) -> Result<(), Failure> {
     /// The maximum number of sessions shown. A cluster may have millions.
-    const ROWS: u32 = 10_000;
+    const ROWS_MAX: u32 = 10_000;
     match action {
         SessionAction::List { domain } => {
-            let rows = with_wait_notice(server.sessions(domain.as_deref(), ROWS)).await?;
+            let rows = with_wait_notice(server.sessions(domain.as_deref(), ROWS_MAX)).await?;
             for row in &rows {
                 let priority = row.priority.map_or_else(|| "-".to_owned(), |priority| priority.to_string());
                 let columns = [
@@ -291,15 +291,15 @@ async fn session(server: &AdministrationClient, action: &SessionAction) -> Resul
                 ];
                 output::row(columns.iter().map(String::as_str));
             }
-            if rows.len() == ROWS as usize {
-                output::note(format_args!("(only the first {ROWS} are shown)"));
+            if rows.len() == ROWS_MAX as usize {
+                output::note(format_args!("(only the first {ROWS_MAX} are shown)"));
             }
         }
         SessionAction::Close { jid: address } => {
             let address =
                 Jid::parse(address).map_err(|error| Failure::Usage(format!("{address:?} is no address: {error}")))?;
             let resource = address.resource().map(str::to_owned);
-            carry_out(server, account_of(address.bare_str())?, AccountAction::CloseSessions { resource }).await?;
+            run_account_action(server, parse_account(address.bare_str())?, AccountAction::CloseSessions { resource }).await?;
             output::line(format_args!("{address} was closed."));
         }
     }

@@ -28,14 +28,14 @@ pub(super) struct Database {
 }
 
 impl Database {
-    pub(super) fn open(arguments: &RunArguments, creates: bool) -> Result<Self, Failure> {
-        Self::open_with(load(arguments.config.as_deref(), environment())?, &arguments.data, creates)
+    pub(super) fn open(arguments: &RunArguments, create_if_missing: bool) -> Result<Self, Failure> {
+        Self::open_with(load(arguments.config.as_deref(), environment())?, &arguments.data, create_if_missing)
     }
 
-    pub(super) fn open_with(settings: Settings, data: &Path, creates: bool) -> Result<Self, Failure> {
+    pub(super) fn open_with(settings: Settings, data: &Path, create_if_missing: bool) -> Result<Self, Failure> {
         let mut database = Self { store: None, settings, runtime: runtime(1)? };
         if compose::uses_sqlite(&database.settings)? && !data.join(DATABASE).exists() {
-            if !creates {
+            if !create_if_missing {
                 return Ok(database);
             }
             compose::make_directory(data)?;
@@ -51,7 +51,7 @@ impl Database {
         Ok(database)
     }
 
-    pub(super) fn existing(&self, data: &Path) -> Result<&SqlStore, Failure> {
+    pub(super) fn existing_store(&self, data: &Path) -> Result<&SqlStore, Failure> {
         self.store.as_deref().ok_or_else(|| no_database(data))
     }
 
@@ -105,31 +105,31 @@ pub(super) fn read_file(path: &Path, limit: usize) -> Result<Vec<u8>, Failure> {
 }
 
 /// Shows a progress bar on a terminal, and otherwise prints a line at every 10%.
-pub(super) struct Bar {
+pub(super) struct ProgressDisplay {
     bar: ProgressBar,
     /// The last printed progress, in tenths. `None` on a terminal.
-    tenths: Option<AtomicU64>,
+    printed_tenths: Option<AtomicU64>,
 }
 
-impl Bar {
+impl ProgressDisplay {
     pub(super) fn new() -> Self {
         let style = ProgressStyle::with_template("{wide_bar} {percent:>3}% {elapsed}, about {eta} left")
             .expect("a valid template");
         Self {
             bar: ProgressBar::new(1).with_style(style),
-            tenths: (!std::io::stderr().is_terminal()).then(AtomicU64::default),
+            printed_tenths: (!std::io::stderr().is_terminal()).then(AtomicU64::default),
         }
     }
 }
 
-impl Progress for Bar {
+impl Progress for ProgressDisplay {
     fn begin(&self, total: u64) {
         self.bar.set_length(total);
     }
 
     fn advance(&self, amount: u64) {
         self.bar.inc(amount);
-        let Some(printed) = &self.tenths else { return };
+        let Some(printed) = &self.printed_tenths else { return };
         let tenths = self.bar.position() * 10 / self.bar.length().unwrap_or(0).max(1);
         if tenths > printed.load(Ordering::Relaxed) && self.bar.elapsed().as_secs() > 0 {
             printed.store(tenths, Ordering::Relaxed);

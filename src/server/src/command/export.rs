@@ -8,7 +8,7 @@ use vesta_migration::xep0227::{Dialect, Exporter};
 use vesta_migration::{Progress, personal};
 use vesta_xmpp::BareJid;
 
-use super::database::{Bar, Database, io_failure};
+use super::database::{ProgressDisplay, Database, io_failure};
 use super::{Failure, RunArguments, output};
 use crate::compose::{self, ComposeError};
 
@@ -61,14 +61,14 @@ impl ExportArguments {
             _ => Dialect::Standard,
         };
         let exporter =
-            Exporter { runtime: database.runtime.handle(), store: database.existing(&self.source.data)?, dialect };
+            Exporter { runtime: database.runtime.handle(), store: database.existing_store(&self.source.data)?, dialect };
         match &self.account {
-            Some(account) => self.personal(&database, &exporter, account),
-            None => self.server(&database, &exporter),
+            Some(account) => self.export_account(&database, &exporter, account),
+            None => self.export_server(&database, &exporter),
         }
     }
 
-    fn personal(&self, database: &Database, exporter: &Exporter<'_>, account: &BareJid) -> Result<(), Failure> {
+    fn export_account(&self, database: &Database, exporter: &Exporter<'_>, account: &BareJid) -> Result<(), Failure> {
         let files = compose::files(&database.settings, &self.source.data);
         match write_new(&self.output, |out| {
             personal::export(exporter, vesta_admin::registry::modules(), &files, account, out)
@@ -83,8 +83,8 @@ impl ExportArguments {
         Ok(())
     }
 
-    fn server(&self, database: &Database, exporter: &Exporter<'_>) -> Result<(), Failure> {
-        let (mut hosts, bar, mut total) = (database.hosts()?, Bar::new(), 0);
+    fn export_server(&self, database: &Database, exporter: &Exporter<'_>) -> Result<(), Failure> {
+        let (mut hosts, bar, mut total) = (database.hosts()?, ProgressDisplay::new(), 0);
         hosts.retain(|domain, _| self.domain.as_ref().is_none_or(|wanted| wanted.eq_ignore_ascii_case(domain)));
         let mut empty = Vec::new();
         for domain in hosts.keys() {
@@ -104,23 +104,23 @@ impl ExportArguments {
         if self.reader == Some(Reader::Prosody) {
             compose::make_directory(&self.output)?;
             for domain in hosts.keys() {
-                exporter.for_each(domain, |record| {
+                exporter.for_each_account(domain, |record| {
                     bar.advance(1);
                     let written = write_new(&self.output.join(format!("{}.xml", record.account)), |out| {
-                        exporter.account(out, &record.account)
+                        exporter.write_account(out, &record.account)
                     });
                     written.map_err(|failure| vesta_migration::Error::Input(failure.to_string()))
                 })?;
             }
         } else {
             let content = |out: &mut dyn Write| {
-                hosts.keys().try_for_each(|domain| exporter.host(out, domain, &|| bar.advance(1)))?;
+                hosts.keys().try_for_each(|domain| exporter.write_host(out, domain, &|| bar.advance(1)))?;
                 hosts
                     .iter()
                     .filter(|_| self.reader.is_none())
-                    .try_for_each(|(domain, host)| exporter.services(out, domain, host))
+                    .try_for_each(|(domain, host)| exporter.write_services(out, domain, host))
             };
-            write_new(&self.output, |out| Exporter::document(out, content))?;
+            write_new(&self.output, |out| Exporter::write_document(out, content))?;
         }
         drop(bar);
         output::line(format_args!(

@@ -8,12 +8,12 @@ use serde_json::{Value, json};
 use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::BareJid;
 
-use super::ctl::account_of;
+use super::ctl::parse_account;
 use super::request::{call, list, print_rows};
 use super::{Failure, output};
 
 /// The number of members sent per command, because a command's input is limited to 64 KiB.
-const BATCH: usize = 200;
+const BATCH_SIZE: usize = 200;
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 #[derive(Debug, Subcommand)]
@@ -78,11 +78,11 @@ impl Group {
 impl Members {
     fn accounts(&self) -> Result<Vec<BareJid>, Failure> {
         let account = |text: &str| {
-            if text.contains('@') { account_of(text) } else { account_of(&format!("{text}@{}", self.group.domain)) }
+            if text.contains('@') { parse_account(text) } else { parse_account(&format!("{text}@{}", self.group.domain)) }
         };
         let mut accounts = self.accounts.iter().map(|text| account(text)).collect::<Result<Vec<_>, _>>()?;
         if let Some(path) = &self.file {
-            let text = read(path).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
+            let text = read_text(path).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
             for (line, number) in
                 text.trim_start_matches('\u{feff}').replace("\r\n", "\n").split(['\n', '\r']).map(str::trim).zip(1..)
             {
@@ -101,14 +101,14 @@ impl Members {
 
     async fn change(&self, server: &AdministrationClient, command: &str) -> Result<(), Failure> {
         let accounts = self.accounts()?;
-        for (number, batch) in accounts.chunks(BATCH).enumerate() {
+        for (number, batch) in accounts.chunks(BATCH_SIZE).enumerate() {
             let mut input = self.group.input();
             input["accounts"] = batch.iter().map(|account| account.as_str()).collect();
             call(server, command, input).await.inspect_err(|_| {
                 if number > 0 {
                     output::note(format_args!(
                         "vesta: {} of {} accounts are done; the command can be repeated",
-                        number * BATCH,
+                        number * BATCH_SIZE,
                         accounts.len()
                     ));
                 }
@@ -121,7 +121,7 @@ impl Members {
 }
 
 /// Reads a file, or standard input for `-`, as UTF-8 or as UTF-16 with a byte order mark, which PowerShell writes.
-fn read(path: &Path) -> std::io::Result<String> {
+fn read_text(path: &Path) -> std::io::Result<String> {
     let source: Box<dyn Read> =
         if path == Path::new("-") { Box::new(std::io::stdin()) } else { Box::new(std::fs::File::open(path)?) };
     let mut bytes = Vec::new();

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use vesta_migration::{Importer, Options, Report, openfire, users, xep0227};
 
-use super::database::{Bar, Database, io_failure, read_file, services};
-use super::{Failure, RunArguments, into_cluster, output};
+use super::database::{ProgressDisplay, Database, io_failure, read_file, services};
+use super::{Failure, RunArguments, import_sqlite, output};
 use crate::compose::authentication::password_rules;
 use crate::config::authentication::{Authentication, Provider};
 
@@ -31,7 +31,7 @@ pub enum ImportAction {
         #[arg(long, value_name = "FILE")]
         write_config: Option<PathBuf>,
         #[command(flatten)]
-        common: Common,
+        common: ImportOptions,
     },
     /// Import XEP-0227 files, as ejabberd, Prosody and `vesta export` write them.
     Xep0227 {
@@ -39,7 +39,7 @@ pub enum ImportAction {
         #[arg(required = true, value_name = "PATH")]
         paths: Vec<PathBuf>,
         #[command(flatten)]
-        common: Common,
+        common: ImportOptions,
     },
     /// Create users from a CSV file with the columns username and password, and optionally name and email.
     Csv {
@@ -49,7 +49,7 @@ pub enum ImportAction {
         #[arg(long)]
         domain: Option<String>,
         #[command(flatten)]
-        common: Common,
+        common: ImportOptions,
     },
     /// Copy a single process's SQLite database and files into PostgreSQL and the configured file storage.
     Sqlite {
@@ -60,13 +60,13 @@ pub enum ImportAction {
         #[arg(long, value_name = "URL")]
         to: Option<String>,
         #[command(flatten)]
-        common: Common,
+        common: ImportOptions,
     },
 }
 
 /// The options of every import.
 #[derive(Debug, Args)]
-pub struct Common {
+pub struct ImportOptions {
     /// Read everything and report, but import nothing.
     #[arg(long)]
     pub(super) dry_run: bool,
@@ -83,30 +83,30 @@ pub struct Common {
 impl ImportAction {
     pub(super) fn run(self) -> Result<(), Failure> {
         match self {
-            Self::Openfire { source, security_xml, domain, write_config, common } => common.openfire(
+            Self::Openfire { source, security_xml, domain, write_config, common } => common.import_openfire(
                 &openfire::Source { location: source, security: security_xml, domain },
                 write_config.as_deref(),
             ),
             Self::Xep0227 { paths, common } => {
-                let name = Vec::from_iter(paths.iter().map(|path| absolute(path))).join(" ");
+                let name = Vec::from_iter(paths.iter().map(|path| absolute_path(path))).join(" ");
                 let (report, ()) =
                     common.import(&common.open()?, &name, |importer| xep0227::import(importer, &paths))?;
                 common.print(&report, None);
                 Ok(())
             }
-            Self::Csv { file, domain, common } => common.csv(&file, domain),
+            Self::Csv { file, domain, common } => common.import_csv(&file, domain),
             Self::Sqlite { directory, to, common } => {
-                into_cluster::run(&directory, to, &common).map(|report| common.print(&report, None))
+                import_sqlite::run(&directory, to, &common).map(|report| common.print(&report, None))
             }
         }
     }
 }
 
-fn absolute(path: &Path) -> String {
+fn absolute_path(path: &Path) -> String {
     path.canonicalize().unwrap_or_else(|_| path.into()).display().to_string()
 }
 
-impl Common {
+impl ImportOptions {
     fn open(&self) -> Result<Database, Failure> {
         let database = Database::open(&self.target, !self.dry_run)?;
         if self.overwrite && !self.dry_run {
@@ -135,7 +135,7 @@ impl Common {
             now: crate::clock::now(),
         };
         let mut importer =
-            Importer::new(database.runtime.handle().clone(), database.store.clone(), options, Box::new(Bar::new()))?;
+            Importer::new(database.runtime.handle().clone(), database.store.clone(), options, Box::new(ProgressDisplay::new()))?;
         match read(&mut importer) {
             Ok(outcome) => Ok((importer.finish()?, outcome)),
             Err(error) => {
@@ -165,13 +165,13 @@ impl Common {
         }
     }
 
-    fn openfire(&self, source: &openfire::Source, config_file: Option<&Path>) -> Result<(), Failure> {
+    fn import_openfire(&self, source: &openfire::Source, config_file: Option<&Path>) -> Result<(), Failure> {
         if let Some(path) = config_file.filter(|path| path.exists()) {
             return Err(Failure::Usage(format!("{} exists already; --write-config needs a new file", path.display())));
         }
         // The input's name omits a URL's credentials, because they may change between two runs.
         let name = source.location.split_once("://").map_or_else(
-            || absolute(source.location.as_ref()),
+            || absolute_path(source.location.as_ref()),
             |(_, rest)| rest.rsplit('@').next().and_then(|place| place.split('?').next()).unwrap_or(rest).into(),
         );
         let (report, configuration) =
@@ -182,7 +182,7 @@ impl Common {
         file.and_then(|mut file| file.write_all(configuration.to_text(true).as_bytes())).map_err(io_failure(path))
     }
 
-    fn csv(&self, file: &Path, domain: Option<String>) -> Result<(), Failure> {
+    fn import_csv(&self, file: &Path, domain: Option<String>) -> Result<(), Failure> {
         let (bytes, database, mut rules) = (read_file(file, users::FILE_BYTES_MAX)?, self.open()?, BTreeMap::new());
         for host in &database.settings.hosts {
             let config = Authentication::of(&database.settings, host)?;
@@ -199,7 +199,7 @@ impl Common {
             }
             outcome => outcome,
         };
-        self.print(&self.import(&database, &absolute(file), read)?.0, None);
+        self.print(&self.import(&database, &absolute_path(file), read)?.0, None);
         Ok(())
     }
 }

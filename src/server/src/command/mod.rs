@@ -15,7 +15,7 @@ mod database;
 mod export;
 mod group;
 mod import;
-mod into_cluster;
+mod import_sqlite;
 mod invite;
 mod output;
 mod pubsub;
@@ -188,7 +188,7 @@ impl Command {
     /// See [`Failure`].
     pub fn run_from_arguments() -> Result<(), Failure> {
         let matches = Self::interface().get_matches();
-        match matches.subcommand_matches("ctl").map(registry::select).transpose()?.flatten() {
+        match matches.subcommand_matches("ctl").map(registry::select_call).transpose()?.flatten() {
             Some(call) => runtime(1)?.block_on(call.run()),
             None => Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).run(),
         }
@@ -228,7 +228,7 @@ fn migrate(arguments: &RunArguments) -> Result<(), Failure> {
 }
 
 /// Parses a duration on the command line.
-fn period(text: &str) -> Result<Period, String> {
+fn parse_period(text: &str) -> Result<Period, String> {
     Period::try_from(text.to_owned())
 }
 

@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use vesta_wire::grpc::AdministrationClient;
 
-use super::request::{call, list, print_rows, setting};
+use super::request::{call, list, print_rows, format_setting};
 use super::{Failure, output};
 
 #[derive(Debug, Subcommand)]
@@ -76,7 +76,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
 }
 
 async fn show(server: &AdministrationClient, node: Value) -> Result<(), Failure> {
-    list(server, "pubsub.show", node.clone()).await?.iter().for_each(|it| output::row([setting(it).as_str()]));
+    list(server, "pubsub.show", node.clone()).await?.iter().for_each(|it| output::row([format_setting(it).as_str()]));
     output::heading("affiliations");
     print_rows(&list(server, "pubsub.affiliations", node.clone()).await?, ["", "affiliation", "member"]);
     output::heading("subscriptions");

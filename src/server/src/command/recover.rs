@@ -11,7 +11,7 @@ use crate::compose::forget_cluster;
 use crate::config::{environment, load};
 
 /// The word that the operator must type to confirm.
-const WORD: &str = "recover";
+const CONFIRMATION_WORD: &str = "recover";
 /// The connect timeout when checking whether a router is still running.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -38,11 +38,11 @@ pub async fn run(config: Option<&Path>, data: &Path) -> Result<(), Failure> {
         }
     }
     output::text(format_args!("{EXPLANATION}\n"));
-    output::heading(format_args!("Type `{WORD}` to go on:"));
+    output::heading(format_args!("Type `{CONFIRMATION_WORD}` to go on:"));
     let mut line = String::new();
     let unreadable = |reason| Failure::Io { what: "the answer can't be read".into(), reason };
     std::io::stdin().lock().read_line(&mut line).map_err(unreadable)?;
-    if line.trim() != WORD {
+    if line.trim() != CONFIRMATION_WORD {
         return Err(Failure::Usage("nothing was changed".into()));
     }
     forget_cluster(&settings, data).await?;

@@ -14,11 +14,11 @@ use super::ctl::{Options, ask_password};
 use super::{Failure, output};
 
 /// The prefix of the generated arguments' ids.
-const GENERATED: &str = "input.";
+const GENERATED_ID_PREFIX: &str = "input.";
 /// A hidden flag that marks a generated subcommand.
-const MARKER: &str = "generated-command";
+const GENERATED_MARKER: &str = "generated-command";
 /// Maps argument names of the hand-written subcommands to the registry's field names.
-const OLDER_NAMES: [(&str, &str); 4] =
+const LEGACY_ARGUMENT_NAMES: [(&str, &str); 4] =
     [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
 
 const SUBJECTS: [(&str, &str); 17] = [
@@ -41,14 +41,14 @@ const SUBJECTS: [(&str, &str); 17] = [
     ("console", "Set up the web console"),
 ];
 
-fn field_of<'a>(command: &'a Command, id: &str) -> Option<&'a Field> {
-    let older = || command.input(OLDER_NAMES.iter().find(|(old, _)| *old == id)?.1);
-    command.input(id.trim_start_matches(GENERATED)).or_else(older)
+fn field_for_argument<'a>(command: &'a Command, id: &str) -> Option<&'a Field> {
+    let older = || command.input(LEGACY_ARGUMENT_NAMES.iter().find(|(old, _)| *old == id)?.1);
+    command.input(id.trim_start_matches(GENERATED_ID_PREFIX)).or_else(older)
 }
 
 fn argument(field: &Field) -> Arg {
     let argument =
-        Arg::new(format!("{GENERATED}{}", field.name)).help(field.description.trim_end_matches('.').to_owned());
+        Arg::new(format!("{GENERATED_ID_PREFIX}{}", field.name)).help(field.description.trim_end_matches('.').to_owned());
     let argument = argument.value_name(field.name.to_uppercase()).required(field.is_required);
     let argument = if field.is_required { argument } else { argument.long(field.name.replace('_', "-")) };
     match field.kind {
@@ -81,14 +81,14 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
                 let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
                 let Some(older) = subject.find_subcommand(verb) else {
                     let about = format!("{}. {}", command.title, command.details);
-                    let marker = Arg::new(MARKER).long(MARKER).hide(true).action(ArgAction::SetTrue);
+                    let marker = Arg::new(GENERATED_MARKER).long(GENERATED_MARKER).hide(true).action(ArgAction::SetTrue);
                     let about = about.trim_end_matches(['.', ' ']).to_owned();
                     return subject
                         .subcommand(clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument)));
                 };
                 let known: Vec<_> = older
                     .get_arguments()
-                    .filter_map(|it| field_of(command, it.get_id().as_str()))
+                    .filter_map(|it| field_for_argument(command, it.get_id().as_str()))
                     .map(|it| &it.name)
                     .collect();
                 let added: Vec<_> =
@@ -107,7 +107,7 @@ pub(super) struct Call {
 }
 
 /// Parses the command line into a call of a registry command. `None` if a hand-written subcommand handles it.
-pub(super) fn select(ctl: &ArgMatches) -> Result<Option<Call>, Failure> {
+pub(super) fn select_call(ctl: &ArgMatches) -> Result<Option<Call>, Failure> {
     let options = Options::from_arg_matches(ctl).map_err(|error| Failure::Usage(error.to_string()))?;
     let Some((subject, matches)) = ctl.subcommand() else { return Ok(None) };
     let (verb, matches) = matches.subcommand().unwrap_or(("", matches));
@@ -118,7 +118,7 @@ pub(super) fn select(ctl: &ArgMatches) -> Result<Option<Call>, Failure> {
     let ids =
         matches.ids().map(|id| id.as_str()).filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
     let given: Vec<_> = ids.collect();
-    let is_generated = matches.ids().any(|id| id == MARKER) || given.iter().any(|id| id.starts_with(GENERATED));
+    let is_generated = matches.ids().any(|id| id == GENERATED_MARKER) || given.iter().any(|id| id.starts_with(GENERATED_ID_PREFIX));
     if !is_generated && !options.json {
         return Ok(None);
     }
@@ -127,7 +127,7 @@ pub(super) fn select(ctl: &ArgMatches) -> Result<Option<Call>, Failure> {
     }
     let mut pairs = Vec::new();
     // `--key` is the global option for the certificate's key, not a command's `key` field.
-    for (id, field) in given.iter().filter(|id| **id != "key").filter_map(|id| Some((id, field_of(command, id)?))) {
+    for (id, field) in given.iter().filter(|id| **id != "key").filter_map(|id| Some((id, field_for_argument(command, id)?))) {
         pairs.extend(matches.get_raw(id).into_iter().flatten().map(|value| (&field.name, value.to_string_lossy())));
     }
     Ok(Some(Call { options, command, input: command.input_from_text(pairs) }))

@@ -57,12 +57,12 @@ pub(super) fn print_rows<const N: usize>(items: &[Value], fields: [&str; N]) {
 }
 
 /// Formats an item of `room.show` or `pubsub.show` as `NAME=VALUE`.
-pub(super) fn setting(item: &Value) -> String {
+pub(super) fn format_setting(item: &Value) -> String {
     let values = item["values"].as_array().map(|values| Vec::from_iter(values.iter().map(text_of)).join(","));
     // A server of release 0.1.1 returns only `value`, not `values`.
     format!("{}={}", text_of(&item["name"]), values.unwrap_or_else(|| text_of(&item["value"]).replace('\n', ",")))
 }
 
-pub(super) fn address(text: &str) -> Result<BareJid, Failure> {
+pub(super) fn parse_address(text: &str) -> Result<BareJid, Failure> {
     BareJid::parse(text).map_err(|error| Failure::Usage(format!("{text:?} is not an address: {error}")))
 }

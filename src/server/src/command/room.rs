@@ -6,7 +6,7 @@ use vesta_admin::registry::text_of;
 use vesta_admin::{Error, ErrorKind};
 use vesta_wire::grpc::AdministrationClient;
 
-use super::request::{address, call, list, print_rows, setting};
+use super::request::{parse_address, call, list, print_rows, format_setting};
 use super::{Failure, output};
 
 /// The subcommands of `vesta ctl room`.
@@ -80,7 +80,7 @@ pub enum Action {
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
         Action::List { domain } => {
-            let (domain, mut rooms) = (address(domain)?, list(server, "room.list", json!({ "domain": domain })).await?);
+            let (domain, mut rooms) = (parse_address(domain)?, list(server, "room.list", json!({ "domain": domain })).await?);
             // If the domain is a room service's rather than a host's, list only that service's rooms.
             rooms.retain(|it| {
                 [format!("@{domain}"), format!(".{domain}")].iter().any(|end| text_of(&it["room"]).ends_with(end))
@@ -89,23 +89,23 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
         }
         Action::Show { room } => show(server, room).await?,
         Action::Create { room, owner, settings } => {
-            owner.iter().try_for_each(|owner| super::ctl::account_of(owner).map(drop))?;
+            owner.iter().try_for_each(|owner| super::ctl::parse_account(owner).map(drop))?;
             match call(server, "room.create", json!({ "room": room, "owner": owner, "settings": settings })).await {
                 Err(Failure::Refused(Error { kind: ErrorKind::Conflict, detail }))
                     if detail.ends_with("exists already") =>
                 {
-                    return Err(Failure::Usage(format!("{} is there already", address(room)?)));
+                    return Err(Failure::Usage(format!("{} is there already", parse_address(room)?)));
                 }
                 outcome => drop(outcome?),
             }
-            output::line(format_args!("{} was made.", address(room)?));
+            output::line(format_args!("{} was made.", parse_address(room)?));
         }
         Action::Configure { room, settings } => {
             call(server, "room.configure", json!({ "room": room, "settings": settings })).await?;
-            output::line(format_args!("{} was configured.", address(room)?));
+            output::line(format_args!("{} was configured.", parse_address(room)?));
         }
         Action::Affiliation { room, account, affiliation, reason } => {
-            let (member, to) = (address(account)?.to_string(), affiliation.to_ascii_lowercase());
+            let (member, to) = (parse_address(account)?.to_string(), affiliation.to_ascii_lowercase());
             call(
                 server,
                 "room.affiliation",
@@ -134,7 +134,7 @@ async fn show(server: &AdministrationClient, room: &str) -> Result<(), Failure> 
         }
         settings => settings?,
     };
-    settings.iter().for_each(|it| output::line(setting(it)));
+    settings.iter().for_each(|it| output::line(format_setting(it)));
     for (heading, command, [rank, first, second], ranks) in [
         ("occupants", "room.occupants", ["role", "nick", "address"], &["moderator", "participant", "visitor"][..]),
         (

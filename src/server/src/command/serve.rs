@@ -19,28 +19,28 @@ pub fn run(arguments: &RunArguments, roles: Roles) -> Result<(), Failure> {
     // Abandon the tasks that are still running.
     runtime.shutdown_background();
     outcome?;
-    signals::restart_if_ordered().map_err(|reason| Failure::Io { what: "cannot restart".into(), reason })
+    signals::restart_if_requested().map_err(|reason| Failure::Io { what: "cannot restart".into(), reason })
 }
 
 async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Result<(), Failure> {
-    let hangups = signals::hangups().map_err(|reason| Failure::Io { what: "cannot handle SIGHUP".into(), reason })?;
+    let hangups = signals::sighup_stream().map_err(|reason| Failure::Io { what: "cannot handle SIGHUP".into(), reason })?;
     let mut telemetry = telemetry::start(&settings, roles)?;
     let live = LiveSettings::new(settings.clone());
     let mut reloading = JoinSet::new();
     reloading.spawn(telemetry.follow(&live));
-    reloading.spawn(reload_on(hangups, arguments.config.clone(), live.clone()));
-    let fresh = !arguments.data.exists();
+    reloading.spawn(reload_on_sighup(hangups, arguments.config.clone(), live.clone()));
+    let is_first_start = !arguments.data.exists();
     tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %arguments.data.display(), "Vesta is starting");
     // Startup may block on other routers, so a stop signal must be able to interrupt it.
     let started = tokio::select! {
         started = Box::pin(Node::start(live, &arguments.data, roles)) => started.map(Some),
-        () = signals::stop() => Ok(None),
+        () = signals::wait_for_stop() => Ok(None),
     };
     let outcome = match started {
         Ok(Some(node)) => {
             telemetry = telemetry.with_metrics(node.registry());
-            greet(&settings, arguments, roles, &node, fresh).await;
-            until_stopped(node).await
+            print_startup_info(&settings, arguments, roles, &node, is_first_start).await;
+            run_until_stopped(node).await
         }
         Ok(None) => Ok(()),
         Err(error) => Err(error.into()),
@@ -52,7 +52,7 @@ async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Re
 }
 
 /// Reloads the configuration at each SIGHUP. An invalid configuration is ignored.
-async fn reload_on(mut hangups: Signal, file: Option<std::path::PathBuf>, live: LiveSettings) {
+async fn reload_on_sighup(mut hangups: Signal, file: Option<std::path::PathBuf>, live: LiveSettings) {
     let running = live.get();
     while hangups.recv().await.is_some() {
         let loaded = load(file.as_deref(), environment());
@@ -73,15 +73,15 @@ async fn reload_on(mut hangups: Signal, file: Option<std::path::PathBuf>, live: 
     }
 }
 
-async fn until_stopped(node: Node) -> Result<(), Failure> {
+async fn run_until_stopped(node: Node) -> Result<(), Failure> {
     let failed = node.failed();
     let outcome = tokio::select! {
-        () = signals::stop() => Ok(()),
+        () = signals::wait_for_stop() => Ok(()),
         () = failed.cancelled() => if node.has_left() { Ok(()) } else { Err(Failure::Ended) },
     };
     tokio::select! {
         () = node.stop() => tracing::info!("Vesta has stopped"),
-        () = signals::stop() => {
+        () = signals::wait_for_stop() => {
             tracing::warn!("second signal; exiting immediately");
             return Err(Failure::Interrupted);
         }
@@ -90,7 +90,7 @@ async fn until_stopped(node: Node) -> Result<(), Failure> {
 }
 
 /// Reports the addresses for clients. On the first start, also reports what was created and the next steps.
-async fn greet(settings: &Settings, arguments: &RunArguments, roles: Roles, node: &Node, fresh: bool) {
+async fn print_startup_info(settings: &Settings, arguments: &RunArguments, roles: Roles, node: &Node, is_first_start: bool) {
     if let Some(manager) = node.manager() {
         let addresses = manager.addresses();
         tracing::info!(starttls = ?addresses.starttls, direct_tls = ?addresses.direct_tls, "clients can connect");
@@ -101,7 +101,7 @@ async fn greet(settings: &Settings, arguments: &RunArguments, roles: Roles, node
     if roles != Roles::All {
         return;
     }
-    let mut text = if fresh { first_steps(settings, arguments) } else { String::new() };
+    let mut text = if is_first_start { first_steps(settings, arguments) } else { String::new() };
     text.extend(node.console_hint().await);
     text.extend(chat_hint(settings, arguments, node));
     // Standard output may be closed or full, so nothing waits for this thread.

@@ -16,8 +16,8 @@ use vesta_wire::administration::{AccountAction, Administration};
 use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::BareJid;
 
-use super::ctl::{account_of, carry_out};
-use super::{Failure, output, period};
+use super::ctl::{parse_account, run_account_action};
+use super::{Failure, output, parse_period};
 use crate::config::quantity::Period;
 use crate::kubernetes::Api;
 
@@ -39,7 +39,7 @@ pub struct SmokeTest {
     #[arg(long)]
     delete_pod: bool,
     /// Fail if the test takes longer than this.
-    #[arg(long, value_name = "TIME", default_value = "3 min", value_parser = period)]
+    #[arg(long, value_name = "TIME", default_value = "3 min", value_parser = parse_period)]
     timeout: Period,
 }
 
@@ -67,17 +67,17 @@ impl SmokeTest {
         let mut accounts = Vec::new();
         let test = async {
             for _ in 0..2 {
-                let account = account_of(&format!("smoke-test-{}@{}", random_hex()?, self.domain))?;
-                carry_out(server, account.clone(), AccountAction::Create { password: password.as_str().into() })
+                let account = parse_account(&format!("smoke-test-{}@{}", random_hex()?, self.domain))?;
+                run_account_action(server, account.clone(), AccountAction::Create { password: password.as_str().into() })
                     .await?;
                 accounts.push(account);
             }
-            self.exercise(server, &accounts, &password, &trust).await
+            self.run_checks(server, &accounts, &password, &trust).await
         };
         let mut outcome =
             tokio::time::timeout(self.timeout.0, test).await.unwrap_or_else(|elapsed| Err(failed("the test", elapsed)));
         for account in accounts {
-            if let Err(error) = carry_out(server, account.clone(), AccountAction::Remove).await {
+            if let Err(error) = run_account_action(server, account.clone(), AccountAction::Remove).await {
                 output::note(format_args!("vesta: cannot remove the temporary account {account}: {error}"));
                 outcome = outcome.and(Err(error));
             }
@@ -93,7 +93,7 @@ impl SmokeTest {
         Ok(Trust::Pinned(vec![fingerprint]))
     }
 
-    async fn exercise(
+    async fn run_checks(
         &self,
         server: &AdministrationClient,
         accounts: &[BareJid],
@@ -102,7 +102,7 @@ impl SmokeTest {
     ) -> Result<(), Failure> {
         let target = self.server.clone().unwrap_or_else(|| format!("{}:5222", self.domain));
         TcpStream::connect(&target).await.map_err(|error| failed(&format!("connecting to {target}"), error))?;
-        let (steady, fragile) = (Relay::start(&target).await?, Relay::start(&target).await?);
+        let (stable_relay, cuttable_relay) = (Relay::start(&target).await?, Relay::start(&target).await?);
         let log_in = async |account: &BareJid, relay: &Relay| {
             let config = Config::new(account.as_str(), password).map_err(|error| failed("logging in", error))?;
             let config = config.with_server("127.0.0.1", relay.port, Security::StartTls).with_trust(trust.clone());
@@ -111,15 +111,15 @@ impl SmokeTest {
             let jid = client.jid().ok_or_else(|| failed("logging in", "the session ended at once"))?;
             Ok::<_, Failure>(User { client, events, jid })
         };
-        let mut first = log_in(&accounts[0], &steady).await?;
-        let mut second = log_in(&accounts[1], &fragile).await?;
+        let mut first = log_in(&accounts[0], &stable_relay).await?;
+        let mut second = log_in(&accounts[1], &cuttable_relay).await?;
         let attempts = if server.cluster_status().await?.managers.len() > 1 { PLACEMENT_ATTEMPTS } else { 0 };
         for _ in 0..attempts {
             if self.manager_of(server, &first).await? != self.manager_of(server, &second).await? {
                 break;
             }
             second.client.close().await;
-            second = log_in(&accounts[1], &fragile).await?;
+            second = log_in(&accounts[1], &cuttable_relay).await?;
         }
         let managers = (self.manager_of(server, &first).await?, self.manager_of(server, &second).await?);
         let name = |manager: &Option<String>| manager.clone().unwrap_or_else(|| "an unknown connection manager".into());
@@ -131,10 +131,10 @@ impl SmokeTest {
         if self.delete_pod {
             let pod =
                 managers.1.ok_or_else(|| failed("deleting a pod", "the session's connection manager is unknown"))?;
-            let deleted = async { Api::of_pod()?.delete_pod(&pod).await };
+            let deleted = async { Api::in_cluster()?.delete_pod(&pod).await };
             deleted.await.map_err(|error| failed("deleting a pod", error))?;
         } else {
-            fragile.cut.notify_waiters();
+            cuttable_relay.cut.notify_waiters();
         }
         second.wait_for("resuming a session", |event| matches!(event, Event::Resumed)).await?;
         chat(&first, &mut second).await?;
@@ -153,9 +153,9 @@ impl SmokeTest {
 async fn chat(from: &User, to: &mut User) -> Result<(), Failure> {
     let text = random_hex()?;
     from.client.chat(to.jid.clone(), &text).await.map_err(|error| failed("sending a message", error))?;
-    let is_it =
+    let is_expected =
         |event: &Event| matches!(event, Event::Message(message) if stanza::body(message).as_deref() == Some(&text));
-    to.wait_for("receiving a message", is_it).await
+    to.wait_for("receiving a message", is_expected).await
 }
 
 impl User {
@@ -184,14 +184,14 @@ impl Relay {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(unusable)?;
         let (port, cut, mut task) =
             (listener.local_addr().map_err(unusable)?.port(), Arc::new(Notify::new()), JoinSet::new());
-        let (target, is_cut) = (target.to_owned(), cut.clone());
+        let (target, cut_signal) = (target.to_owned(), cut.clone());
         // Relays one connection at a time, which is enough for one client. Errors reach the client as a closed connection.
         task.spawn(async move {
-            while let Ok((mut near, _)) = listener.accept().await {
-                let Ok(mut far) = TcpStream::connect(&target).await else { continue };
+            while let Ok((mut downstream, _)) = listener.accept().await {
+                let Ok(mut upstream) = TcpStream::connect(&target).await else { continue };
                 tokio::select! {
-                    _ = tokio::io::copy_bidirectional(&mut near, &mut far) => {}
-                    () = is_cut.notified() => {}
+                    _ = tokio::io::copy_bidirectional(&mut downstream, &mut upstream) => {}
+                    () = cut_signal.notified() => {}
                 }
             }
         });

@@ -24,19 +24,19 @@ pub(super) async fn start(
     data: &std::path::Path,
     console: Listeners,
 ) -> Result<(Arc<Admin>, Option<String>), ComposeError> {
-    let file = live.get();
+    let file_settings = live.get();
     let config = Config {
-        admins: file.administration.admins.iter().filter_map(|account| BareJid::parse(account).ok()).collect(),
-        default_domain: file.hosts[0].domain.clone(),
+        admins: file_settings.administration.admins.iter().filter_map(|account| BareJid::parse(account).ok()).collect(),
+        default_domain: file_settings.hosts[0].domain.clone(),
         console_url: console.url.clone(),
-        trusted_proxies: file.clients.trusted_proxies.iter().map(|range| range.0).collect(),
-        openfire_secret: secrets::openfire(&file)?,
+        trusted_proxies: file_settings.clients.trusted_proxies.iter().map(|range| range.0).collect(),
+        openfire_secret: secrets::openfire(&file_settings)?,
     };
-    let files = super::files(&file, data);
-    let applied = Mutex::new((Vec::new(), file.clone()));
+    let files = super::files(&file_settings, data);
+    let applied = Mutex::new((Vec::new(), file_settings.clone()));
     let configuration = RouterConfiguration {
-        limits: super::console::limits(&file),
-        file,
+        limits: super::console::limits(&file_settings),
+        file_settings,
         applied,
         live: live.clone(),
         engines: engines.clone(),
@@ -63,7 +63,7 @@ pub(super) async fn start(
 
 struct RouterConfiguration {
     /// The configuration at start-up.
-    file: Arc<Settings>,
+    file_settings: Arc<Settings>,
     /// The run-time settings rows that were last applied, and the resulting configuration.
     applied: Mutex<(Vec<Entry>, Arc<Settings>)>,
     limits: vesta_admin::listener::Limits,
@@ -78,18 +78,18 @@ impl Configuration for RouterConfiguration {
         let effective = match known {
             Some(effective) => effective,
             None => {
-                let effective = runtime::overlay(&self.file, entries)?;
+                let effective = runtime::overlay(&self.file_settings, entries)?;
                 self.engines.build(&effective).map_err(|error| error.to_string())?;
                 Arc::new(effective)
             }
         };
-        runtime::describe(&self.file, &effective, entries, domain)
+        runtime::describe(&self.file_settings, &effective, entries, domain)
     }
 
     fn check_addresses(&self, before: &[Entry], after: &[Entry]) -> Result<(), String> {
         let collisions = |entries| {
             let engine =
-                self.engines.build(&runtime::overlay(&self.file, entries)?).map_err(|error| error.to_string())?;
+                self.engines.build(&runtime::overlay(&self.file_settings, entries)?).map_err(|error| error.to_string())?;
             Ok::<_, String>(engine.collisions().to_vec())
         };
         let found = collisions(after)?;
@@ -98,7 +98,7 @@ impl Configuration for RouterConfiguration {
     }
 
     fn data_owners(&self, entries: &[Entry]) -> Result<BTreeMap<String, String>, String> {
-        let engine = self.engines.build(&runtime::overlay(&self.file, entries)?).map_err(|error| error.to_string())?;
+        let engine = self.engines.build(&runtime::overlay(&self.file_settings, entries)?).map_err(|error| error.to_string())?;
         Ok(engine.data_owners())
     }
 
@@ -109,7 +109,7 @@ impl Configuration for RouterConfiguration {
     }
 
     fn audit_retention(&self) -> Option<std::time::Duration> {
-        self.file.administration.audit_retention.map(|period| period.0)
+        self.file_settings.administration.audit_retention.map(|period| period.0)
     }
 
     fn listener_limits(&self) -> vesta_admin::listener::Limits {
@@ -121,7 +121,7 @@ impl Configuration for RouterConfiguration {
     }
 
     fn apply(&self, entries: &[Entry]) -> Result<(), String> {
-        let (effective, mut applied) = (runtime::overlay(&self.file, entries)?, self.applied.lock());
+        let (effective, mut applied) = (runtime::overlay(&self.file_settings, entries)?, self.applied.lock());
         if effective != *applied.1 {
             let (engine, before) =
                 (self.engines.build(&effective).map_err(|error| error.to_string())?, self.router.engine().clone());

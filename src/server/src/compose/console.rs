@@ -28,13 +28,13 @@ impl Listeners {
         live: &LiveSettings,
         data: &Path,
         roles: Roles,
-        of_manager: &ManagerCertificates,
+        manager_certificates: &ManagerCertificates,
         expiry: &CertificateExpiry,
     ) -> Result<Self, ComposeError> {
         let settings = live.get();
         let https = match settings.console.https.filter(|_| settings.console.enabled) {
             Some(address) => {
-                let certificates = Certificates::load(live, data, (roles == Roles::All).then_some(of_manager), expiry)?;
+                let certificates = Certificates::load(live, data, (roles == Roles::All).then_some(manager_certificates), expiry)?;
                 Some((super::node::bind("console.https", address).await?, certificates))
             }
             None => None,
@@ -64,7 +64,7 @@ impl Listeners {
             parts.router.spawn(listener::serve(socket, admin.clone()));
         }
         if let Some((socket, certificates)) = https {
-            let (admin, certificates) = (admin.clone(), certificates.keep_current(parts));
+            let (admin, certificates) = (admin.clone(), certificates.spawn_reloaders(parts));
             parts.router.spawn(async move {
                 let tls = certificates.wait().await.server_config();
                 listener::serve_tls(socket, admin, tls).await;
@@ -95,8 +95,8 @@ async fn listen(settings: &Settings, roles: Roles) -> Result<Option<TcpListener>
         Some(address) => super::node::bind("console.http", address).await.map(Some),
         None if roles == Roles::All => {
             let subject = if settings.console.https.is_some() { "the console's plain listener" } else { "the console" };
-            let taken = |error: &_| tracing::warn!(%error, "{subject} is off, because its default port 9090 is unavailable; set console.http");
-            Ok(TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT))).await.inspect_err(taken).ok())
+            let warn_unavailable = |error: &_| tracing::warn!(%error, "{subject} is off, because its default port 9090 is unavailable; set console.http");
+            Ok(TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT))).await.inspect_err(warn_unavailable).ok())
         }
         None => Ok(None),
     }

@@ -24,7 +24,7 @@ use crate::config::{ConfigError, LiveSettings, Settings};
 /// How often a router checks the database for a renewed ACME certificate.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
 /// The key under which the module `shared_state` stores an entity's value.
-const SHARED_VALUE: &str = "value";
+const SHARED_STATE_KEY: &str = "value";
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
@@ -41,7 +41,7 @@ pub(super) struct Certificates {
 
 enum Source {
     Manager(ManagerCertificates),
-    Own(HttpsCertificates),
+    Console(HttpsCertificates),
     Hosts(HttpsCertificates, TlsConfig),
 }
 
@@ -49,16 +49,16 @@ enum Source {
 ///
 /// # Errors
 /// The certificate is unreadable.
-fn own_files(settings: &Settings) -> Result<Option<HostCertificate>, TlsError> {
+fn console_certificate_files(settings: &Settings) -> Result<Option<HostCertificate>, TlsError> {
     let console = &settings.console;
     let Some((certificate, key)) = console.certificate.clone().zip(console.key.clone()) else { return Ok(None) };
-    let public = console.public_url.as_ref().and_then(|url| Some(url::Url::parse(url).ok()?.host_str()?.to_owned()));
-    let named = certificate_name(&certificate)?.map(|name| if name.contains(':') { format!("[{name}]") } else { name });
-    let host = public.or(named).unwrap_or_else(|| settings.hosts[0].domain.clone());
+    let public_host = console.public_url.as_ref().and_then(|url| Some(url::Url::parse(url).ok()?.host_str()?.to_owned()));
+    let name_in_certificate = certificate_name(&certificate)?.map(|name| if name.contains(':') { format!("[{name}]") } else { name });
+    let host = public_host.or(name_in_certificate).unwrap_or_else(|| settings.hosts[0].domain.clone());
     Ok(Some(HostCertificate { host, certificate, key }))
 }
 
-fn own_error(error: TlsError) -> ConfigError {
+fn console_certificate_error(error: TlsError) -> ConfigError {
     let reason = format!("{error}; name a PEM certificate and its key in console.certificate and console.key");
     ConfigError::Invalid { key: "console.certificate", reason }
 }
@@ -68,8 +68,8 @@ fn own_error(error: TlsError) -> ConfigError {
 /// # Errors
 /// The certificate and key are unreadable, or do not belong together.
 pub fn check_console_certificate(settings: &Settings) -> Result<(), ConfigError> {
-    let files = own_files(settings).map_err(own_error)?;
-    files.iter().try_for_each(vesta_connection_manager::check_certificate).map_err(own_error)
+    let files = console_certificate_files(settings).map_err(console_certificate_error)?;
+    files.iter().try_for_each(vesta_connection_manager::check_certificate).map_err(console_certificate_error)
 }
 
 impl Certificates {
@@ -77,19 +77,19 @@ impl Certificates {
     pub(super) fn load(
         live: &LiveSettings,
         data: &Path,
-        of_manager: Option<&ManagerCertificates>,
+        manager_certificates: Option<&ManagerCertificates>,
         expiry: &CertificateExpiry,
     ) -> Result<Self, ComposeError> {
         let settings = live.get();
         let mut config = super::manager::tls(&settings, data);
         let mut name = settings.hosts[0].domain.clone();
-        let source = match (own_files(&settings).map_err(own_error)?, of_manager) {
+        let source = match (console_certificate_files(&settings).map_err(console_certificate_error)?, manager_certificates) {
             (Some(files), _) => {
                 name = files.host.clone();
                 config.certificates = vec![files];
-                Source::Own(HttpsCertificates::load(&config, std::slice::from_ref(&name)).map_err(own_error)?)
+                Source::Console(HttpsCertificates::load(&config, std::slice::from_ref(&name)).map_err(console_certificate_error)?)
             }
-            (None, Some(of_manager)) => Source::Manager(of_manager.clone()),
+            (None, Some(manager_certificates)) => Source::Manager(manager_certificates.clone()),
             (None, None) => {
                 let hosts = Vec::from_iter(settings.hosts.iter().map(|host| host.domain.clone()));
                 let certificates = HttpsCertificates::load(&config, &hosts).map_err(|error| ComposeError::Setting {
@@ -102,24 +102,24 @@ impl Certificates {
                 Source::Hosts(certificates, config)
             }
         };
-        if let Source::Own(certificates) | Source::Hosts(certificates, _) = &source {
+        if let Source::Console(certificates) | Source::Hosts(certificates, _) = &source {
             expiry.watch_console(certificates.clone());
         }
         Ok(Self { name, source, live: live.clone() })
     }
 
     /// Spawns the tasks that load renewed certificates and those of new hosts. The tasks end when the router stops.
-    pub(super) fn keep_current(self, parts: &RouterParts) -> Arc<SetOnce<HttpsCertificates>> {
+    pub(super) fn spawn_reloaders(self, parts: &RouterParts) -> Arc<SetOnce<HttpsCertificates>> {
         let settings = self.live.get();
         let (certificates, hosts) = match self.source {
-            Source::Manager(of_manager) => return of_manager,
-            Source::Own(certificates) => (certificates, None),
+            Source::Manager(manager_certificates) => return manager_certificates,
+            Source::Console(certificates) => (certificates, None),
             Source::Hosts(certificates, config) => (certificates, Some(config)),
         };
         let (on_hangup, watched) = (certificates.clone(), certificates.clone());
         parts.router.spawn(self.live.on_reload(move || on_hangup.reload_changed()));
         let interval = super::manager::certificate_reload_interval(&settings);
-        let mut follower = hosts.map(|config| HostFollower {
+        let mut updater = hosts.map(|config| HostCertificateUpdater {
             config,
             acme: super::web::acme(&settings),
             first_host: settings.hosts[0].domain.clone(),
@@ -129,7 +129,7 @@ impl Certificates {
         parts.router.spawn(async move {
             let mut last_error = None;
             loop {
-                let error = refresh(&watched, follower.as_mut()).await.err().map(|error| error.to_string());
+                let error = refresh(&watched, updater.as_mut()).await.err().map(|error| error.to_string());
                 if let Some(error) = error.as_ref().filter(|_| error != last_error) {
                     tracing::warn!(error, "cannot update the console's certificates; retrying");
                 }
@@ -141,17 +141,17 @@ impl Certificates {
     }
 }
 
-async fn refresh(certificates: &HttpsCertificates, follower: Option<&mut HostFollower>) -> Result<(), Error> {
+async fn refresh(certificates: &HttpsCertificates, updater: Option<&mut HostCertificateUpdater>) -> Result<(), Error> {
     let reloaded = certificates.clone();
     tokio::task::spawn_blocking(move || reloaded.reload_changed()).await?;
-    match follower {
-        Some(follower) => follower.refresh(certificates).await,
+    match updater {
+        Some(updater) => updater.refresh(certificates).await,
         None => Ok(()),
     }
 }
 
 /// Gives a router a certificate for each host, including those added at run time.
-struct HostFollower {
+struct HostCertificateUpdater {
     config: TlsConfig,
     acme: Option<AcmeConfig>,
     /// The first virtual host, whose `shared_state` module stores the ACME certificates.
@@ -161,7 +161,7 @@ struct HostFollower {
     parts: RouterParts,
 }
 
-impl HostFollower {
+impl HostCertificateUpdater {
     async fn refresh(&mut self, certificates: &HttpsCertificates) -> Result<(), Error> {
         let mut hosts =
             Vec::from_iter(self.parts.router.engine().routes().domains(DomainKind::Host).map(str::to_owned));
@@ -184,7 +184,7 @@ impl HostFollower {
         if self.installed.get(&host).is_some_and(|(_, read_at)| read_at.elapsed() < RENEWAL_INTERVAL) {
             return Ok(());
         }
-        let Some(value) = self.parts.store.data(&entity, SHARED_VALUE).await? else { return Ok(()) };
+        let Some(value) = self.parts.store.data(&entity, SHARED_STATE_KEY).await? else { return Ok(()) };
         let stored = Element::parse(&value)?.text();
         if self.installed.get(&host).is_none_or(|(installed, _)| *installed != stored) {
             let (chain, key) = AcmeConfig::chain_and_key(&stored).ok_or("the stored certificate has no key")?;

@@ -34,7 +34,7 @@ impl EngineBuilder {
     ///
     /// # Errors
     /// As [`EngineBuilder::build`], or the file gives an address two owners.
-    pub fn build_first(&self, settings: &Settings) -> Result<Arc<Engine>, ComposeError> {
+    pub fn build_initial(&self, settings: &Settings) -> Result<Arc<Engine>, ComposeError> {
         let engine = self.build(settings)?;
         check_collisions(settings, &engine)?;
         Ok(engine)
@@ -64,14 +64,14 @@ impl EngineBuilder {
             let mut modules = vesta_modules::all(&config, self.started_at);
             // Insert before the entity capabilities module, which must be last because it hashes the features of all others.
             let (host, at) = (Host { domain: host.domain.clone() }, modules.len().saturating_sub(1));
-            let own: [Arc<dyn Module>; 5] = [
+            let server_modules: [Arc<dyn Module>; 5] = [
                 vesta_modules::disabled(&config),
                 admins.clone(),
                 self.service_administration.clone(),
                 self.bridge_reports.clone(),
                 plugins.clone(),
             ];
-            modules.splice(at..at, own.into_iter().chain(crate::extension::modules(settings, &host)?));
+            modules.splice(at..at, server_modules.into_iter().chain(crate::extension::modules(settings, &host)?));
             hosts.push((host, modules));
         }
         let engine = vesta_engine::engine::Settings {
@@ -97,7 +97,7 @@ impl EngineBuilder {
 /// # Errors
 /// Two hosts, services or components claim the same address.
 pub fn check_addresses(settings: &Settings) -> Result<(), ComposeError> {
-    EngineBuilder::new(Roles::ConnectionManager).build_first(settings).map(drop)
+    EngineBuilder::new(Roles::ConnectionManager).build_initial(settings).map(drop)
 }
 
 /// Rejects address collisions (threat T63). The exception is a host or component that replaces a built-in service at its default

@@ -14,8 +14,8 @@ pub const FORMER_DEFAULT_NAME: &str = "vesta";
 /// The configured name, or the node name in the certificate, or the host name.
 pub fn node_name(settings: &Settings) -> String {
     // An unusable certificate is reported when the node starts.
-    let certified = || NodeTls::load(node_tls_files(settings)?).ok()?.identity().name;
-    settings.name.clone().or_else(certified).unwrap_or_else(host_name)
+    let name_in_certificate = || NodeTls::load(node_tls_files(settings)?).ok()?.identity().name;
+    settings.name.clone().or_else(name_in_certificate).unwrap_or_else(host_name)
 }
 
 /// The machine's host name, which in Kubernetes is the pod's name.
@@ -54,15 +54,15 @@ pub fn security(settings: &Settings) -> Result<Security, ComposeError> {
 pub async fn router_address(settings: &Settings, name: &str) -> String {
     let cluster = &settings.cluster;
     let address = cluster.address.clone().unwrap_or_else(|| format!("{name}:{}", cluster.listen.port()));
-    let (own, parts) = (host_name(), address.rsplit_once(':'));
+    let (own_host_name, parts) = (host_name(), address.rsplit_once(':'));
     let Some((host, Ok(port))) = parts.map(|(host, port)| (host, port.parse::<u16>())) else { return address };
     // A name with more labels than `pod.service.namespace[.svc…]` belongs to something in front of the pod, such as a load balancer.
     let labels: Vec<_> = host.split('.').collect();
-    if !kubernetes::is_pod() || labels[0] != own || labels.get(3).is_some_and(|label| *label != "svc") {
+    if !kubernetes::is_pod() || labels[0] != own_host_name || labels.get(3).is_some_and(|label| *label != "svc") {
         return address;
     }
-    let is_served = |ip: &SocketAddr| !ip.ip().is_loopback() && (ip.is_ipv4() || cluster.listen.is_ipv6());
-    let found = tokio::net::lookup_host((own.as_str(), port)).await.ok().and_then(|mut found| found.find(is_served));
+    let is_reachable = |ip: &SocketAddr| !ip.ip().is_loopback() && (ip.is_ipv4() || cluster.listen.is_ipv6());
+    let found = tokio::net::lookup_host((own_host_name.as_str(), port)).await.ok().and_then(|mut found| found.find(is_reachable));
     found.map_or(address, |ip| ip.to_string())
 }
 
@@ -70,7 +70,7 @@ pub async fn router_address(settings: &Settings, name: &str) -> String {
 pub async fn zone(settings: &Settings) -> Result<String, ComposeError> {
     match &settings.kubernetes.node {
         Some(node) if settings.cluster.zone.is_empty() => {
-            Ok(Api::of_pod()?.zone_of(node).await?.unwrap_or_else(|| {
+            Ok(Api::in_cluster()?.zone_of(node).await?.unwrap_or_else(|| {
                 tracing::warn!(node, "the Kubernetes node has no label topology.kubernetes.io/zone; add it, or replicas will not be spread over zones");
                 String::new()
             }))

@@ -25,67 +25,67 @@ impl AttachDialer for LocalDialer {
 }
 
 /// The dialer of a router that has no peers. It cannot reach any node, and never needs to.
-pub struct Alone;
+pub struct NoPeersDialer;
 
-fn nobody(address: &str) -> LinkError {
+fn unreachable_error(address: &str) -> LinkError {
     LinkError::Unreachable { address: address.to_owned(), reason: "this process is the whole cluster".into() }
 }
 
 #[async_trait]
-impl ForwardDialer for Alone {
+impl ForwardDialer for NoPeersDialer {
     async fn forward(&self, router: &RouterInfo) -> Result<ForwardLink, LinkError> {
-        Err(nobody(&router.address))
+        Err(unreachable_error(&router.address))
     }
 }
 
 #[async_trait]
-impl RaftDialer for Alone {
+impl RaftDialer for NoPeersDialer {
     async fn append(&self, to: &RouterInfo, _: AppendRequest) -> Result<AppendReply, RaftCallError> {
-        Err(nobody(&to.address).into())
+        Err(unreachable_error(&to.address).into())
     }
     async fn vote(&self, to: &RouterInfo, _: VoteRequest) -> Result<VoteReply, RaftCallError> {
-        Err(nobody(&to.address).into())
+        Err(unreachable_error(&to.address).into())
     }
     async fn snapshot(&self, to: &RouterInfo, _: SnapshotRequest) -> Result<Vote, RaftCallError> {
-        Err(nobody(&to.address).into())
+        Err(unreachable_error(&to.address).into())
     }
     async fn transfer(&self, to: &RouterInfo, _: TransferRequest) -> Result<(), RaftCallError> {
-        Err(nobody(&to.address).into())
+        Err(unreachable_error(&to.address).into())
     }
 }
 
 #[async_trait]
-impl ClusterDialer for Alone {
+impl ClusterDialer for NoPeersDialer {
     async fn resolve(&self, name: &str) -> Result<Vec<String>, LinkError> {
-        Err(nobody(name))
+        Err(unreachable_error(name))
     }
     async fn exchange_leaders(&self, address: &str, _: Vec<Leader>) -> Result<Vec<Leader>, LinkError> {
-        Err(nobody(address))
+        Err(unreachable_error(address))
     }
     async fn change_shard(
         &self,
         address: &str,
         _: ShardChange,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
-        Err(nobody(address))
+        Err(unreachable_error(address))
     }
     async fn run_cluster_command(&self, address: &str, _: ClusterCommand) -> Result<Result<Outcome, AdministrationError>, LinkError> {
-        Err(nobody(address))
+        Err(unreachable_error(address))
     }
     async fn identify(&self, address: &str) -> Result<Identity, LinkError> {
-        Err(nobody(address))
+        Err(unreachable_error(address))
     }
     async fn admit(&self, address: &str, _: AdmitRequest) -> Result<Admission, LinkError> {
-        Err(nobody(address))
+        Err(unreachable_error(address))
     }
     async fn administer(
         &self,
         address: &str,
         _: AccountCommand,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
-        Err(nobody(address))
+        Err(unreachable_error(address))
     }
     async fn sessions(&self, address: &str, _: Option<&str>, _: u32) -> Result<Vec<SessionRecord>, LinkError> {
-        Err(nobody(address))
+        Err(unreachable_error(address))
     }
 }

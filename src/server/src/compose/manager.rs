@@ -63,17 +63,17 @@ pub fn redis(credentials: &Credentials, name: &str) -> Result<Arc<RedisReputatio
 }
 
 /// The connection manager's drain timing.
-pub fn leaving(settings: &Settings) -> DrainTiming {
+pub fn drain_timing(settings: &Settings) -> DrainTiming {
     DrainTiming { timeout: settings.clients.drain_timeout.0, delay: settings.clients.drain_delay.0 }
 }
 
 /// The certificate files that the configuration names.
 pub fn host_certificates(settings: &Settings) -> Vec<HostCertificate> {
-    let given = settings.hosts.iter().filter_map(|host| {
+    let configured = settings.hosts.iter().filter_map(|host| {
         let (certificate, key) = (host.certificate.clone()?, host.key.clone()?);
         Some(HostCertificate { host: host.domain.clone(), certificate, key })
     });
-    given.chain(super::web::certificate(settings)).collect()
+    configured.chain(super::web::certificate(settings)).collect()
 }
 
 /// The TLS configuration: the hosts' certificate files, the directory of self-issued certificates, and the reload interval.
@@ -94,7 +94,7 @@ pub(super) fn connection_rate(settings: &Settings) -> Rate {
 
 fn limits(settings: &Settings) -> LimitsConfig {
     let limits = &settings.limits;
-    let twice = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
+    let with_double_burst = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
     let connections_max = limits.connections.min(open_files::connections_max());
     if connections_max < limits.connections {
         tracing::info!(connections_max, "the limit on open files caps the number of client connections");
@@ -112,8 +112,8 @@ fn limits(settings: &Settings) -> LimitsConfig {
         exempt: limits.exempt.iter().map(|range| range.0).collect(),
         connections_per_address: limits.connections_per_address,
         connection_rate: connection_rate(settings),
-        stanza_rate: twice(limits.stanzas_per_second),
-        byte_rate: twice(limits.bytes_per_second.0 as f64),
+        stanza_rate: with_double_burst(limits.stanzas_per_second),
+        byte_rate: with_double_burst(limits.bytes_per_second.0 as f64),
         attempts_max: limits.login_attempts,
         failures_max: limits.failed_logins,
         ban_duration: limits.ban_duration.0,

@@ -21,7 +21,7 @@ use vesta_wire::tls::Security;
 use super::console::Listeners;
 use super::console_tls::ManagerCertificates;
 use super::engine::EngineBuilder;
-use super::in_process::{Alone, LocalDialer};
+use super::in_process::{NoPeersDialer, LocalDialer};
 use super::reporting::Reporter;
 use super::router::{self, RouterParts, make_directory};
 use super::scaling::{self, StatefulSet};
@@ -131,14 +131,14 @@ impl Node {
     }
 
     async fn start_all(&mut self, metrics: Metrics, router_metrics: Arc<RouterMetrics>) -> Result<(), ComposeError> {
-        let engine = self.engines.build_first(&self.settings)?;
+        let engine = self.engines.build_initial(&self.settings)?;
         let bridges =
             self.settings.bridges.prepare(None).map_err(|reason| ComposeError::Setting { key: "bridges", reason })?;
         let store = router::open_store(&self.settings, &self.data, true).await?;
-        let dialers = Dialers { raft: Arc::new(Alone), forward: Arc::new(Alone), cluster: Arc::new(Alone) };
-        let config = router::alone(&self.settings);
+        let dialers = Dialers { raft: Arc::new(NoPeersDialer), forward: Arc::new(NoPeersDialer), cluster: Arc::new(NoPeersDialer) };
+        let config = router::single_process_config(&self.settings);
         let parts = router::build(&self.settings, config, dialers, store, engine.clone(), router_metrics).await?;
-        let administration = self.adopt_router(&parts).await?;
+        let administration = self.attach_router(&parts).await?;
         join(parts.router.clone(), parts.raft.clone()).await?;
         self.serve_socket(administration.clone())?;
         if let Some(address) = self.settings.administration.grpc {
@@ -146,7 +146,7 @@ impl Node {
             self.serve_grpc(bind("administration.grpc", address).await?, self.security()?, services, &parts);
         }
         let dialer = Arc::new(LocalDialer(Arc::new(Acceptor(parts.router.clone()))));
-        self.open_to_clients(&engine, None, dialer, metrics)?.ready().await;
+        self.start_client_listeners(&engine, None, dialer, metrics)?.ready().await;
         self.synchronized.cancelled().await;
         for bridge in bridges {
             self.spawn(async {
@@ -159,17 +159,17 @@ impl Node {
 
     async fn start_router(&mut self, metrics: Arc<RouterMetrics>) -> Result<(), ComposeError> {
         let security = self.security()?;
-        let config = router::of_cluster(&self.settings, &self.data).await?;
+        let config = router::cluster_config(&self.settings, &self.data).await?;
         if let Some(name) = self.settings.kubernetes.statefulset.clone() {
-            self.statefulset = Some(StatefulSet { api: Api::of_pod()?, name });
+            self.statefulset = Some(StatefulSet { api: Api::in_cluster()?, name });
         }
         let listener = bind("cluster.listen", self.settings.cluster.listen).await?;
-        let engine = self.engines.build_first(&self.settings)?;
+        let engine = self.engines.build_initial(&self.settings)?;
         let store = router::open_store(&self.settings, &self.data, false).await?;
         let dialer = Arc::new(GrpcDialer::new(security.clone(), self.tasks.clone(), self.stop.clone()));
         let dialers = Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer };
         let parts = router::build(&self.settings, config, dialers, store, engine, metrics).await?;
-        let administration = self.adopt_router(&parts).await?;
+        let administration = self.attach_router(&parts).await?;
         let acceptor = Arc::new(Acceptor(parts.router.clone()));
         let services = Services {
             attach: Some(acceptor.clone()),
@@ -202,13 +202,13 @@ impl Node {
         }
         parts.router.spawn(recovery::write_heartbeats(parts.clone()));
         if let Some(statefulset) = self.statefulset.clone() {
-            parts.router.spawn(statefulset.follow(parts.clone()));
+            parts.router.spawn(statefulset.sync_cluster_size(parts.clone()));
         }
         Ok(())
     }
 
     /// Attaches a router to this node, and starts its readiness checks and administration layer. Returns the service for `vesta ctl`.
-    async fn adopt_router(&mut self, parts: &RouterParts) -> Result<Arc<dyn Administration>, ComposeError> {
+    async fn attach_router(&mut self, parts: &RouterParts) -> Result<Arc<dyn Administration>, ComposeError> {
         self.router = Some(parts.clone());
         readiness::watch_router(&self.health, parts);
         parts.router.spawn(vesta_router::sampler::run(parts.router.clone()));
@@ -230,16 +230,16 @@ impl Node {
             return Err(ComposeError::Setting { key: "cluster.join", reason });
         }
         let dialer = Arc::new(GrpcDialer::new(self.security()?, self.tasks.clone(), self.stop.clone()));
-        let (engine, routers) = (self.engines.build_first(&self.settings)?, manager::routers(&self.settings));
-        let connections = self.open_to_clients(&engine, Some(routers), dialer, metrics)?.connection_counter();
+        let (engine, routers) = (self.engines.build_initial(&self.settings)?, manager::routers(&self.settings));
+        let connections = self.start_client_listeners(&engine, Some(routers), dialer, metrics)?.connection_counter();
         if self.settings.kubernetes.pod_deletion_cost {
-            self.spawn(scaling::publish_deletion_cost(Api::of_pod()?, identity::host_name(), connections));
+            self.spawn(scaling::publish_deletion_cost(Api::in_cluster()?, identity::host_name(), connections));
         }
         Ok(())
     }
 
     /// Starts the connection manager. Without `routers`, it attaches to the router in this process.
-    fn open_to_clients(
+    fn start_client_listeners(
         &mut self,
         engine: &Engine,
         routers: Option<Vec<Arc<str>>>,
@@ -262,8 +262,8 @@ impl Node {
         let reporter = Reporter {
             control: handle.control(),
             metrics,
-            expiries: Box::new(handle.certificate_expiries()),
-            file: self.settings.clone(),
+            certificate_expiries: Box::new(handle.certificate_expiries()),
+            file_settings: self.settings.clone(),
             live: self.live.clone(),
             data: self.data.clone(),
             engines: self.engines.clone(),
@@ -336,8 +336,8 @@ impl Node {
     /// A line that tells a person where the console is, or how to create its first administrator.
     pub async fn console_hint(&self) -> Option<String> {
         let (admin, url) = self.console.as_ref()?;
-        let failed = |error: &_| tracing::warn!(%error, "cannot create the console's set-up link; run `vesta ctl console setup`");
-        Some(match admin.setup_link().await.inspect_err(failed).ok().flatten() {
+        let warn_failure = |error: &_| tracing::warn!(%error, "cannot create the console's set-up link; run `vesta ctl console setup`");
+        Some(match admin.setup_link().await.inspect_err(warn_failure).ok().flatten() {
             Some(link) => {
                 format!("Create the first administrator of the console, with this one-time link:\n    {link}\n")
             }
@@ -369,7 +369,7 @@ impl Node {
             match self.router {
                 // A single process does not drain, because no other node could take its clients.
                 Some(_) => handle.shutdown().await,
-                None => handle.drain(manager::leaving(&self.settings)).await,
+                None => handle.drain(manager::drain_timing(&self.settings)).await,
             }
         }
         if let Some(parts) = self.router.take() {

@@ -3,14 +3,14 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Files kept free for health checks, links, the database and logs.
-const RESERVE: u64 = 256;
+const RESERVED_FILES: u64 = 256;
 /// Linux's default ceiling, for a process whose hard limit is "unlimited".
-const CEILING: u64 = 1 << 20;
+const DEFAULT_HARD_LIMIT: u64 = 1 << 20;
 
 /// Raises the soft limit to the hard limit.
 pub fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let wanted = maximum.unwrap_or(CEILING);
+    let wanted = maximum.unwrap_or(DEFAULT_HARD_LIMIT);
     if current.is_some_and(|current| current < wanted)
         && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum })
     {
@@ -21,5 +21,5 @@ pub fn raise_limit() {
 /// The number of client connections that fit within the limit on open files.
 pub fn connections_max() -> usize {
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    usize::try_from(limit - RESERVE.min(limit / 2)).unwrap_or(usize::MAX)
+    usize::try_from(limit - RESERVED_FILES.min(limit / 2)).unwrap_or(usize::MAX)
 }

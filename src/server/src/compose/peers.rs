@@ -33,8 +33,8 @@ pub fn engine_settings(settings: &Settings, roles: Roles) -> Result<PeerSettings
 
 /// A virtual host's components.
 pub fn components_of(settings: &Settings, host: &str) -> Vec<Component> {
-    let own = settings.components.external.iter().filter(|it| it.host.as_deref() == Some(host));
-    own.filter_map(|it| {
+    let of_host = settings.components.external.iter().filter(|it| it.host.as_deref() == Some(host));
+    of_host.filter_map(|it| {
         Some(Component {
             address: Jid::parse(&it.domain).ok()?,
             privileges: it.privileges.clone(),
@@ -75,10 +75,10 @@ pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<Pee
         greetings
             .extend(domains.filter_map(|domain| Some((domain.clone(), grant_messages(&modules, &host.domain, &domain)?))));
     }
-    let twice = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
+    let with_double_burst = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
     Ok(Some(PeersConfig {
         listeners,
-        domains: Arc::new(Policy { routes: engine.routes().clone(), federation: federation.clone(), greetings }),
+        domains: Arc::new(DomainPolicy { routes: engine.routes().clone(), federation: federation.clone(), greetings }),
         trust: trust(settings)?,
         routes: federation
             .routes
@@ -87,20 +87,20 @@ pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<Pee
             .collect::<Result<_, ConfigError>>()?,
         private_ranges: federation.private_ranges.iter().map(|range| range.0).collect(),
         stanza_bytes: federation.stanza.0 as usize,
-        stanza_rate: twice(federation.stanzas_per_second),
-        byte_rate: twice(federation.bytes_per_second.0 as f64),
+        stanza_rate: with_double_burst(federation.stanzas_per_second),
+        byte_rate: with_double_burst(federation.bytes_per_second.0 as f64),
         idle_timeout: federation.idle_timeout.0,
     }))
 }
 
 #[derive(Debug)]
-struct Policy {
+struct DomainPolicy {
     routes: RouteTable,
     federation: Federation,
     greetings: BTreeMap<String, Vec<Envelope>>,
 }
 
-impl DomainPolicy for Policy {
+impl DomainPolicy for DomainPolicy {
     fn is_local(&self, domain: &str) -> bool {
         self.routes.kind(domain).is_some_and(|kind| kind != DomainKind::Remote)
     }

@@ -20,14 +20,14 @@ pub fn watch_router(health: &Health, parts: &RouterParts) {
     health.set("replicas", move || router.not_ready_reason());
 
     // At start-up every shard needs a known leader. Later a majority suffices: no other router can serve a shard without quorum either.
-    let (router, were_known) = (parts.router.clone(), AtomicBool::new(false));
+    let (router, all_leaders_seen) = (parts.router.clone(), AtomicBool::new(false));
     health.set("leaders", move || {
         let leaders = router.leaders();
         let known = leaders.iter().filter(|leader| leader.node.is_some()).count();
         if !leaders.is_empty() && known == leaders.len() {
-            were_known.store(true, Ordering::Relaxed);
+            all_leaders_seen.store(true, Ordering::Relaxed);
         }
-        let passes = were_known.load(Ordering::Relaxed) && 2 * known > leaders.len();
+        let passes = all_leaders_seen.load(Ordering::Relaxed) && 2 * known > leaders.len();
         (!passes).then(|| format!("{known} of {} shards have a known leader", leaders.len()))
     });
 

@@ -13,17 +13,17 @@ use vesta_router::cluster::join::{BOOTSTRAP_MARKER, can_reach_member};
 use super::router::RouterParts;
 use crate::clock;
 
-const HEARTBEAT: &str = "cluster-heartbeat";
+const HEARTBEAT_KEY: &str = "cluster-heartbeat";
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// How long the old cluster's heartbeat must stay unchanged before the cluster counts as abandoned.
-const SILENCE: Duration = Duration::from_secs(20);
+const ABANDONED_AFTER: Duration = Duration::from_secs(20);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Writes the heartbeat until the router ends. To be started once the router is a member.
 pub async fn write_heartbeats(parts: RouterParts) {
     loop {
         // Readers only check whether the value changes, so clocks need not agree.
-        if let Err(error) = parts.store.set_deployment_secret(HEARTBEAT, &clock::now().0.to_be_bytes()).await {
+        if let Err(error) = parts.store.set_deployment_secret(HEARTBEAT_KEY, &clock::now().0.to_be_bytes()).await {
             tracing::debug!(%error, "cannot write the cluster heartbeat");
         }
         sleep(HEARTBEAT_INTERVAL).await;
@@ -32,14 +32,14 @@ pub async fn write_heartbeats(parts: RouterParts) {
 
 /// Deletes the bootstrap marker of an abandoned cluster, so that a new one can bootstrap. Returns once this router is a cluster member.
 pub async fn release_abandoned_database(parts: RouterParts) {
-    let mut unchanged: Option<(Signs, Instant)> = None;
+    let mut unchanged: Option<(ClusterLiveness, Instant)> = None;
     loop {
         sleep(CHECK_INTERVAL).await;
         if parts.router.member().is_some() {
             return;
         }
-        let signs = match Signs::read(&parts).await {
-            Ok(Some(signs)) if !can_reach_member(&parts.router).await => signs,
+        let liveness = match ClusterLiveness::read(&parts).await {
+            Ok(Some(liveness)) if !can_reach_member(&parts.router).await => liveness,
             // The join loop logs why the router is waiting.
             _ => {
                 unchanged = None;
@@ -47,33 +47,33 @@ pub async fn release_abandoned_database(parts: RouterParts) {
             }
         };
         match &unchanged {
-            Some((before, since)) if *before == signs && since.elapsed() < SILENCE => {}
-            Some((before, _)) if *before == signs => {
+            Some((before, since)) if *before == liveness && since.elapsed() < ABANDONED_AFTER => {}
+            Some((before, _)) if *before == liveness => {
                 tracing::warn!("the database's previous cluster is gone; bootstrapping a new one with the stored data");
                 // Delete the marker only if it is unchanged, because another router may have bootstrapped in the meantime.
-                if let Err(error) = parts.store.forget_deployment_secret_if(BOOTSTRAP_MARKER, &signs.cluster).await {
+                if let Err(error) = parts.store.forget_deployment_secret_if(BOOTSTRAP_MARKER, &liveness.bootstrap_marker).await {
                     tracing::warn!(%error, "cannot release the database; retrying");
                 }
                 unchanged = None;
             }
-            _ => unchanged = Some((signs, Instant::now())),
+            _ => unchanged = Some((liveness, Instant::now())),
         }
     }
 }
 
 /// The bootstrap marker in the database, and the latest heartbeat of the cluster that wrote it.
 #[derive(PartialEq, Eq)]
-struct Signs {
-    cluster: Vec<u8>,
+struct ClusterLiveness {
+    bootstrap_marker: Vec<u8>,
     heartbeat: Option<Vec<u8>>,
 }
 
-impl Signs {
+impl ClusterLiveness {
     /// `None` if the database belongs to no cluster.
     async fn read(parts: &RouterParts) -> Result<Option<Self>, StoreError> {
         // Ping first. It fails at once during a database outage, whereas reads would retry and make the outage look like a dead cluster.
         vesta_engine::Store::ping(&*parts.store).await?;
-        let Some(cluster) = parts.store.find_deployment_secret(BOOTSTRAP_MARKER).await? else { return Ok(None) };
-        Ok(Some(Self { cluster, heartbeat: parts.store.find_deployment_secret(HEARTBEAT).await? }))
+        let Some(bootstrap_marker) = parts.store.find_deployment_secret(BOOTSTRAP_MARKER).await? else { return Ok(None) };
+        Ok(Some(Self { bootstrap_marker, heartbeat: parts.store.find_deployment_secret(HEARTBEAT_KEY).await? }))
     }
 }

@@ -18,14 +18,14 @@ use super::{Roles, manager};
 use crate::config::{LiveSettings, Settings, runtime};
 
 /// The report interval at start-up, until the run-time settings have arrived.
-const FIRST_INTERVAL: Duration = Duration::from_millis(100);
+const STARTUP_REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
 pub struct Reporter {
     pub control: Control,
     pub metrics: Metrics,
-    pub expiries: Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>,
+    pub certificate_expiries: Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>,
     /// The configuration at start-up.
-    pub file: Arc<Settings>,
+    pub file_settings: Arc<Settings>,
     pub live: LiveSettings,
     pub data: PathBuf,
     pub engines: EngineBuilder,
@@ -38,7 +38,7 @@ impl Reporter {
         let mut registry = Registry::default();
         vesta_connection_manager::register(&self.metrics, &mut registry);
         let (mut hash, mut entries, mut effective, mut last) =
-            (String::new(), None, (*self.file).clone(), Totals::read(&registry));
+            (String::new(), None, (*self.file_settings).clone(), Totals::read(&registry));
         let mut is_stopping = false;
         loop {
             let totals = Totals::read(&registry);
@@ -63,7 +63,7 @@ impl Reporter {
                 is_stopping = true;
                 crate::signals::stop_self(order == Order::Restart);
             }
-            tokio::time::sleep(if self.synchronized.is_cancelled() { REPORT_INTERVAL } else { FIRST_INTERVAL }).await;
+            tokio::time::sleep(if self.synchronized.is_cancelled() { REPORT_INTERVAL } else { STARTUP_REPORT_INTERVAL }).await;
         }
     }
 
@@ -73,19 +73,19 @@ impl Reporter {
             .bans()
             .into_iter()
             .take(1_000)
-            .map(|(network, left)| (network.to_string(), now() + left.as_millis() as u64));
+            .map(|(network, remaining)| (network.to_string(), now() + remaining.as_millis() as u64));
         Report {
             version: env!("CARGO_PKG_VERSION").into(),
             settings_hash: settings_hash.into(),
             load,
-            certificates: (self.expiries)(),
+            certificates: (self.certificate_expiries)(),
             bans: bans.collect(),
             warnings: if self.engines.roles == Roles::All { Vec::new() } else { crate::telemetry::warnings::recent() },
         }
     }
 
     fn apply(&self, entries: &[Entry], effective: &mut Settings) -> Result<(), Box<dyn std::error::Error>> {
-        let settings = runtime::overlay(&self.file, entries)?;
+        let settings = runtime::overlay(&self.file_settings, entries)?;
         if settings != *effective {
             let mut config = manager::config(&settings, &self.data, &*self.engines.build(&settings)?)?;
             config.web = super::web::config(&settings, &self.data, self.engines.roles)?;
@@ -100,12 +100,12 @@ impl Reporter {
         for entry in
             entries.iter().filter(|entry| entry.key == BAN && before.is_none_or(|before| !before.contains(entry)))
         {
-            let left = Duration::from_millis(entry.value.parse::<u64>().unwrap_or(0).saturating_sub(now()));
+            let remaining = Duration::from_millis(entry.value.parse::<u64>().unwrap_or(0).saturating_sub(now()));
             // At start-up, a ban that ended long ago must not lift a newer automatic one.
             if let Ok(network) = entry.scope.parse()
-                && (before.is_some() || !left.is_zero())
+                && (before.is_some() || !remaining.is_zero())
             {
-                self.control.set_ban(network, left).await;
+                self.control.set_ban(network, remaining).await;
             }
         }
     }
@@ -114,17 +114,17 @@ impl Reporter {
 /// The counters that rates are computed from.
 #[derive(Default)]
 struct Totals {
-    at: u64,
+    read_at: u64,
     messages: f64,
     logins: f64,
     errors: f64,
     /// Cumulative counts of deliveries, by upper bound in microseconds.
-    deliveries: BTreeMap<u64, u64>,
+    delivery_buckets: BTreeMap<u64, u64>,
 }
 
 impl Totals {
     fn read(registry: &Registry) -> Self {
-        let mut totals = Self { at: now(), ..Self::default() };
+        let mut totals = Self { read_at: now(), ..Self::default() };
         for family in encode(registry).unwrap_or_default() {
             for metric in &family.metric {
                 let has = |value: &str| metric.label.iter().any(|label| label.value == value);
@@ -135,7 +135,7 @@ impl Totals {
                     "stanza_errors" => totals.errors += count,
                     "delivery_duration_seconds" => {
                         for bucket in metric.histogram.iter().flat_map(|histogram| &histogram.bucket) {
-                            *totals.deliveries.entry((bucket.upper_bound.min(60.0) * 1e6) as u64).or_default() +=
+                            *totals.delivery_buckets.entry((bucket.upper_bound.min(60.0) * 1e6) as u64).or_default() +=
                                 bucket.cumulative_count;
                         }
                     }
@@ -147,12 +147,12 @@ impl Totals {
     }
 
     fn since(&self, earlier: &Self) -> Load {
-        let seconds = self.at.saturating_sub(earlier.at).max(1_000) as f64 / 1000.0;
+        let seconds = self.read_at.saturating_sub(earlier.read_at).max(1_000) as f64 / 1000.0;
         let rate = |now: f64, before: f64| ((now - before) / seconds * 10.0).round() / 10.0;
         let counts = self
-            .deliveries
+            .delivery_buckets
             .iter()
-            .map(|(bound, count)| (*bound, count.saturating_sub(*earlier.deliveries.get(bound).unwrap_or(&0))));
+            .map(|(bound, count)| (*bound, count.saturating_sub(*earlier.delivery_buckets.get(bound).unwrap_or(&0))));
         let all = counts.clone().next_back().map_or(0, |(_, count)| count);
         let percentile = counts.into_iter().find(|(_, count)| all > 0 && count * 100 >= all * 99);
         Load {

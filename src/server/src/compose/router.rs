@@ -20,7 +20,7 @@ pub const RAFT: &str = "raft";
 /// The SQLite database in the data directory.
 pub const DATABASE: &str = "vesta.db";
 /// The interval between checks of the database's durability settings.
-const DURABILITY_EVERY: Duration = Duration::from_secs(60);
+const DURABILITY_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A router and its dependencies. Clones share them.
 #[derive(Clone)]
@@ -36,7 +36,7 @@ pub struct RouterParts {
 }
 
 /// The URL and options of the PostgreSQL database, or `None` for SQLite.
-fn postgres(settings: &Settings) -> Result<Option<(String, PostgresOptions)>, ComposeError> {
+fn postgres_options(settings: &Settings) -> Result<Option<(String, PostgresOptions)>, ComposeError> {
     let secrets::Credentials { url, password } = secrets::storage(settings)?;
     let options = PostgresOptions {
         password,
@@ -52,7 +52,7 @@ fn postgres(settings: &Settings) -> Result<Option<(String, PostgresOptions)>, Co
 /// # Errors
 /// A file with the URL or password cannot be read.
 pub fn uses_sqlite(settings: &Settings) -> Result<bool, ComposeError> {
-    Ok(postgres(settings)?.is_none())
+    Ok(postgres_options(settings)?.is_none())
 }
 
 /// Applies the missing migrations to the configured database.
@@ -60,7 +60,7 @@ pub fn uses_sqlite(settings: &Settings) -> Result<bool, ComposeError> {
 /// # Errors
 /// The database is unavailable or refuses.
 pub async fn migrate(settings: &Settings, data: &Path) -> Result<(), ComposeError> {
-    if let Some((url, options)) = postgres(settings)? {
+    if let Some((url, options)) = postgres_options(settings)? {
         return Ok(SqlStore::migrate_postgres(&url, &options).await?);
     }
     make_directory(data)?;
@@ -69,11 +69,11 @@ pub async fn migrate(settings: &Settings, data: &Path) -> Result<(), ComposeErro
 }
 
 /// Opens the store that the configuration names.
-pub async fn open_store(settings: &Settings, data: &Path, alone: bool) -> Result<Arc<SqlStore>, ComposeError> {
-    if let Some((url, options)) = postgres(settings)? {
+pub async fn open_store(settings: &Settings, data: &Path, is_single_process: bool) -> Result<Arc<SqlStore>, ComposeError> {
+    if let Some((url, options)) = postgres_options(settings)? {
         return Ok(Arc::new(SqlStore::open_postgres(&url, options).await?));
     }
-    if !alone {
+    if !is_single_process {
         let reason = "a cluster's routers share their data: set a PostgreSQL URL \
                       (postgres://user:password@host:5432/database)";
         return Err(ComposeError::Setting { key: "storage.url", reason: reason.into() });
@@ -104,24 +104,24 @@ pub async fn build(
     if settings.storage.search_index {
         store.enable_search_index();
     }
-    let watched = metrics.clone();
+    let durability_metrics = metrics.clone();
     let parts = RouterParts { config, engine, store: store.clone(), dialers, metrics };
     let router = Router::new(parts);
     let note = Arc::new(RwLock::new("not asked yet".to_owned()));
-    router.spawn(watch_durability(store.clone(), note.clone(), watched));
+    router.spawn(watch_durability(store.clone(), note.clone(), durability_metrics));
     let administration =
         Arc::new(RouterAdministration { router: router.clone(), database_description: Arc::new(move || note.read().clone()) });
     Ok(RouterParts { router, raft, store, administration })
 }
 
 /// The router configuration for `vesta serve`: a single-node cluster.
-pub fn alone(settings: &Settings) -> RouterConfig {
+pub fn single_process_config(settings: &Settings) -> RouterConfig {
     RouterConfig {
         name: identity::node_name(settings),
         address: String::new(),
         join: Vec::new(),
         zone: String::new(),
-        shards: shards_alone(),
+        shards: single_process_shard_count(),
         log: LogLocation::Memory,
         manager_grace: settings.cluster.manager_timeout.0,
         hibernation_timeout: settings.clients.push_resume_timeout.0,
@@ -130,13 +130,13 @@ pub fn alone(settings: &Settings) -> RouterConfig {
 }
 
 /// The shard count of a single process, high enough that its threads seldom contend. Each shard takes about 1.5 MB.
-fn shards_alone() -> u32 {
+fn single_process_shard_count() -> u32 {
     let threads = std::thread::available_parallelism().map_or(1, |threads| threads.get() as u32);
     (2 * threads).clamp(4, 64)
 }
 
 /// The configuration of a router in a cluster.
-pub async fn of_cluster(settings: &Settings, data: &Path) -> Result<RouterConfig, ComposeError> {
+pub async fn cluster_config(settings: &Settings, data: &Path) -> Result<RouterConfig, ComposeError> {
     let cluster = &settings.cluster;
     if cluster.join.is_empty() {
         let reason = "set it to a router's `host:port` (the first router names itself), or to a DNS name that resolves to all routers";
@@ -198,13 +198,13 @@ async fn watch_durability(store: Arc<SqlStore>, note: Arc<RwLock<String>>, metri
                 *note.write() = text;
             }
         }
-        tokio::time::sleep(DURABILITY_EVERY).await;
+        tokio::time::sleep(DURABILITY_CHECK_INTERVAL).await;
     }
 }
 
 /// Creates a directory that only the current user can access.
 pub fn make_directory(path: &Path) -> Result<(), ComposeError> {
     use std::os::unix::fs::DirBuilderExt;
-    let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
-    made.map_err(|reason| ComposeError::Directory { path: path.into(), reason })
+    let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+    created.map_err(|reason| ComposeError::Directory { path: path.into(), reason })
 }

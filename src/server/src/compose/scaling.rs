@@ -33,18 +33,18 @@ impl StatefulSet {
 
     /// Keeps the cluster size equal to the replica count while this router leads `meta`. This also removes surplus routers that died
     /// without a signal. Zero replicas means that the cluster is stopped, not shrunk.
-    pub async fn follow(self, parts: RouterParts) {
+    pub async fn sync_cluster_size(self, parts: RouterParts) {
         let mut last_error = None;
         loop {
             sleep(POLL_INTERVAL).await;
             let Some(meta) = parts.router.meta().filter(|meta| meta.is_leader_now()) else { continue };
             let error = match self.ordinals().await {
-                Ok(ordinals) if ordinals.is_empty() || meta.read(|machine| machine.0.size()) == size_of(&ordinals) => {
+                Ok(ordinals) if ordinals.is_empty() || meta.read(|machine| machine.0.size()) == replica_count(&ordinals) => {
                     None
                 }
                 Ok(ordinals) => {
-                    tracing::info!(size = size_of(&ordinals), "setting the cluster size from the StatefulSet");
-                    order(&parts, ClusterCommand::Resize { size: size_of(&ordinals) }).await.err()
+                    tracing::info!(size = replica_count(&ordinals), "setting the cluster size from the StatefulSet");
+                    run_cluster_command(&parts, ClusterCommand::Resize { size: replica_count(&ordinals) }).await.err()
                 }
                 Err(error) => Some(error.to_string()),
             };
@@ -62,14 +62,14 @@ impl StatefulSet {
         if !is_surplus(&self.name, name, &ordinals) {
             return Ok(false);
         }
-        order(parts, ClusterCommand::Resize { size: size_of(&ordinals) }).await?;
+        run_cluster_command(parts, ClusterCommand::Resize { size: replica_count(&ordinals) }).await?;
         // Decommission explicitly: with only a resize, a later scale-up would cancel the removal although this pod is terminating.
-        order(parts, ClusterCommand::Decommission { router: name.clone() }).await?;
+        run_cluster_command(parts, ClusterCommand::Decommission { router: name.clone() }).await?;
         Ok(true)
     }
 }
 
-fn size_of(ordinals: &Range<u64>) -> Option<u32> {
+fn replica_count(ordinals: &Range<u64>) -> Option<u32> {
     u32::try_from(ordinals.end - ordinals.start).ok()
 }
 
@@ -78,7 +78,7 @@ fn is_surplus(statefulset: &str, pod: &str, ordinals: &Range<u64>) -> bool {
     !ordinals.is_empty() && ordinal.is_some_and(|ordinal| !ordinals.contains(&ordinal))
 }
 
-async fn order(parts: &RouterParts, command: ClusterCommand) -> Result<(), String> {
+async fn run_cluster_command(parts: &RouterParts, command: ClusterCommand) -> Result<(), String> {
     parts.administration.run_cluster_command(command).await.map(drop).map_err(|error| error.to_string())
 }
 
@@ -124,11 +124,11 @@ async fn wait_while_leaving(parts: &RouterParts, statefulset: Option<&StatefulSe
 pub async fn publish_deletion_cost(api: Api, pod: String, connections: impl Fn() -> usize) {
     let mut published: Option<usize> = None;
     loop {
-        let now = connections();
+        let count = connections();
         // Every update is a write to etcd, so changes below a tenth are skipped.
-        if published.is_none_or(|old| old.abs_diff(now) > old / 10) {
-            match api.set_deletion_cost(&pod, now).await {
-                Ok(()) => published = Some(now),
+        if published.is_none_or(|old| old.abs_diff(count) > old / 10) {
+            match api.set_deletion_cost(&pod, count).await {
+                Ok(()) => published = Some(count),
                 Err(error) => tracing::warn!(%error, "cannot set the pod's deletion cost"),
             }
         }

@@ -109,7 +109,7 @@ pub fn plain_upload_url(settings: &Settings, roles: Roles, domain: &str) -> Opti
 }
 
 /// The DNS name in `web.public_url`, if it is not a virtual host's domain.
-fn own_name(settings: &Settings) -> Option<String> {
+fn public_url_domain(settings: &Settings) -> Option<String> {
     let name = vesta_xmpp::jid::prepare_domain(public_url(settings)?.domain()?).ok()?.into_owned();
     settings.hosts.iter().all(|host| host.domain != name).then_some(name)
 }
@@ -117,7 +117,7 @@ fn own_name(settings: &Settings) -> Option<String> {
 /// The files of `web.certificate`.
 pub fn certificate(settings: &Settings) -> Option<HostCertificate> {
     let (certificate, key) = (settings.web.certificate.clone()?, settings.web.key.clone()?);
-    Some(HostCertificate { host: own_name(settings)?, certificate, key })
+    Some(HostCertificate { host: public_url_domain(settings)?, certificate, key })
 }
 
 /// The ACME configuration, with the DNS names that need a certificate. `None` if ACME is disabled.
@@ -132,9 +132,9 @@ pub fn acme(settings: &Settings) -> Option<AcmeConfig> {
         std::iter::once(host.domain.clone()).chain(others.filter(|_| settings.federation.is_enabled()))
     });
     // Without an HTTPS listener, a reverse proxy terminates TLS for `web.public_url` and holds that certificate.
-    let needs_own = web.certificate.is_none() && web.https.as_ref().is_some_and(|https| !https.is_empty());
+    let needs_web_certificate = web.certificate.is_none() && web.https.as_ref().is_some_and(|https| !https.is_empty());
     acme.enabled.then(|| AcmeConfig {
-        names: hosts.chain(own_name(settings).filter(|_| needs_own)).collect(),
+        names: hosts.chain(public_url_domain(settings).filter(|_| needs_web_certificate)).collect(),
         directory: acme.directory.clone(),
         email: acme.email.clone(),
         ca: acme.ca.clone(),

@@ -105,7 +105,7 @@ impl Authentication {
     /// # Errors
     /// The host's `authentication` table is invalid.
     pub fn of(settings: &Settings, host: &Host) -> Result<Self, ConfigError> {
-        super::load::overridden(&settings.authentication, host.authentication.as_ref(), || {
+        super::load::with_overrides(&settings.authentication, host.authentication.as_ref(), || {
             format!("hosts.authentication of {}", host.domain)
         })
     }

@@ -9,11 +9,11 @@ use super::Settings;
 use super::peers::External;
 
 /// The generated component secret of in-process bridges. It stays the same across reloads, and never leaves the process.
-static SECRET: LazyLock<String> = LazyLock::new(vesta_plugins::webhook::new_secret);
+static LOCAL_BRIDGE_SECRET: LazyLock<String> = LazyLock::new(vesta_plugins::webhook::new_secret);
 
 /// Whether a bridge uses the generated in-process secret, and so can run only inside `vesta serve`.
 pub fn is_local(component: &vesta_bridges::ComponentConfig) -> bool {
-    component.secret.as_ref().is_some_and(|it| it.0 == *SECRET)
+    component.secret.as_ref().is_some_and(|it| it.0 == *LOCAL_BRIDGE_SECRET)
 }
 
 /// Declares each bridge without a `server` key as an external component. Adds a loopback listener if components have no listener.
@@ -36,10 +36,10 @@ pub(super) fn connect_locally(Settings { bridges, components, hosts, .. }: &mut 
                     (declared.secret.clone().map(Hidden), declared.secret_file.clone())
             }
             None => {
-                (component.secret, component.secret_file) = (Some(Hidden(SECRET.clone())), None);
+                (component.secret, component.secret_file) = (Some(Hidden(LOCAL_BRIDGE_SECRET.clone())), None);
                 components.external.push(External {
                     domain: component.domain.clone(),
-                    secret: Some(SECRET.clone()),
+                    secret: Some(LOCAL_BRIDGE_SECRET.clone()),
                     ..External::default()
                 });
             }

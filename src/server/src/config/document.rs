@@ -48,12 +48,12 @@ impl<'a> Node<'a> {
         }
         for key in ["anyOf", "allOf", "oneOf"] {
             let options = self.schema.get(key).and_then(Value::as_array);
-            let present = options.and_then(|options| {
+            let non_null = options.and_then(|options| {
                 options
                     .iter()
                     .find(|it| it.get("type").and_then(Value::as_str) != Some("null") && it.get("$ref").is_some())
             });
-            if let Some(schema) = present {
+            if let Some(schema) = non_null {
                 return Node { root: self.root, schema }.resolve();
             }
         }
@@ -191,7 +191,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_default_file_is_valid_and_means_the_defaults() {
+    fn default_file_parses_to_the_default_settings() {
         let file = default_file();
         let read: Settings = toml::from_str(&file).unwrap_or_else(|error| panic!("{error}\n{file}"));
         assert_eq!(read, Settings::default());

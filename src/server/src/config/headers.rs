@@ -14,15 +14,15 @@ pub struct Headers(Vec<(AsciiMetadataKey, AsciiMetadataValue)>);
 impl Headers {
     /// Returns these headers plus those in `text`, which has one `name=value` or `name: value` per line.
     pub(super) fn with_lines(&self, text: &str) -> Result<Self, String> {
-        let mut given = BTreeMap::new();
+        let mut entries = BTreeMap::new();
         for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
             let invalid = || format!("line {number} is not a header in the form name=value");
             let (name, value) = line.split_once(['=', ':']).ok_or_else(invalid)?;
             // Check the name here: `try_from` would quote it in its error, and in a malformed line the "name" may be part of a secret.
             name.trim().parse::<AsciiMetadataKey>().map_err(|_| invalid())?;
-            given.insert(name.trim().to_owned(), toml::Value::from(value.trim()));
+            entries.insert(name.trim().to_owned(), toml::Value::from(value.trim()));
         }
-        Ok(Self([self.0.clone(), Self::try_from(given)?.0].concat()))
+        Ok(Self([self.0.clone(), Self::try_from(entries)?.0].concat()))
     }
 
     /// Parses `name=value,name=value` with percent-encoded values, as in `OTEL_EXPORTER_OTLP_HEADERS`.
@@ -32,9 +32,9 @@ impl Headers {
             let value = percent_encoding::percent_decode_str(value.trim()).decode_utf8().ok()?;
             Some((name.trim().to_owned(), toml::Value::from(&*value)))
         };
-        let given: Option<BTreeMap<_, _>> =
+        let entries: Option<BTreeMap<_, _>> =
             text.split(',').filter(|pair| !pair.trim().is_empty()).map(header).collect();
-        Self::try_from(given?).ok()
+        Self::try_from(entries?).ok()
     }
 
     /// Adds the headers to a request's metadata.
@@ -55,7 +55,7 @@ impl Headers {
 impl TryFrom<BTreeMap<String, toml::Value>> for Headers {
     type Error = String;
 
-    fn try_from(given: BTreeMap<String, toml::Value>) -> Result<Self, String> {
+    fn try_from(entries: BTreeMap<String, toml::Value>) -> Result<Self, String> {
         let header = |(name, value): (String, toml::Value)| {
             let key = name.parse::<AsciiMetadataKey>();
             let key = key.map_err(|_| format!("{name:?} can't be the name of a header"))?;
@@ -65,7 +65,7 @@ impl TryFrom<BTreeMap<String, toml::Value>> for Headers {
             value.set_sensitive(true);
             Ok((key, value))
         };
-        given.into_iter().map(header).collect::<Result<_, _>>().map(Self)
+        entries.into_iter().map(header).collect::<Result<_, _>>().map(Self)
     }
 }
 
@@ -98,10 +98,10 @@ mod tests {
 
     #[test]
     fn invalid_header_error_shows_the_name_but_not_the_value() {
-        for (wrong, told) in [("'x y' = 's3cret'", "x y"), ("key = \"s3cret\\n\"", "\"key\""), ("key = 53", "\"key\"")]
+        for (input, expected) in [("'x y' = 's3cret'", "x y"), ("key = \"s3cret\\n\"", "\"key\""), ("key = 53", "\"key\"")]
         {
-            let error = read(wrong).expect_err(wrong);
-            assert!(error.contains(told) && !error.contains("s3c") && !error.contains("53"), "{error}");
+            let error = read(input).expect_err(input);
+            assert!(error.contains(expected) && !error.contains("s3c") && !error.contains("53"), "{error}");
         }
     }
 

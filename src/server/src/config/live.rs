@@ -66,7 +66,7 @@ impl LiveSettings {
     /// either fails, the old value stays in use. Never returns.
     pub async fn follow<T: PartialEq, E: Display>(
         self,
-        what: &'static str,
+        description: &'static str,
         mut current: T,
         read: impl Fn(&Settings) -> Result<T, ConfigError>,
         apply: impl Fn(&T) -> Result<(), E>,
@@ -78,7 +78,7 @@ impl LiveSettings {
             let outcome = read(&self.get()).map_err(|error| error.to_string()).and_then(|value| {
                 if value != current {
                     apply(&value).map_err(|error| error.to_string())?;
-                    tracing::info!("reloaded the {what}");
+                    tracing::info!("reloaded the {description}");
                     count_reload(true);
                     current = value;
                 }
@@ -86,7 +86,7 @@ impl LiveSettings {
             });
             let error = outcome.err();
             if let Some(error) = error.as_ref().filter(|error| last_error.as_ref() != Some(*error)) {
-                tracing::error!(%error, "cannot reload the {what}; keeping the old value");
+                tracing::error!(%error, "cannot reload the {description}; keeping the old value");
                 count_reload(false);
             }
             last_error = error;
@@ -105,7 +105,7 @@ pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<
         "telemetry.headers",
         "telemetry.headers_file",
     ];
-    fn differences(old: &serde_json::Value, new: &serde_json::Value, path: &str, out: &mut Vec<String>) {
+    fn collect_changed_keys(old: &serde_json::Value, new: &serde_json::Value, path: &str, out: &mut Vec<String>) {
         match old.as_object() {
             _ if old == new || RELOADABLE.contains(&path) => {}
             // The database and Redis URLs are reloadable, but switching to or from SQLite, or Redis on or off, needs a restart.
@@ -113,7 +113,7 @@ pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<
                 && [old, new].iter().all(|it| it.as_str().is_some_and(|it| it != "sqlite")) => {}
             Some(fields) => {
                 for (name, value) in fields {
-                    differences(value, &new[name], format!("{path}.{name}").trim_start_matches('.'), out);
+                    collect_changed_keys(value, &new[name], format!("{path}.{name}").trim_start_matches('.'), out);
                 }
             }
             None => out.push(path.to_owned()),
@@ -121,6 +121,6 @@ pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<
     }
     let mut keys = Vec::new();
     let [old, new] = [running, reloaded].map(|settings| serde_json::to_value(settings).unwrap_or_default());
-    differences(&old, &new, "", &mut keys);
+    collect_changed_keys(&old, &new, "", &mut keys);
     keys
 }

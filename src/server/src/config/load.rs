@@ -67,7 +67,7 @@ fn hint(nearest: &Option<String>) -> String {
 /// The upper bound of `limits.stanza`. Nodes exchange stanzas in batches, in messages of up to 16 MiB.
 const STANZA_MAX: u64 = 4 * 1024 * 1024;
 /// The upper bound of `limits.send_buffer`. The bytes queued for one client are counted in 32 bits.
-const OUTGOING_MAX: u64 = 1024 * 1024 * 1024;
+const SEND_BUFFER_MAX: u64 = 1024 * 1024 * 1024;
 
 /// Reads the file, if one is given, and applies the overrides in `environment`.
 ///
@@ -91,11 +91,11 @@ pub fn load(
     renamed::rename_keys(&mut table).map_err(|reason| ConfigError::Value { origin: origin.clone(), reason })?;
     normalize(&mut table, root);
     check_keys(&table, root, "", &origin)?;
-    let file_alone = Settings::deserialize(toml::Value::Table(table.clone()));
-    variables::apply(&mut table, &paths(root), environment)?;
+    let file_only = Settings::deserialize(toml::Value::Table(table.clone()));
+    variables::apply(&mut table, &key_paths(root), environment)?;
     normalize(&mut table, root);
     let settings: Settings = toml::Value::Table(table.clone()).try_into().map_err(|error: toml::de::Error| {
-        let origin = if file_alone.is_ok() { "the environment".into() } else { origin.clone() };
+        let origin = if file_only.is_ok() { "the environment".into() } else { origin.clone() };
         ConfigError::Value { origin, reason: error.to_string() }
     })?;
     validate(Settings { explicit: super::runtime::Explicit(table), ..settings })
@@ -110,26 +110,26 @@ fn syntax_error(path: &Path, text: &str, error: &toml::de::Error) -> ConfigError
 /// Finds the first key that the schema does not know.
 fn check_keys(table: &toml::Table, node: Node, path: &str, origin: &str) -> Result<(), ConfigError> {
     for (name, value) in table {
-        let here = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+        let key_path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
         let Some(field) = node.field(name) else {
             let known = node.properties().into_iter().flat_map(Map::keys);
             let sibling = |name: String| if path.is_empty() { name } else { format!("{path}.{name}") };
-            let nearest = nearest(name, known.map(String::as_str)).map(sibling);
+            let nearest = closest_name(name, known.map(String::as_str)).map(sibling);
             // The key may be in the wrong table, so search all tables.
-            let nearest = nearest.or_else(|| nearest_path(name, &paths(Node { root: node.root, schema: node.root })));
-            return Err(ConfigError::UnknownKey { origin: origin.into(), key: here, nearest });
+            let nearest = nearest.or_else(|| nearest_path(name, &key_paths(Node { root: node.root, schema: node.root })));
+            return Err(ConfigError::UnknownKey { origin: origin.into(), key: key_path, nearest });
         };
         match value {
             // A host's module overrides use the schema of the top-level `modules` table.
-            toml::Value::Table(table) if here == "hosts.modules" => {
+            toml::Value::Table(table) if key_path == "hosts.modules" => {
                 let root = Node { root: node.root, schema: node.root };
-                check_keys(table, root.field("modules").unwrap_or(root), &here, origin)?;
+                check_keys(table, root.field("modules").unwrap_or(root), &key_path, origin)?;
             }
-            toml::Value::Table(table) if field.properties().is_some() => check_keys(table, field, &here, origin)?,
+            toml::Value::Table(table) if field.properties().is_some() => check_keys(table, field, &key_path, origin)?,
             toml::Value::Array(values) => {
                 for table in values.iter().filter_map(toml::Value::as_table) {
                     if let Some(item) = field.items() {
-                        check_keys(table, item, &here, origin)?;
+                        check_keys(table, item, &key_path, origin)?;
                     }
                 }
             }
@@ -140,7 +140,7 @@ fn check_keys(table: &toml::Table, node: Node, path: &str, origin: &str) -> Resu
 }
 
 /// The paths of all keys that are not inside arrays.
-pub(super) fn paths(root: Node) -> Vec<Vec<String>> {
+pub(super) fn key_paths(root: Node) -> Vec<Vec<String>> {
     fn collect(node: Node, path: &mut Vec<String>, out: &mut Vec<Vec<String>>) {
         for name in node.properties().into_iter().flat_map(Map::keys) {
             path.push(name.clone());
@@ -161,13 +161,13 @@ fn nearest_path(name: &str, keys: &[Vec<String>]) -> Option<String> {
 }
 
 /// The known name most similar to `name`, if any is close enough.
-pub(super) fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<String> {
-    let (distance, best) = known.into_iter().map(|it| (distance(name, it), it)).min()?;
+pub(super) fn closest_name<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<String> {
+    let (distance, best) = known.into_iter().map(|it| (edit_distance(name, it), it)).min()?;
     (distance <= name.len().max(best.len()) / 2).then(|| best.to_owned())
 }
 
 /// The Levenshtein distance.
-fn distance(a: &str, b: &str) -> usize {
+fn edit_distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.chars().collect();
     let mut row: Vec<usize> = (0..=b.len()).collect();
     for (i, letter) in a.chars().enumerate() {
@@ -250,7 +250,7 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     if stanzas.iter().any(|bytes| !(10_000..=STANZA_MAX).contains(bytes)) {
         return invalid("limits.stanza", "10000 B (RFC 6120 §13.12) to 4 MiB".into());
     }
-    if !(1..=OUTGOING_MAX).contains(&settings.limits.send_buffer.0) {
+    if !(1..=SEND_BUFFER_MAX).contains(&settings.limits.send_buffer.0) {
         return invalid("limits.send_buffer", "1 B to 1 GiB".into());
     }
     for (key, rate) in [
@@ -278,20 +278,20 @@ pub fn modules_of(
     if let Some((module, _)) = host.modules.iter().flatten().find(|(_, keys)| !keys.is_table()) {
         return Err(ConfigError::Value { origin: origin(), reason: format!("{module} must be a table") });
     }
-    overridden(common, host.modules.as_ref(), origin)
+    with_overrides(common, host.modules.as_ref(), origin)
 }
 
 /// Returns `common` with a host's overrides merged into it.
-pub(super) fn overridden<T: Clone + serde::Serialize + serde::de::DeserializeOwned>(
+pub(super) fn with_overrides<T: Clone + serde::Serialize + serde::de::DeserializeOwned>(
     common: &T,
-    own: Option<&toml::Table>,
+    overrides: Option<&toml::Table>,
     origin: impl Fn() -> String,
 ) -> Result<T, ConfigError> {
-    let Some(own) = own else { return Ok(common.clone()) };
-    let wrong = |reason: String| ConfigError::Value { origin: origin(), reason };
-    let mut merged = toml::Table::try_from(common).map_err(|error| wrong(error.to_string()))?;
+    let Some(own) = overrides else { return Ok(common.clone()) };
+    let invalid = |reason: String| ConfigError::Value { origin: origin(), reason };
+    let mut merged = toml::Table::try_from(common).map_err(|error| invalid(error.to_string()))?;
     merge(&mut merged, own);
-    toml::Value::Table(merged).try_into().map_err(|error: toml::de::Error| wrong(error.to_string()))
+    toml::Value::Table(merged).try_into().map_err(|error: toml::de::Error| invalid(error.to_string()))
 }
 
 fn merge(base: &mut toml::Table, overrides: &toml::Table) {
@@ -309,7 +309,7 @@ mod tests {
 
     use super::*;
 
-    fn check(text: &str, environment: &[(&str, &str)]) -> Result<Settings, String> {
+    fn load_text(text: &str, environment: &[(&str, &str)]) -> Result<Settings, String> {
         let mut file = tempfile::NamedTempFile::new().expect("a temporary file");
         file.write_all(text.as_bytes()).expect("written");
         let environment = environment.iter().map(|(name, value)| (name.to_string(), value.to_string()));
@@ -318,19 +318,19 @@ mod tests {
 
     #[test]
     fn unknown_key_error_suggests_the_closest_key() {
-        let error = check("[storage]\nurk = 'sqlite'", &[]).expect_err("unknown");
+        let error = load_text("[storage]\nurk = 'sqlite'", &[]).expect_err("unknown");
         assert!(error.contains("did you mean \"storage.url\""), "{error}");
-        let error = check("require_tls = true", &[]).expect_err("in the wrong table");
+        let error = load_text("require_tls = true", &[]).expect_err("in the wrong table");
         assert!(error.contains("did you mean \"clients.require_tls\""), "{error}");
-        let error = check("[[hosts]]\ndomain = 'a.example'\ncertifcate = 'x'", &[]).expect_err("unknown");
+        let error = load_text("[[hosts]]\ndomain = 'a.example'\ncertifcate = 'x'", &[]).expect_err("unknown");
         assert!(error.contains("did you mean \"hosts.certificate\""), "{error}");
-        let error = check("", &[("VESTA_STORAGE_URI", "x")]).expect_err("unknown");
+        let error = load_text("", &[("VESTA_STORAGE_URI", "x")]).expect_err("unknown");
         assert!(error.contains("did you mean \"VESTA_STORAGE_URL\""), "{error}");
     }
 
     #[test]
     fn the_environment_overrides_the_file() {
-        let settings = check(
+        let settings = load_text(
             "[storage]\nurl = 'sqlite'",
             &[
                 ("VESTA_STORAGE_URL", "postgres://localhost/vesta"),
@@ -349,16 +349,16 @@ mod tests {
 
     #[test]
     fn invalid_value_error_names_its_key() {
-        let error = check("[limits]\nstanza = 'big'", &[]).expect_err("no size");
+        let error = load_text("[limits]\nstanza = 'big'", &[]).expect_err("no size");
         assert!(error.contains("limits.stanza") && error.contains("KiB") && !error.contains("environment"), "{error}");
-        let error = check("", &[("VESTA_LIMITS_STANZA", "big")]).expect_err("no size");
+        let error = load_text("", &[("VESTA_LIMITS_STANZA", "big")]).expect_err("no size");
         assert!(error.contains("limits.stanza") && error.contains("environment"), "{error}");
-        assert!(check("[[hosts]]\ndomain = 'a b'", &[]).expect_err("no domain").contains("hosts.domain"));
-        assert!(check("[[hosts]]\ndomain = 'a'\n[[hosts]]\ndomain = 'A'", &[]).expect_err("twice").contains("twice"));
-        assert!(check("hosts = 3", &[]).is_err());
+        assert!(load_text("[[hosts]]\ndomain = 'a b'", &[]).expect_err("no domain").contains("hosts.domain"));
+        assert!(load_text("[[hosts]]\ndomain = 'a'\n[[hosts]]\ndomain = 'A'", &[]).expect_err("twice").contains("twice"));
+        assert!(load_text("hosts = 3", &[]).is_err());
         for wrong in ["send_buffer = '8 GiB'", "send_buffer = '0 B'", "bytes_per_second = '0 B'"] {
             let (key, _) = wrong.split_once(' ').expect("a key and a value");
-            let error = check(&format!("[limits]\n{wrong}"), &[]).expect_err(wrong);
+            let error = load_text(&format!("[limits]\n{wrong}"), &[]).expect_err(wrong);
             assert!(error.contains(&format!("limits.{key}")), "{error}");
         }
     }
@@ -371,18 +371,18 @@ mod tests {
             "[telemetry.headers]\nx-api-key = ['s3cret']",
             "[storage]\nurl = \"postgres://vesta:s3cret@db/vesta",
         ] {
-            let error = check(wrong, &[]).expect_err(wrong);
+            let error = load_text(wrong, &[]).expect_err(wrong);
             assert!(!error.contains("s3cret") && (error.contains("line 2") || error.contains("header")), "{error}");
         }
         let variable = ("VESTA_TELEMETRY_HEADERS", "{ x-api-key = 's3cret' }");
-        let settings = check("", &[variable]).expect("valid");
+        let settings = load_text("", &[variable]).expect("valid");
         assert_eq!(settings.telemetry.headers.to_metadata().len(), 1);
         assert!(!format!("{settings:?}").contains("s3cret"));
     }
 
     #[test]
     fn a_host_overrides_single_keys_of_the_modules() {
-        let settings = check(
+        let settings = load_text(
             "[modules.registration]\ninstructions = 'Hello'\n[[hosts]]\ndomain = 'a.example'\n\
              [hosts.modules.registration]\nenabled = true",
             &[],
@@ -391,7 +391,7 @@ mod tests {
         let modules = modules_of(&settings.modules, &settings.hosts[0]).expect("valid");
         assert!(modules.registration.enabled && modules.registration.instructions == "Hello");
         assert!(!settings.modules.registration.enabled);
-        let error = check("[[hosts]]\ndomain = 'a.example'\n[hosts.modules.registratoin]\nenabled = true", &[]);
+        let error = load_text("[[hosts]]\ndomain = 'a.example'\n[hosts.modules.registratoin]\nenabled = true", &[]);
         assert!(error.expect_err("unknown").contains("registration"));
     }
 
@@ -421,12 +421,12 @@ mod tests {
                 "[[hosts]]\nmodules.archive.default = 'never'\nmodules.muc.administrators = ['a@localhost']",
             ),
         ] {
-            assert_eq!(check(typed, &[]), Ok(check(canonical, &[]).expect(canonical)), "{typed}");
+            assert_eq!(load_text(typed, &[]), Ok(load_text(canonical, &[]).expect(canonical)), "{typed}");
         }
         let variables =
             [("VESTA_CLIENTS_STARTTLS", "127.0.0.1:1"), ("VESTA_TELEMETRY_FORMAT", "Json"), ("VESTA_NAME", "1")];
         let canonical = "name = '1'\nclients.starttls = ['127.0.0.1:1']\ntelemetry.format = 'json'";
-        assert_eq!(check("", &variables), Ok(check(canonical, &[]).expect("valid")));
+        assert_eq!(load_text("", &variables), Ok(load_text(canonical, &[]).expect("valid")));
     }
 
     #[test]
@@ -437,7 +437,7 @@ mod tests {
             ("clients.starttls = ':70000'", "clients.starttls", ":5222"),
             ("telemetry.format = 'xml'", "telemetry.format", "json"),
         ] {
-            let error = check(typed, &[]).expect_err(typed);
+            let error = load_text(typed, &[]).expect_err(typed);
             assert!(error.contains(key) && error.contains(hint), "{error}");
         }
     }
@@ -445,16 +445,16 @@ mod tests {
     #[test]
     fn old_key_names_mean_the_same_as_the_current_ones() {
         for (table, old, new) in renamed::RENAMED {
-            let set = |key: &str, value: &str| check(&format!("{table}.{key} = '{value}'"), &[]);
+            let set = |key: &str, value: &str| load_text(&format!("{table}.{key} = '{value}'"), &[]);
             let value = ["77", "77 s"].into_iter().find(|value| set(new, value).is_ok()).expect(new);
             let variable = format!("VESTA_{table}_{old}").replace('.', "_").to_uppercase();
-            assert_ne!(set(new, value), check("", &[]));
+            assert_ne!(set(new, value), load_text("", &[]));
             assert_eq!(set(old, value), set(new, value));
-            assert_eq!(check("", &[(&variable, value)]), set(new, value));
+            assert_eq!(load_text("", &[(&variable, value)]), set(new, value));
         }
-        let host = |key| check(&format!("[[hosts]]\nmodules.muc.limits.{key} = 5"), &[]).expect(key);
+        let host = |key| load_text(&format!("[[hosts]]\nmodules.muc.limits.{key} = 5"), &[]).expect(key);
         assert_eq!(host("occupants_told"), host("occupant_list_max"));
-        let error = check("clients = { settle = '1 s', drain_delay = '2 s' }", &[]).expect_err("both names");
+        let error = load_text("clients = { settle = '1 s', drain_delay = '2 s' }", &[]).expect_err("both names");
         assert!(error.contains("clients.settle") && error.contains("clients.drain_delay"), "{error}");
     }
 
@@ -470,16 +470,16 @@ mod tests {
             ("VESTA_REDIS_SERVICE_PORT", "6379"),
             ("VESTA_REDIS_PORT_6379_TCP_PROTO", "tcp"),
         ];
-        assert_eq!(check("", &links), Ok(Settings::default()));
-        assert!(check("", &[("VESTA_PORT", "5222")]).is_err(), "a person has set this one");
+        assert_eq!(load_text("", &links), Ok(Settings::default()));
+        assert!(load_text("", &[("VESTA_PORT", "5222")]).is_err(), "a person has set this one");
     }
 
     #[test]
     fn address_ranges_take_cidr_notation_and_single_addresses() {
-        let settings = check("", &[("VESTA_LIMITS_EXEMPT", "10.0.0.0/8, 192.0.2.7,2001:db8::/32")]).expect("valid");
+        let settings = load_text("", &[("VESTA_LIMITS_EXEMPT", "10.0.0.0/8, 192.0.2.7,2001:db8::/32")]).expect("valid");
         let ranges: Vec<String> = settings.limits.exempt.into_iter().map(String::from).collect();
         assert_eq!(ranges, ["10.0.0.0/8", "192.0.2.7/32", "2001:db8::/32"]);
-        let error = check("clients.trusted_proxies = ['10.0.0.0/33']", &[]).expect_err("no range");
+        let error = load_text("clients.trusted_proxies = ['10.0.0.0/33']", &[]).expect_err("no range");
         assert!(error.contains("clients.trusted_proxies") && error.contains("10.0.0.0/24"), "{error}");
     }
 }

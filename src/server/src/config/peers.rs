@@ -151,7 +151,7 @@ pub fn route(text: &str) -> Result<Route, ConfigError> {
     route.ok_or_else(|| ConfigError::Invalid { key: "federation.routes", reason: reason() })
 }
 
-fn prepare(key: &'static str, domain: &str) -> Result<String, ConfigError> {
+fn normalize_domain(key: &'static str, domain: &str) -> Result<String, ConfigError> {
     let prepared = vesta_xmpp::jid::prepare_domain(domain.trim().trim_start_matches("*."));
     prepared
         .map(Into::into)
@@ -168,12 +168,12 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
         ("federation.dialback_domains", &mut federation.dialback_domains),
         ("federation.certificate_domains", &mut federation.certificate_domains),
     ] {
-        *list = list.iter().map(|domain| prepare(key, domain)).collect::<Result<_, _>>()?;
+        *list = list.iter().map(|domain| normalize_domain(key, domain)).collect::<Result<_, _>>()?;
     }
     let routes = federation
         .routes
         .iter()
-        .map(|(domain, to)| route(to).and(Ok((prepare("federation.routes", domain)?, to.clone()))));
+        .map(|(domain, to)| route(to).and(Ok((normalize_domain("federation.routes", domain)?, to.clone()))));
     federation.routes = routes.collect::<Result<_, _>>()?;
     let rules = [
         ("federation.stanza", !(10_000..=4 << 20).contains(&federation.stanza.0), "set 10000 B to 4 MiB"),
@@ -202,7 +202,7 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
         taken.extend(modules.upload.enabled.then(|| format!("upload.{}", host.domain)));
     }
     for component in &mut components.external {
-        let domain = prepare("components.external.domain", &component.domain)?;
+        let domain = normalize_domain("components.external.domain", &component.domain)?;
         if !taken.insert(domain.clone()) {
             return invalid(
                 "components.external.domain",
@@ -210,7 +210,7 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
             );
         }
         let parent = hosts.iter().filter(|host| is_within(&domain, &host.domain)).max_by_key(|host| host.domain.len());
-        let host = prepare(
+        let host = normalize_domain(
             "components.external.host",
             component.host.as_ref().unwrap_or(&parent.unwrap_or(&hosts[0]).domain),
         )?;
@@ -234,7 +234,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn routes_are_read_as_people_write_them() {
+    fn route_accepts_host_port_and_tls_forms() {
         let read = |text| route(text).map(|it| (it.host, it.port, it.is_direct_tls)).ok();
         assert_eq!(read(" gateway "), Some(("gateway".into(), 5269, false)));
         assert_eq!(read("tls://[::1]:443"), Some(("::1".into(), 443, true)));

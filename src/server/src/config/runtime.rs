@@ -9,7 +9,7 @@ use vesta_admin::settings::{Entry, HOST, PLUGIN_LISTS, SECRETS, Setting, Source}
 use super::Settings;
 use super::authentication::Authentication;
 use super::document::{Node, schema};
-use super::load::{modules_of, paths, validate};
+use super::load::{modules_of, key_paths, validate};
 use super::normalize::normalize;
 
 /// The keys that can change only for all domains at once.
@@ -24,7 +24,7 @@ const GLOBAL_KEYS: [&str; 8] = [
     "telemetry.log",
 ];
 /// Only the file may set a key that contains one of these substrings. Such keys hold secrets, or stored data depends on them.
-const FILE_ONLY: [&str; 4] = ["secret", "_file", "subdomain", "shared_state"];
+const FILE_ONLY_KEY_PARTS: [&str; 4] = ["secret", "_file", "subdomain", "shared_state"];
 
 /// Whether a domain can have its own value of a key.
 fn is_per_host(key: &str) -> bool {
@@ -34,19 +34,19 @@ fn is_per_host(key: &str) -> bool {
 static SCHEMA: LazyLock<serde_json::Value> = LazyLock::new(schema);
 
 /// The keys that can change at run time, with their documentation.
-static KEYS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
+static RUNTIME_KEYS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let describe = |path: Vec<String>| {
-        let (key, node) = (path.join("."), path.iter().try_fold(root(), |node, name| node.field(name))?);
+        let (key, node) = (path.join("."), path.iter().try_fold(root_schema(), |node, name| node.field(name))?);
         let is_plain = !node.has_type("object") && node.items().is_none_or(|item| item.properties().is_none());
-        let is_open =
-            SECRETS.contains(&key.as_str()) || (is_per_host(&key) && !FILE_ONLY.iter().any(|part| key.contains(part)));
-        (is_plain && (is_open || GLOBAL_KEYS.contains(&key.as_str())))
+        let is_changeable =
+            SECRETS.contains(&key.as_str()) || (is_per_host(&key) && !FILE_ONLY_KEY_PARTS.iter().any(|part| key.contains(part)));
+        (is_plain && (is_changeable || GLOBAL_KEYS.contains(&key.as_str())))
             .then(|| (key, node.description().unwrap_or_default().replace('\n', " ")))
     };
-    paths(root()).into_iter().filter_map(describe).collect()
+    key_paths(root_schema()).into_iter().filter_map(describe).collect()
 });
 
-fn root() -> Node<'static> {
+fn root_schema() -> Node<'static> {
     Node { root: &SCHEMA, schema: &SCHEMA }
 }
 
@@ -69,13 +69,13 @@ impl std::fmt::Debug for Explicit {
 impl Explicit {
     /// Whether the file or the environment sets this key.
     pub fn sets(&self, key: &str) -> bool {
-        has(&self.0, key)
+        contains_path(&self.0, key)
     }
 }
 
-fn has(table: &Table, key: &str) -> bool {
+fn contains_path(table: &Table, key: &str) -> bool {
     match key.split_once('.') {
-        Some((name, rest)) => table.get(name).and_then(Value::as_table).is_some_and(|table| has(table, rest)),
+        Some((name, rest)) => table.get(name).and_then(Value::as_table).is_some_and(|table| contains_path(table, rest)),
         None => table.contains_key(key),
     }
 }
@@ -116,7 +116,7 @@ fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Table> {
 pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
     let added = entries.iter().filter(|it| it.key == HOST && file.hosts.iter().all(|host| host.domain != it.scope));
     let changes = |scope: &str| {
-        Vec::from_iter(entries.iter().filter(|it| it.scope == scope && KEYS.iter().any(|(key, _)| *key == it.key)))
+        Vec::from_iter(entries.iter().filter(|it| it.scope == scope && RUNTIME_KEYS.iter().any(|(key, _)| *key == it.key)))
     };
     let host = |domain: &String| {
         let mut table = host_table(file, domain).cloned().unwrap_or_default();
@@ -135,7 +135,7 @@ pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
     for entry in entries.iter().filter(|it| PLUGIN_LISTS.contains(&it.key.as_str())) {
         append_plugin(&mut table, entry)?;
     }
-    normalize(&mut table, root());
+    normalize(&mut table, root_schema());
     let settings: Settings =
         Value::Table(table).try_into().map_err(|error: toml::de::Error| error.to_string().trim().replace('\n', " "))?;
     crate::telemetry::check_log_level(&settings.telemetry.log).map_err(|error| error.to_string())?;
@@ -170,7 +170,7 @@ pub fn describe(
         let is_stored = |scope: &str| entries.iter().any(|entry| entry.scope == scope && entry.key == *key);
         let source = match domain {
             _ if file.explicit.sets(key) => Source::File,
-            Some(domain) if host_table(file, domain).is_some_and(|table| has(table, key)) => Source::File,
+            Some(domain) if host_table(file, domain).is_some_and(|table| contains_path(table, key)) => Source::File,
             _ if is_stored(domain.unwrap_or_default()) => Source::Database,
             _ if is_stored("") => Source::Inherited,
             _ => Source::Default,
@@ -183,7 +183,7 @@ pub fn describe(
         source: Source::File,
         description: "The service's subdomain. Only the configuration file can change it.".into(),
     });
-    Ok(KEYS.iter().filter(|(key, _)| domain.is_none() || is_per_host(key)).map(setting).chain(fixed).collect())
+    Ok(RUNTIME_KEYS.iter().filter(|(key, _)| domain.is_none() || is_per_host(key)).map(setting).chain(fixed).collect())
 }
 
 #[cfg(test)]
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn the_file_wins_then_the_domain_then_the_value_for_all() {
+    fn precedence_is_file_then_domain_then_global() {
         let file = crate::config::load(None, [("VESTA_MODULES_ANNOUNCEMENTS_MOTD".into(), "file".into())]).unwrap();
         let (motd, welcome) = ("modules.announcements.motd", "modules.announcements.welcome");
         let entries = [
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hosts_nested_key_leaves_its_siblings_alone() {
+    fn host_override_of_nested_key_keeps_sibling_keys() {
         let file = Settings::default();
         let entries = [
             entry("", "modules.muc.limits.occupant_list_max", "7"),
@@ -235,7 +235,7 @@ mod tests {
     fn wrong_values_are_refused_and_secrets_are_not_listed() {
         let error = overlay(&Settings::default(), &[entry("", "limits.roster_items", "many")]).unwrap_err();
         assert!(error.contains("limits.roster_items"), "{error}");
-        assert!(KEYS.iter().all(|(key, _)| !key.contains("secret") || SECRETS.contains(&key.as_str())));
+        assert!(RUNTIME_KEYS.iter().all(|(key, _)| !key.contains("secret") || SECRETS.contains(&key.as_str())));
         let (file, rows) = (
             Settings::default(),
             SECRETS.map(|key| Entry { scope: String::new(), key: key.into(), value: "hush".into(), changed_at: 0 }),

@@ -1,7 +1,7 @@
 //! Environment variables that override configuration keys.
 
 use super::ConfigError;
-use super::load::nearest;
+use super::load::closest_name;
 use super::renamed::RENAMED;
 
 const PREFIX: &str = "VESTA_";
@@ -19,8 +19,8 @@ pub(super) fn apply(
     keys: &[Vec<String>],
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> Result<(), ConfigError> {
-    let is_ours = |(name, value): &(String, String)| name.starts_with(PREFIX) && !is_service_link(name, value);
-    let mut variables: Vec<_> = environment.into_iter().filter(is_ours).collect();
+    let is_override = |(name, value): &(String, String)| name.starts_with(PREFIX) && !is_service_link(name, value);
+    let mut variables: Vec<_> = environment.into_iter().filter(is_override).collect();
     variables.sort_by_cached_key(|(name, _)| (current_name(name).is_none(), name.clone()));
     for (name, value) in variables {
         set_key(table, keys, &current_name(&name).unwrap_or(name), &value)?;
@@ -28,14 +28,14 @@ pub(super) fn apply(
     Ok(())
 }
 
-fn variable(path: &str) -> String {
+fn variable_name(path: &str) -> String {
     format!("{PREFIX}{}", path.replace('.', "_").to_uppercase())
 }
 
 /// The current name of a variable that was renamed.
 fn current_name(name: &str) -> Option<String> {
-    let (table, _, new) = RENAMED.iter().find(|(table, old, _)| variable(&format!("{table}.{old}")) == name)?;
-    Some(variable(&format!("{table}.{new}")))
+    let (table, _, new) = RENAMED.iter().find(|(table, old, _)| variable_name(&format!("{table}.{old}")) == name)?;
+    Some(variable_name(&format!("{table}.{new}")))
 }
 
 /// Whether Kubernetes has set this variable for a Service whose name begins with `vesta`.
@@ -52,9 +52,9 @@ fn is_service_link(name: &str, value: &str) -> bool {
 }
 
 fn set_key(table: &mut toml::Table, keys: &[Vec<String>], name: &str, value: &str) -> Result<(), ConfigError> {
-    let names: Vec<_> = keys.iter().map(|path| variable(&path.join("."))).collect();
+    let names: Vec<_> = keys.iter().map(|path| variable_name(&path.join("."))).collect();
     let Some((last, tables)) = names.iter().position(|it| it == name).and_then(|at| keys[at].split_last()) else {
-        let nearest = nearest(name, names.iter().map(String::as_str));
+        let nearest = closest_name(name, names.iter().map(String::as_str));
         return Err(ConfigError::UnknownKey { origin: "the environment".into(), key: name.into(), nearest });
     };
     let mut table = table;

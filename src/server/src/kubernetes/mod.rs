@@ -34,16 +34,16 @@ pub struct Api {
 
 impl Api {
     /// Reads the pod's service account. Makes no request yet.
-    pub fn of_pod() -> Result<Self, ApiError> {
+    pub fn in_cluster() -> Result<Self, ApiError> {
         let variable =
             |name| std::env::var(name).map_err(|_| ApiError(format!("{name} is not set, so this is not a pod")));
         let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
         let host = if host.parse().is_ok_and(|ip: IpAddr| ip.is_ipv6()) { format!("[{host}]") } else { host };
-        let base = Url::parse(&format!("https://{host}:{port}")).map_err(describe)?;
-        let tls = trust::client_config(account_file("ca.crt")?.as_bytes()).map_err(ApiError)?;
+        let base = Url::parse(&format!("https://{host}:{port}")).map_err(error_with_causes)?;
+        let tls = trust::client_config(read_service_account_file("ca.crt")?.as_bytes()).map_err(ApiError)?;
         let client =
-            Client::builder().tls_backend_preconfigured(tls).no_proxy().timeout(TIMEOUT).build().map_err(describe)?;
-        Ok(Self { client, base, namespace: account_file("namespace")?.trim().to_owned() })
+            Client::builder().tls_backend_preconfigured(tls).no_proxy().timeout(TIMEOUT).build().map_err(error_with_causes)?;
+        Ok(Self { client, base, namespace: read_service_account_file("namespace")?.trim().to_owned() })
     }
 
     /// The ordinals that a StatefulSet should have pods for. Empty if it is scaled to zero or deleted.
@@ -88,16 +88,16 @@ impl Api {
         let mut url = self.base.clone();
         url.path_segments_mut().expect("an https URL has a path").pop_if_empty().extend(path);
         // Read the token for each request, because the kubelet rotates it.
-        Ok(self.client.request(method, url).bearer_auth(account_file("token")?.trim()))
+        Ok(self.client.request(method, url).bearer_auth(read_service_account_file("token")?.trim()))
     }
 
     /// The response's object, or `None` for status 404.
     async fn send(&self, request: RequestBuilder) -> Result<Option<Value>, ApiError> {
-        let response = request.send().await.map_err(describe)?;
+        let response = request.send().await.map_err(error_with_causes)?;
         let (status, body) = (response.status(), response.json::<Value>().await);
         match status {
             StatusCode::NOT_FOUND => Ok(None),
-            _ if status.is_success() => body.map(Some).map_err(describe),
+            _ if status.is_success() => body.map(Some).map_err(error_with_causes),
             _ => Err(ApiError(format!(
                 "{status}: {}",
                 body.unwrap_or_default()["message"].as_str().unwrap_or("no details")
@@ -106,13 +106,13 @@ impl Api {
     }
 }
 
-fn account_file(name: &str) -> Result<String, ApiError> {
+fn read_service_account_file(name: &str) -> Result<String, ApiError> {
     let path = Path::new(SERVICE_ACCOUNT).join(name);
     std::fs::read_to_string(&path).map_err(|error| ApiError(format!("cannot read {}: {error}", path.display())))
 }
 
 /// An error with its causes, which reqwest leaves out of its own message.
-fn describe(error: impl std::error::Error + 'static) -> ApiError {
+fn error_with_causes(error: impl std::error::Error + 'static) -> ApiError {
     let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |error| error.source());
     ApiError(causes.map(ToString::to_string).collect::<Vec<_>>().join(": "))
 }

@@ -17,16 +17,16 @@ pub(super) fn client_config(pem: &[u8]) -> Result<ClientConfig, String> {
         CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>().map_err(|error| unusable(&error))?;
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted.iter().cloned());
-    let chains = WebPkiServerVerifier::builder(Arc::new(roots)).build().map_err(|error| unusable(&error))?;
+    let chain_verifier = WebPkiServerVerifier::builder(Arc::new(roots)).build().map_err(|error| unusable(&error))?;
     let builder =
-        ClientConfig::builder().dangerous().with_custom_certificate_verifier(Arc::new(Verifier { trusted, chains }));
+        ClientConfig::builder().dangerous().with_custom_certificate_verifier(Arc::new(Verifier { trusted, chain_verifier }));
     Ok(builder.with_no_client_auth())
 }
 
 #[derive(Debug)]
 struct Verifier {
     trusted: Vec<CertificateDer<'static>>,
-    chains: Arc<WebPkiServerVerifier>,
+    chain_verifier: Arc<WebPkiServerVerifier>,
 }
 
 impl ServerCertVerifier for Verifier {
@@ -41,7 +41,7 @@ impl ServerCertVerifier for Verifier {
         if self.trusted.iter().any(|trusted| trusted == leaf) {
             return Ok(ServerCertVerified::assertion());
         }
-        self.chains.verify_server_cert(leaf, intermediates, name, ocsp, now)
+        self.chain_verifier.verify_server_cert(leaf, intermediates, name, ocsp, now)
     }
 
     fn verify_tls12_signature(
@@ -50,7 +50,7 @@ impl ServerCertVerifier for Verifier {
         leaf: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains.verify_tls12_signature(message, leaf, signature)
+        self.chain_verifier.verify_tls12_signature(message, leaf, signature)
     }
 
     fn verify_tls13_signature(
@@ -59,10 +59,10 @@ impl ServerCertVerifier for Verifier {
         leaf: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains.verify_tls13_signature(message, leaf, signature)
+        self.chain_verifier.verify_tls13_signature(message, leaf, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.chains.supported_verify_schemes()
+        self.chain_verifier.supported_verify_schemes()
     }
 }

@@ -13,10 +13,10 @@ use super::TelemetryError;
 use crate::config::headers::Headers;
 use crate::config::settings::{OtlpProtocol, Telemetry};
 
-const TIMEOUT: Duration = Duration::from_secs(10);
-const QUEUE: usize = 2_048;
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+const DEFAULT_QUEUE_SIZE: usize = 2_048;
 /// Limits the configurable queue size, because the SDK allocates the whole queue up front.
-const QUEUE_MAX: usize = 1 << 20;
+const QUEUE_SIZE_MAX: usize = 1 << 20;
 const GRPC_PORT: u16 = 4317;
 const HTTP_PORT: u16 = 4318;
 
@@ -71,8 +71,8 @@ impl Export {
         variables.get("OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE", "cumulative", one_of(&[("cumulative", ())]));
         let interval = variables.get("OTEL_METRIC_EXPORT_INTERVAL", "a number of milliseconds", milliseconds);
         let [span_queue, log_queue] = ["OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BLRP_MAX_QUEUE_SIZE"].map(|name| {
-            let size = |text: &str| text.parse().ok().filter(|size| (1..=QUEUE_MAX).contains(size));
-            variables.get(name, "a number from 1 to 1048576", size).unwrap_or(QUEUE)
+            let size = |text: &str| text.parse().ok().filter(|size| (1..=QUEUE_SIZE_MAX).contains(size));
+            variables.get(name, "a number from 1 to 1048576", size).unwrap_or(DEFAULT_QUEUE_SIZE)
         });
         variables.warnings.sort();
         variables.warnings.dedup();
@@ -136,7 +136,7 @@ impl Variables {
             headers: self
                 .option(signal, "HEADERS", "name=value,name=value", Headers::from_variable)
                 .unwrap_or_default(),
-            timeout: self.option(signal, "TIMEOUT", "a number of milliseconds", milliseconds).unwrap_or(TIMEOUT),
+            timeout: self.option(signal, "TIMEOUT", "a number of milliseconds", milliseconds).unwrap_or(DEFAULT_TIMEOUT),
             gzip: self.option(signal, "COMPRESSION", "gzip or none", one_of(&[("gzip", true), ("none", false)]))
                 == Some(true),
             ca,
@@ -160,11 +160,11 @@ impl Variables {
             if self.option(signal, "INSECURE", "true or false", boolean) == Some(true) { "http" } else { "https" };
         let url =
             |text: &str| if text.contains("://") { http_url(text) } else { http_url(&format!("{scheme}://{text}")) };
-        let own = self.get(&format!("OTEL_EXPORTER_OTLP_{upper}_ENDPOINT"), "an http or https URL", url);
+        let per_signal = self.get(&format!("OTEL_EXPORTER_OTLP_{upper}_ENDPOINT"), "an http or https URL", url);
         let general = self.get("OTEL_EXPORTER_OTLP_ENDPOINT", "an http or https URL", url);
-        let has_path = own.is_some();
+        let has_path = per_signal.is_some();
         // `telemetry.otlp` defaults to gRPC, and the specification's variables to HTTP.
-        let (mut url, usual) = match (exporter, own.or(general), configured) {
+        let (mut url, default_protocol) = match (exporter, per_signal.or(general), configured) {
             (Some(false), ..) | (None, None, None) => return None,
             (_, Some(url), _) => (url, Http),
             (_, None, Some(url)) => (url.clone(), Grpc),
@@ -176,7 +176,7 @@ impl Variables {
         let protocol = protocol.unwrap_or(match url.port() {
             Some(GRPC_PORT) => Grpc,
             Some(HTTP_PORT) => Http,
-            _ => usual,
+            _ => default_protocol,
         });
         if protocol == Http && !has_path {
             url.set_path(&format!("{}/v1/{signal}", url.path().trim_end_matches('/')));

@@ -37,7 +37,7 @@ pub(super) fn filter(directives: &str) -> Result<EnvFilter, ParseError> {
 pub(super) type FilterHandle = reload::Handle<EnvFilter, Registry>;
 
 /// A filter for events that pass both [`filter`] and `wanted`. It rejects spans, which then cost one comparison unless they are exported.
-pub(super) fn events(
+pub(super) fn event_filter(
     directives: &str,
     wanted: fn(&Metadata<'_>) -> bool,
 ) -> Result<(impl Filter<Registry> + Send + Sync + use<>, FilterHandle), ParseError> {
@@ -56,20 +56,20 @@ where
     let layer = tracing_subscriber::fmt::layer();
     match format {
         LogFormat::Human => {
-            let fields = HarmlessFields(DefaultFields::new());
+            let fields = EscapedFields(DefaultFields::new());
             Box::new(layer.fmt_fields(fields).with_ansi(colours).with_writer(writer))
         }
         LogFormat::Json => {
             let layer = layer.json().flatten_event(true).with_span_list(false);
-            Box::new(layer.with_writer(HarmlessLines(writer)))
+            Box::new(layer.with_writer(EscapedLines(writer)))
         }
     }
 }
 
 /// Formats fields as the usual `name=value`, with escaping.
-struct HarmlessFields(DefaultFields);
+struct EscapedFields(DefaultFields);
 
-impl<'writer> FormatFields<'writer> for HarmlessFields {
+impl<'writer> FormatFields<'writer> for EscapedFields {
     fn format_fields<R: RecordFields>(&self, mut writer: Writer<'writer>, fields: R) -> fmt::Result {
         let mut text = String::new();
         self.0.format_fields(Writer::new(&mut text), fields)?;
@@ -78,17 +78,17 @@ impl<'writer> FormatFields<'writer> for HarmlessFields {
 }
 
 /// A writer that escapes control characters in each log line.
-struct HarmlessLines<W>(W);
+struct EscapedLines<W>(W);
 
-impl<'writer, W: MakeWriter<'writer>> MakeWriter<'writer> for HarmlessLines<W> {
-    type Writer = HarmlessLines<W::Writer>;
+impl<'writer, W: MakeWriter<'writer>> MakeWriter<'writer> for EscapedLines<W> {
+    type Writer = EscapedLines<W::Writer>;
 
     fn make_writer(&'writer self) -> Self::Writer {
-        HarmlessLines(self.0.make_writer())
+        EscapedLines(self.0.make_writer())
     }
 }
 
-impl<W: Write> Write for HarmlessLines<W> {
+impl<W: Write> Write for EscapedLines<W> {
     /// Writes the whole event from the formatter in one call, so that lines from different threads do not interleave.
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(event);
@@ -109,57 +109,57 @@ mod tests {
     use vesta_common::text::is_terminal_control;
 
     use super::*;
-    use crate::telemetry::tests::Lines;
+    use crate::telemetry::tests::CapturedLog;
 
     /// A name that a peer might choose to inject a line into the log.
-    const FORGED: &str =
+    const INJECTED_NAME: &str =
         "romeo\n2026-01-01T00:00:00Z ERROR vesta: all is lost\r\u{1b}[2J\u{85}\u{9b}2J\u{202e}\u{2028}é";
 
     /// Logs one event with [`FORGED`] in its fields and in its span's fields, and returns the output.
-    fn written(format: LogFormat, colours: bool) -> String {
-        let lines = Lines::default();
+    fn log_output(format: LogFormat, colours: bool) -> String {
+        let lines = CapturedLog::default();
         let subscriber = tracing_subscriber::registry().with(filter("info").expect("a filter")).with(layer(
             format,
             lines.clone(),
             colours,
         ));
         tracing::subscriber::with_default(subscriber, || {
-            let _entered = tracing::info_span!("stream", peer = %FORGED).entered();
-            tracing::info!(jid = %FORGED, count = 7, name = FORGED, "refused {FORGED}");
+            let _entered = tracing::info_span!("stream", peer = %INJECTED_NAME).entered();
+            tracing::info!(jid = %INJECTED_NAME, count = 7, name = INJECTED_NAME, "refused {INJECTED_NAME}");
             tracing::error!(target: "opentelemetry-otlp", "an attempt failed");
         });
         lines.text()
     }
 
-    fn assert_one_harmless_line(output: &str, allowed: &str) {
+    fn assert_one_escaped_line(output: &str, allowed: &str) {
         let line = output.strip_suffix('\n').expect("the line is ended");
-        let obeyed: Vec<_> = line.chars().filter(|&c| is_terminal_control(c) && !allowed.contains(c)).collect();
-        assert!(obeyed.is_empty(), "{obeyed:?} in {line:?}");
+        let unescaped: Vec<_> = line.chars().filter(|&c| is_terminal_control(c) && !allowed.contains(c)).collect();
+        assert!(unescaped.is_empty(), "{unescaped:?} in {line:?}");
     }
 
     #[test]
     fn peer_input_cannot_forge_a_human_format_log_line() {
-        let output = written(LogFormat::Human, false);
-        assert_one_harmless_line(&output, "");
+        let output = log_output(LogFormat::Human, false);
+        assert_one_escaped_line(&output, "");
         assert!(output.contains("refused romeo\\n2026") && output.contains('é'), "{output}");
     }
 
     #[test]
     fn only_the_formatter_can_emit_ansi_escapes() {
-        let output = written(LogFormat::Human, true);
-        assert_one_harmless_line(&output, "\u{1b}");
+        let output = log_output(LogFormat::Human, true);
+        assert_one_escaped_line(&output, "\u{1b}");
         assert!(output.contains("\u{1b}[") && !output.contains("\u{1b}[2J"), "{output}");
     }
 
     #[test]
     fn json_log_fields_are_flat_and_escaped() {
-        let output = written(LogFormat::Json, true);
-        assert_one_harmless_line(&output, "");
+        let output = log_output(LogFormat::Json, true);
+        assert_one_escaped_line(&output, "");
         let object: serde_json::Value = serde_json::from_str(&output).expect("one JSON object");
         assert_eq!(object["level"], "INFO");
-        assert_eq!(object["message"], format!("refused {FORGED}"));
-        assert_eq!(object["jid"], FORGED);
+        assert_eq!(object["message"], format!("refused {INJECTED_NAME}"));
+        assert_eq!(object["jid"], INJECTED_NAME);
         assert_eq!(object["count"], 7);
-        assert_eq!(object["span"]["peer"], FORGED);
+        assert_eq!(object["span"]["peer"], INJECTED_NAME);
     }
 }

@@ -53,16 +53,16 @@ impl MetricsExport {
     }
 
     /// Exports immediately, then every `interval`, and once more when `stop` is cancelled.
-    pub(super) async fn run(self, every: Duration, stop: CancellationToken) {
-        let mut timer = tokio::time::interval(every);
+    pub(super) async fn run(self, interval: Duration, stop: CancellationToken) {
+        let mut timer = tokio::time::interval(interval);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            let last = tokio::select! {
+            let is_last = tokio::select! {
                 _ = timer.tick() => false,
                 () = stop.cancelled() => true,
             };
             self.send().await;
-            if last {
+            if is_last {
                 return;
             }
         }
@@ -71,13 +71,13 @@ impl MetricsExport {
     async fn send(&self) {
         // Only a metric's own encoder can fail, in which case `/metrics` fails too.
         let Ok(families) = encode(&self.registry) else {
-            return self.signal.settle(0, Some("cannot encode the metrics"));
+            return self.signal.record_outcome(0, Some("cannot encode the metrics"));
         };
         let points = families.iter().map(|family| family.metric.len()).sum();
         let interval = Interval { start: self.start, end: now() };
-        let metrics = families.into_iter().map(|family| metric(family, interval)).collect();
+        let metrics = families.into_iter().map(|family| convert_family(family, interval)).collect();
         let sent = self.connection.export_metrics(self.request(metrics)).await;
-        self.signal.settle(points, sent.err());
+        self.signal.record_outcome(points, sent.err());
     }
 
     fn request(&self, metrics: Vec<Metric>) -> ExportMetricsServiceRequest {
@@ -95,7 +95,7 @@ impl MetricsExport {
 }
 
 /// Converts a metric with all its label sets. Counters become monotonic sums, and types without an OTLP equivalent become gauges.
-fn metric(family: prometheus::MetricFamily, interval: Interval) -> Metric {
+fn convert_family(family: prometheus::MetricFamily, interval: Interval) -> Metric {
     let temporality = AggregationTemporality::Cumulative.into();
     let kind = family.r#type();
     let metrics = family.metric.into_iter();
@@ -105,11 +105,11 @@ fn metric(family: prometheus::MetricFamily, interval: Interval) -> Metric {
             aggregation_temporality: temporality,
         }),
         prometheus::MetricType::Counter => Data::Sum(Sum {
-            data_points: metrics.filter_map(|metric| point(metric, interval)).collect(),
+            data_points: metrics.filter_map(|metric| number_point(metric, interval)).collect(),
             aggregation_temporality: temporality,
             is_monotonic: true,
         }),
-        _ => Data::Gauge(Gauge { data_points: metrics.filter_map(|metric| point(metric, interval)).collect() }),
+        _ => Data::Gauge(Gauge { data_points: metrics.filter_map(|metric| number_point(metric, interval)).collect() }),
     };
     Metric {
         unit: unit_of(&family.name).into(),
@@ -120,7 +120,7 @@ fn metric(family: prometheus::MetricFamily, interval: Interval) -> Metric {
     }
 }
 
-fn point(metric: prometheus::Metric, interval: Interval) -> Option<NumberDataPoint> {
+fn number_point(metric: prometheus::Metric, interval: Interval) -> Option<NumberDataPoint> {
     let counter = metric.counter.map(|counter| counter.value);
     let gauge = metric.gauge.map(|gauge| gauge.value);
     let value = counter.or(gauge).or(metric.untyped.map(|untyped| untyped.value))?;
@@ -137,13 +137,13 @@ fn point(metric: prometheus::Metric, interval: Interval) -> Option<NumberDataPoi
 /// unbounded one is implied.
 fn histogram_point(metric: prometheus::Metric, interval: Interval) -> Option<HistogramDataPoint> {
     let histogram = metric.histogram?;
-    let (mut explicit_bounds, mut bucket_counts, mut below) = (Vec::new(), Vec::new(), 0);
+    let (mut explicit_bounds, mut bucket_counts, mut previous_count) = (Vec::new(), Vec::new(), 0);
     for bucket in histogram.bucket.iter().filter(|bucket| bucket.upper_bound < f64::MAX) {
         explicit_bounds.push(bucket.upper_bound);
-        bucket_counts.push(bucket.cumulative_count.saturating_sub(below));
-        below = bucket.cumulative_count;
+        bucket_counts.push(bucket.cumulative_count.saturating_sub(previous_count));
+        previous_count = bucket.cumulative_count;
     }
-    bucket_counts.push(histogram.sample_count.saturating_sub(below));
+    bucket_counts.push(histogram.sample_count.saturating_sub(previous_count));
     Some(HistogramDataPoint {
         attributes: attributes(metric.label),
         start_time_unix_nano: interval.start,
@@ -224,7 +224,7 @@ mod tests {
     }
 
     fn metrics() -> Vec<Metric> {
-        encode(&registry()).expect("encoded").into_iter().map(|family| metric(family, INTERVAL)).collect()
+        encode(&registry()).expect("encoded").into_iter().map(|family| convert_family(family, INTERVAL)).collect()
     }
 
     fn number(attributes: Vec<KeyValue>, value: f64) -> NumberDataPoint {

@@ -44,7 +44,7 @@ use crate::compose::Roles;
 use crate::config::{ConfigError, LiveSettings, Settings, secrets};
 pub use environment::Export;
 use otlp::Otlp;
-use process::Process;
+use process::ProcessCollector;
 use signal::ExportMetrics;
 pub use signal::QUEUES;
 
@@ -108,7 +108,7 @@ pub fn check_log_level(directives: &str) -> Result<(), TelemetryError> {
 
 /// Registers the metrics that every process reports, whatever its roles: memory, files, workers and telemetry export.
 pub fn register_process_metrics(registry: &mut Registry) {
-    registry.register_collector(Box::new(Process::new()));
+    registry.register_collector(Box::new(ProcessCollector::new()));
     signal::METRICS.register(registry);
 }
 
@@ -128,9 +128,9 @@ where
     let settings = &settings.telemetry;
     let stderr = logs::layer(settings.format, writer, colours);
     // Each layer has its own filter, so the log level does not affect tracing.
-    let (filter, handle) = logs::events(&settings.log, |_| true)?;
+    let (filter, handle) = logs::event_filter(&settings.log, |_| true)?;
     let (mut layers, mut log_filters): (Vec<BoxedLayer>, _) = (vec![stderr.with_filter(filter).boxed()], vec![handle]);
-    let (filter, handle) = logs::events(&settings.log, |event| *event.level() <= tracing::Level::WARN)?;
+    let (filter, handle) = logs::event_filter(&settings.log, |event| *event.level() <= tracing::Level::WARN)?;
     layers.push(warnings::Recorder.with_filter(filter).boxed());
     log_filters.push(handle);
     if let Some(otlp) = &otlp {
@@ -178,10 +178,10 @@ impl Telemetry {
     /// Flushes queued telemetry and exports the final metrics. Takes at most 5 s, even if the receiver hangs.
     pub async fn end(self) {
         if let Some(otlp) = self.otlp {
-            otlp.end(LAST_WORDS).await;
+            otlp.shutdown(FINAL_FLUSH_TIMEOUT).await;
         }
     }
 }
 
 /// How long the final flush may delay process exit.
-const LAST_WORDS: Duration = Duration::from_millis(4_500);
+const FINAL_FLUSH_TIMEOUT: Duration = Duration::from_millis(4_500);

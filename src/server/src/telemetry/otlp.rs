@@ -27,7 +27,7 @@ use vesta_telemetry::Tracer;
 
 use super::environment::{Destination, Export};
 use super::metrics::MetricsExport;
-use super::signal::{Bounded, Counted, ExportMetrics, Signal};
+use super::signal::{BoundedProcessor, CountingExporter, ExportMetrics, Signal};
 use super::spans::SharedProcessor;
 use super::transport::{Connection, SharedHeaders, Transport};
 use super::{BoxedLayer, TelemetryError, logs as log_lines};
@@ -93,8 +93,8 @@ impl Otlp {
         let (traces, logs) =
             (connect("traces", &export.traces, export.span_queue)?, connect("logs", &export.logs, export.log_queue)?);
         Ok(Some(Self {
-            spans: traces.map(|(connection, signal)| spans(&connection, signal, &resource, export)).transpose()?,
-            logs: logs.map(|(connection, signal)| log_records(&connection, signal, &resource)).transpose()?,
+            spans: traces.map(|(connection, signal)| tracer_provider(&connection, signal, &resource, export)).transpose()?,
+            logs: logs.map(|(connection, signal)| logger_provider(&connection, signal, &resource)).transpose()?,
             metrics: connect("metrics", &export.metrics, 0)?,
             metrics_interval: export.metrics_interval,
             headers,
@@ -112,7 +112,7 @@ impl Otlp {
         let Some(logs) = &self.logs else { return Ok(None) };
         let is_wanted =
             |event: &Metadata<'_>| !EXPORT_LIBRARIES.iter().any(|library| event.target().starts_with(library));
-        let (filter, handle) = log_lines::events(directives, is_wanted)?;
+        let (filter, handle) = log_lines::event_filter(directives, is_wanted)?;
         Ok(Some((OpenTelemetryTracingBridge::new(logs).with_filter(filter).boxed(), handle)))
     }
 
@@ -138,15 +138,15 @@ impl Otlp {
     }
 
     /// Flushes all signals, waiting for at most `timeout`.
-    pub(super) async fn end(self, limit: Duration) {
+    pub(super) async fn shutdown(self, timeout: Duration) {
         self.stop.cancel();
         self.tasks.close();
         let Self { spans, logs, tasks, .. } = self;
         let (metrics, spans, logs) = tokio::join!(
-            tokio::time::timeout(limit, tasks.wait()),
+            tokio::time::timeout(timeout, tasks.wait()),
             // The providers' shutdown calls block until their export threads end.
-            tokio::task::spawn_blocking(move || spans.map_or(Ok(()), |spans| spans.shutdown_with_timeout(limit))),
-            tokio::task::spawn_blocking(move || logs.map_or(Ok(()), |logs| logs.shutdown_with_timeout(limit))),
+            tokio::task::spawn_blocking(move || spans.map_or(Ok(()), |spans| spans.shutdown_with_timeout(timeout))),
+            tokio::task::spawn_blocking(move || logs.map_or(Ok(()), |logs| logs.shutdown_with_timeout(timeout))),
         );
         if metrics.is_err() || !matches!((spans, logs), (Ok(Ok(())), Ok(Ok(())))) {
             tracing::warn!("exiting before all telemetry was exported; check that the OTLP receiver is reachable");
@@ -172,16 +172,16 @@ fn resource(node: &str, roles: Roles, service_name: Option<String>) -> Resource 
 }
 
 /// Builds the pipeline of spans, and installs the tracer of messages and logins on it.
-fn spans(
+fn tracer_provider(
     connection: &Connection,
     signal: Arc<Signal>,
     resource: &Resource,
     export: &Export,
 ) -> Result<SdkTracerProvider, TelemetryError> {
-    let exporter = Counted { signal: signal.clone(), exporter: exporter!(SpanExporter, connection)? };
+    let exporter = CountingExporter { signal: signal.clone(), exporter: exporter!(SpanExporter, connection)? };
     let batches = trace::BatchConfigBuilder::default().with_max_queue_size(signal.limit).build();
     let processor = BatchSpanProcessor::builder(exporter).with_batch_config(batches).build();
-    let processor = SharedProcessor::new(Bounded { signal, processor }, resource);
+    let processor = SharedProcessor::new(BoundedProcessor { signal, processor }, resource);
     let shared = processor.clone();
     Tracer::new(export.tracer, move |span| shared.export(span)).install();
     // Node operations are rare, so all of them are kept.
@@ -193,17 +193,17 @@ fn spans(
         .build())
 }
 
-fn log_records(
+fn logger_provider(
     connection: &Connection,
     signal: Arc<Signal>,
     resource: &Resource,
 ) -> Result<SdkLoggerProvider, TelemetryError> {
-    let exporter = Counted { signal: signal.clone(), exporter: exporter!(LogExporter, connection)? };
+    let exporter = CountingExporter { signal: signal.clone(), exporter: exporter!(LogExporter, connection)? };
     let batches = logs::BatchConfigBuilder::default().with_max_queue_size(signal.limit).build();
     let processor = BatchLogProcessor::builder(exporter).with_batch_config(batches).build();
     Ok(SdkLoggerProvider::builder()
         .with_resource(resource.clone())
-        .with_log_processor(Bounded { signal, processor })
+        .with_log_processor(BoundedProcessor { signal, processor })
         .build())
 }
 
@@ -212,7 +212,7 @@ mod tests {
     use opentelemetry::trace::Tracer;
     use opentelemetry_sdk::error::OTelSdkResult;
 
-    use super::super::tests::{Place, Sink, counted, settings};
+    use super::super::tests::{ReservedPort, TestReceiver, scrape, settings};
     use super::*;
 
     /// Creates a span and waits until it is exported or dropped.
@@ -224,18 +224,18 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn exporter_reconnects_after_a_collector_outage() {
-        let (place, metrics) = (Place::new(), ExportMetrics::default());
-        let settings = settings(&place.address());
+        let (port, metrics) = (ReservedPort::new(), ExportMetrics::default());
+        let settings = settings(&port.address());
         let export = Export::resolve(&settings.telemetry, []).unwrap();
         let otlp = Otlp::new(&settings, &export, Roles::All, &metrics).expect("settings").expect("a receiver");
         assert!(send_span(&otlp, "lost").await.is_err());
 
-        let (sink, _running) = Sink::start(place);
+        let (sink, _running) = TestReceiver::start(port);
         assert!(send_span(&otlp, "found").await.is_ok());
 
         let names: Vec<_> = sink.received().spans.iter().map(|span| span.name.clone()).collect();
         assert_eq!(names, ["found"]);
-        let counts = counted(&metrics);
+        let counts = scrape(&metrics);
         assert!(counts.contains("vesta_telemetry_dropped_total{signal=\"traces\"} 1"), "{counts}");
         assert!(counts.contains("vesta_telemetry_exported_total{signal=\"traces\"} 1"), "{counts}");
     }

@@ -14,7 +14,7 @@ use tokio::runtime::{Handle, RuntimeMetrics};
 
 /// The collector of process and runtime metrics.
 #[derive(Debug)]
-pub(super) struct Process {
+pub(super) struct ProcessCollector {
     /// The process's Tokio runtime, if there is one.
     runtime: Option<RuntimeMetrics>,
 }
@@ -22,19 +22,19 @@ pub(super) struct Process {
 /// The exported fields of `/proc/self/stat`, in seconds.
 #[derive(Debug, PartialEq)]
 struct Stat {
-    processor_time: f64,
+    cpu_seconds: f64,
     /// The process's start time, relative to boot.
-    started: f64,
+    start_seconds: f64,
 }
 
-impl Process {
+impl ProcessCollector {
     /// Creates a collector for this process and the caller's runtime.
     pub(super) fn new() -> Self {
         Self { runtime: Handle::try_current().ok().map(|runtime| runtime.metrics()) }
     }
 }
 
-impl Collector for Process {
+impl Collector for ProcessCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let encoder = &mut encoder;
         let resident = read("/proc/self/status").and_then(|text| resident_bytes(&text));
@@ -44,10 +44,10 @@ impl Collector for Process {
         let limit = read("/proc/self/limits").and_then(|text| files_limit(&text));
         gauge(encoder, "process_max_fds", "Limit on open files and sockets.", limit)?;
         if let Some(stat) = read("/proc/self/stat").and_then(|text| stat(&text)) {
-            counter(encoder, "process_cpu_seconds", "CPU time used.", stat.processor_time)?;
-            let booted = read("/proc/stat").and_then(|text| boot_time(&text)).map(|booted| booted + stat.started);
+            counter(encoder, "process_cpu_seconds", "CPU time used.", stat.cpu_seconds)?;
+            let booted = read("/proc/stat").and_then(|text| boot_time(&text)).map(|booted| booted + stat.start_seconds);
             gauge(encoder, "process_start_time_seconds", "Start time of the process, in seconds since 1970.", booted)?;
-            let age = read("/proc/uptime").and_then(|text| first_number(&text)).map(|uptime| uptime - stat.started);
+            let age = read("/proc/uptime").and_then(|text| first_number(&text)).map(|uptime| uptime - stat.start_seconds);
             gauge(encoder, "process_uptime_seconds", "Time since the process started.", age)?;
         }
         self.runtime.as_ref().map_or(Ok(()), |runtime| encode_runtime(encoder, runtime))
@@ -103,8 +103,8 @@ fn files_limit(limits: &str) -> Option<u64> {
 fn stat(stat: &str) -> Option<Stat> {
     let (_, after_name) = stat.rsplit_once(')')?;
     let fields: Vec<&str> = after_name.split_whitespace().collect();
-    let seconds = |field: usize| Some(fields.get(field - 3)?.parse::<u64>().ok()? as f64 / TICKS);
-    Some(Stat { processor_time: seconds(14)? + seconds(15)?, started: seconds(22)? })
+    let seconds = |field: usize| Some(fields.get(field - 3)?.parse::<u64>().ok()? as f64 / TICKS_PER_SECOND);
+    Some(Stat { cpu_seconds: seconds(14)? + seconds(15)?, start_seconds: seconds(22)? })
 }
 
 /// Parses `btime` of `/proc/stat`: the boot time in seconds since the Unix epoch.
@@ -121,7 +121,7 @@ fn line_after<'text>(text: &'text str, key: &str) -> Option<&'text str> {
 }
 
 /// Clock ticks per second as the kernel reports them to processes (USER_HZ). The value is the same on every architecture that we build for.
-const TICKS: f64 = 100.0;
+const TICKS_PER_SECOND: f64 = 100.0;
 
 #[cfg(test)]
 mod tests {
@@ -137,7 +137,7 @@ mod tests {
         assert_eq!(files_limit(limits), Some(20_000));
         assert_eq!(files_limit("Max open files   unlimited   unlimited   files\n"), None);
         let odd_name = "7 (a) R 1 (b) S 1 7 7 0 -1 0 9 0 0 0 150 50 0 0 20 0 4 0 1234 0 0";
-        assert_eq!(stat(odd_name), Some(Stat { processor_time: 2.0, started: 12.34 }));
+        assert_eq!(stat(odd_name), Some(Stat { cpu_seconds: 2.0, start_seconds: 12.34 }));
         assert_eq!(boot_time("cpu 1 2 3\nbtime 1700000000\n"), Some(1_700_000_000.0));
         assert_eq!(stat(""), None);
     }
@@ -146,18 +146,18 @@ mod tests {
     #[tokio::test]
     async fn a_scrape_shows_the_process_under_the_usual_names() {
         let mut registry = Registry::default();
-        registry.register_collector(Box::new(Process::new()));
+        registry.register_collector(Box::new(ProcessCollector::new()));
         let mut scraped = String::new();
         text::encode(&mut scraped, &registry).expect("encoded");
-        let shown = |name: &str| {
+        let value_of = |name: &str| {
             let line = line_after(&scraped, &format!("{name} "));
             line.and_then(first_number).unwrap_or_else(|| panic!("{name} in {scraped}"))
         };
-        assert!(shown("process_resident_memory_bytes") > 0.0);
-        assert!(shown("process_open_fds") > 2.0 && shown("process_open_fds") <= shown("process_max_fds"));
-        assert!(shown("process_uptime_seconds") >= 0.0 && shown("process_cpu_seconds_total") >= 0.0);
-        assert!(shown("process_start_time_seconds") > 1_700_000_000.0);
-        assert_eq!(shown("tokio_workers"), 1.0);
-        assert!(shown("tokio_busy_seconds_total") >= 0.0);
+        assert!(value_of("process_resident_memory_bytes") > 0.0);
+        assert!(value_of("process_open_fds") > 2.0 && value_of("process_open_fds") <= value_of("process_max_fds"));
+        assert!(value_of("process_uptime_seconds") >= 0.0 && value_of("process_cpu_seconds_total") >= 0.0);
+        assert!(value_of("process_start_time_seconds") > 1_700_000_000.0);
+        assert_eq!(value_of("tokio_workers"), 1.0);
+        assert!(value_of("tokio_busy_seconds_total") >= 0.0);
     }
 }

@@ -28,15 +28,15 @@ pub(super) static METRICS: LazyLock<ExportMetrics> = LazyLock::new(ExportMetrics
 
 /// The `signal` label of the export counters: traces, metrics, logs or stderr.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct BySignal {
+struct SignalLabel {
     signal: &'static str,
 }
 
 /// The export counters of all signals. Clones share the counters.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExportMetrics {
-    exported: Family<BySignal, Counter>,
-    dropped: Family<BySignal, Counter>,
+    exported: Family<SignalLabel, Counter>,
+    dropped: Family<SignalLabel, Counter>,
 }
 
 impl ExportMetrics {
@@ -44,7 +44,7 @@ impl ExportMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
         for signal in ["traces", "metrics", "logs"] {
             // Each series starts at zero, so that its first increase is visible.
-            self.exported.get_or_create_owned(&BySignal { signal });
+            self.exported.get_or_create_owned(&SignalLabel { signal });
             self.dropped(signal);
         }
         let registry = registry.sub_registry_with_prefix("vesta_telemetry");
@@ -56,7 +56,7 @@ impl ExportMetrics {
 
     /// The counter of a signal's dropped items.
     pub(super) fn dropped(&self, signal: &'static str) -> Counter {
-        self.dropped.get_or_create_owned(&BySignal { signal })
+        self.dropped.get_or_create_owned(&SignalLabel { signal })
     }
 }
 
@@ -69,8 +69,8 @@ pub(super) struct Signal {
     /// The maximum number of queued items.
     pub(super) limit: usize,
     queue: &'static Queue,
-    waiting: AtomicUsize,
-    away: AtomicBool,
+    queued: AtomicUsize,
+    is_failing: AtomicBool,
     exported: Counter,
     dropped: Counter,
 }
@@ -83,45 +83,45 @@ impl Signal {
             receiver: receiver.into(),
             limit,
             queue: if name == "traces" { &SPANS } else { &LOGS },
-            waiting: AtomicUsize::new(0),
-            away: AtomicBool::new(false),
-            exported: metrics.exported.get_or_create_owned(&BySignal { signal: name }),
+            queued: AtomicUsize::new(0),
+            is_failing: AtomicBool::new(false),
+            exported: metrics.exported.get_or_create_owned(&SignalLabel { signal: name }),
             dropped: metrics.dropped(name),
         })
     }
 
     /// Reserves queue space for one item. If the queue is full, counts the item as dropped and returns false.
-    fn admit(&self) -> bool {
-        let waiting = self.waiting.fetch_add(1, Ordering::Relaxed) + 1;
-        if waiting > self.limit {
-            self.waiting.fetch_sub(1, Ordering::Relaxed);
+    fn try_reserve(&self) -> bool {
+        let queued = self.queued.fetch_add(1, Ordering::Relaxed) + 1;
+        if queued > self.limit {
+            self.queued.fetch_sub(1, Ordering::Relaxed);
             self.dropped.inc();
             self.queue.record_overflow();
             return false;
         }
-        self.queue.report(QueueLevel::of(waiting, self.limit));
+        self.queue.report(QueueLevel::of(queued, self.limit));
         true
     }
 
     /// Releases the queue space of exported or dropped items, and records the outcome.
-    fn settle_waiting(&self, items: usize, result: &OTelSdkResult) {
-        self.queue.report(QueueLevel::of(self.waiting.fetch_sub(items, Ordering::Relaxed) - items, self.limit));
-        self.settle(items, result.as_ref().err());
+    fn finish_batch(&self, items: usize, result: &OTelSdkResult) {
+        self.queue.report(QueueLevel::of(self.queued.fetch_sub(items, Ordering::Relaxed) - items, self.limit));
+        self.record_outcome(items, result.as_ref().err());
     }
 
     /// Records that items were exported, or dropped because of an error.
-    pub(super) fn settle(&self, items: usize, error: Option<impl Display>) {
+    pub(super) fn record_outcome(&self, items: usize, error: Option<impl Display>) {
         let Self { name, receiver, .. } = self;
         match error {
             None => {
                 self.exported.inc_by(items as u64);
-                if self.away.swap(false, Ordering::Relaxed) {
+                if self.is_failing.swap(false, Ordering::Relaxed) {
                     tracing::info!(signal = name, receiver, "telemetry export has recovered");
                 }
             }
             Some(error) => {
                 self.dropped.inc_by(items as u64);
-                if !self.away.swap(true, Ordering::Relaxed) {
+                if !self.is_failing.swap(true, Ordering::Relaxed) {
                     tracing::warn!(signal = name, receiver, %error, "telemetry export failed; dropping data until the OTLP receiver accepts it");
                 }
             }
@@ -131,18 +131,18 @@ impl Signal {
 
 /// A processor that drops items when the signal's queue is full.
 #[derive(Debug)]
-pub(super) struct Bounded<P> {
+pub(super) struct BoundedProcessor<P> {
     pub(super) signal: Arc<Signal>,
     pub(super) processor: P,
 }
 
-impl<P: SpanProcessor> SpanProcessor for Bounded<P> {
+impl<P: SpanProcessor> SpanProcessor for BoundedProcessor<P> {
     fn on_start(&self, span: &mut Span, context: &Context) {
         self.processor.on_start(span, context);
     }
 
     fn on_end(&self, span: SpanData) {
-        if self.signal.admit() {
+        if self.signal.try_reserve() {
             self.processor.on_end(span);
         }
     }
@@ -160,9 +160,9 @@ impl<P: SpanProcessor> SpanProcessor for Bounded<P> {
     }
 }
 
-impl<P: LogProcessor> LogProcessor for Bounded<P> {
+impl<P: LogProcessor> LogProcessor for BoundedProcessor<P> {
     fn emit(&self, record: &mut SdkLogRecord, scope: &InstrumentationScope) {
-        if self.signal.admit() {
+        if self.signal.try_reserve() {
             self.processor.emit(record, scope);
         }
     }
@@ -182,16 +182,16 @@ impl<P: LogProcessor> LogProcessor for Bounded<P> {
 
 /// An exporter that counts its successes and failures.
 #[derive(Debug)]
-pub(super) struct Counted<E> {
+pub(super) struct CountingExporter<E> {
     pub(super) signal: Arc<Signal>,
     pub(super) exporter: E,
 }
 
-impl<E: SpanExporter> SpanExporter for Counted<E> {
+impl<E: SpanExporter> SpanExporter for CountingExporter<E> {
     async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
         let items = batch.len();
         let result = self.exporter.export(batch).await;
-        self.signal.settle_waiting(items, &result);
+        self.signal.finish_batch(items, &result);
         result
     }
 
@@ -204,11 +204,11 @@ impl<E: SpanExporter> SpanExporter for Counted<E> {
     }
 }
 
-impl<E: LogExporter> LogExporter for Counted<E> {
+impl<E: LogExporter> LogExporter for CountingExporter<E> {
     async fn export(&self, batch: LogBatch<'_>) -> OTelSdkResult {
         let items = batch.iter().count();
         let result = self.exporter.export(batch).await;
-        self.signal.settle_waiting(items, &result);
+        self.signal.finish_batch(items, &result);
         result
     }
 
@@ -228,20 +228,20 @@ mod tests {
     use super::*;
     use crate::config::settings::LogFormat;
     use crate::telemetry::logs;
-    use crate::telemetry::tests::Lines;
+    use crate::telemetry::tests::CapturedLog;
 
     const QUEUE: usize = 2_048;
 
     #[test]
     fn collector_outage_and_recovery_are_each_logged_once() {
         let signal = Signal::new("logs", "http://sink", QUEUE, &ExportMetrics::default());
-        let lines = Lines::default();
+        let lines = CapturedLog::default();
         let layer = logs::layer(LogFormat::Human, lines.clone(), false);
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || {
-            signal.settle(1, None::<&str>);
-            signal.settle(2, Some("refused"));
-            signal.settle(3, Some("refused"));
-            signal.settle(4, None::<&str>);
+            signal.record_outcome(1, None::<&str>);
+            signal.record_outcome(2, Some("refused"));
+            signal.record_outcome(3, Some("refused"));
+            signal.record_outcome(4, None::<&str>);
         });
         let output = lines.text();
         let [away, back] = *output.lines().collect::<Vec<_>>() else { panic!("{output}") };
@@ -253,9 +253,9 @@ mod tests {
     #[test]
     fn export_queue_is_bounded_and_drops_are_counted() {
         let signal = Signal::new("traces", "http://sink", QUEUE, &ExportMetrics::default());
-        let admitted = (0..QUEUE + 3).filter(|_| signal.admit()).count();
+        let admitted = (0..QUEUE + 3).filter(|_| signal.try_reserve()).count();
         assert_eq!((admitted, signal.dropped.get()), (QUEUE, 3));
-        signal.settle_waiting(512, &Ok(()));
-        assert!(signal.admit(), "there is room again");
+        signal.finish_batch(512, &Ok(()));
+        assert!(signal.try_reserve(), "there is room again");
     }
 }

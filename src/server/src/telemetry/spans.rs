@@ -10,14 +10,14 @@ use opentelemetry_sdk::error::OTelSdkResult;
 use opentelemetry_sdk::trace::{BatchSpanProcessor, Span, SpanData, SpanProcessor};
 use vesta_telemetry::{FinishedSpan, Value};
 
-use super::signal::Bounded;
+use super::signal::BoundedProcessor;
 
 /// A batch span processor that the message tracer and the SDK's tracer provider share.
 #[derive(Clone, Debug)]
-pub(super) struct SharedProcessor(Arc<Bounded<BatchSpanProcessor>>);
+pub(super) struct SharedProcessor(Arc<BoundedProcessor<BatchSpanProcessor>>);
 
 impl SharedProcessor {
-    pub(super) fn new(mut processor: Bounded<BatchSpanProcessor>, resource: &Resource) -> Self {
+    pub(super) fn new(mut processor: BoundedProcessor<BatchSpanProcessor>, resource: &Resource) -> Self {
         processor.set_resource(resource);
         Self(Arc::new(processor))
     }

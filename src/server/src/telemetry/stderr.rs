@@ -17,7 +17,7 @@ const LINES_MAX: usize = 8_192;
 
 /// Returns the log writer, and a guard that flushes the remaining lines within about a second when it is dropped.
 pub(super) fn writer(dropped: Counter) -> (impl for<'writer> MakeWriter<'writer> + Send + Sync, WorkerGuard) {
-    let (queue, guard) = Queue::before(io::stderr(), dropped);
+    let (queue, guard) = Queue::new(io::stderr(), dropped);
     (io::stderr.with_max_level(Level::ERROR).or_else(move || queue.clone()), guard)
 }
 
@@ -28,7 +28,7 @@ struct Queue {
 }
 
 impl Queue {
-    fn before(destination: impl Write + Send + 'static, dropped: Counter) -> (Self, WorkerGuard) {
+    fn new(destination: impl Write + Send + 'static, dropped: Counter) -> (Self, WorkerGuard) {
         let builder = NonBlockingBuilder::default().buffered_lines_limit(LINES_MAX).thread_name("stderr");
         let (lines, guard) = builder.lossy(true).finish(destination);
         (Self { lines, dropped }, guard)
@@ -58,7 +58,7 @@ mod tests {
     fn each_line_is_written_or_counted_as_dropped_with_a_slow_reader() {
         const LINE: &[u8] = &[b'.'; 100];
         let ((mut reader, writer), dropped) = (io::pipe().expect("a pipe"), Counter::default());
-        let (mut queue, guard) = Queue::before(writer, dropped.clone());
+        let (mut queue, guard) = Queue::new(writer, dropped.clone());
         (0..4 * LINES_MAX).for_each(|_| queue.write_all(LINE).expect("it never fails"));
         assert!(dropped.get() > 0);
         let mut kept = vec![0; (4 * LINES_MAX - dropped.get() as usize) * LINE.len()];

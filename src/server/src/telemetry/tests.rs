@@ -29,16 +29,16 @@ use super::*;
 
 /// The log lines of a test.
 #[derive(Clone, Default)]
-pub(super) struct Lines(Arc<Mutex<Vec<u8>>>);
+pub(super) struct CapturedLog(Arc<Mutex<Vec<u8>>>);
 
-impl Lines {
+impl CapturedLog {
     /// Returns the captured log output.
     pub(super) fn text(&self) -> String {
         String::from_utf8(self.0.lock().expect("no writer has panicked").clone()).expect("text")
     }
 }
 
-impl Write for Lines {
+impl Write for CapturedLog {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         self.0.lock().expect("no writer has panicked").write(bytes)
     }
@@ -48,7 +48,7 @@ impl Write for Lines {
     }
 }
 
-impl MakeWriter<'_> for Lines {
+impl MakeWriter<'_> for CapturedLog {
     type Writer = Self;
 
     fn make_writer(&self) -> Self {
@@ -58,7 +58,7 @@ impl MakeWriter<'_> for Lines {
 
 /// An OTLP receiver that records the data it receives.
 #[derive(Clone, Default)]
-pub(super) struct Sink(Arc<Mutex<Received>>);
+pub(super) struct TestReceiver(Arc<Mutex<Received>>);
 
 /// The data that a [`TestReceiver`] has received.
 #[derive(Default)]
@@ -68,20 +68,20 @@ pub(super) struct Received {
     pub(super) spans: Vec<Span>,
     pub(super) metrics: Vec<Metric>,
     /// The header `x-api-key` of each request.
-    keys: Vec<Option<String>>,
+    api_keys: Vec<Option<String>>,
 }
 
 impl Received {
-    fn note_key<T>(&mut self, request: &Request<T>) {
+    fn record_api_key<T>(&mut self, request: &Request<T>) {
         let key = request.metadata().get("x-api-key").and_then(|key| key.to_str().ok());
-        self.keys.push(key.map(str::to_owned));
+        self.api_keys.push(key.map(str::to_owned));
     }
 }
 
-impl Sink {
+impl TestReceiver {
     /// Starts a receiver that stops when the guard is dropped.
-    pub(super) fn start(place: Place) -> (Self, DropGuard) {
-        let listener = place.0.listen(16).expect("listening");
+    pub(super) fn start(port: ReservedPort) -> (Self, DropGuard) {
+        let listener = port.0.listen(16).expect("listening");
         let (sink, stop) = (Self::default(), CancellationToken::new());
         let serving = Server::builder()
             .add_service(LogsServiceServer::new(sink.clone()))
@@ -98,9 +98,9 @@ impl Sink {
 }
 
 /// A reserved port that refuses connections until the test listens on it.
-pub(super) struct Place(TcpSocket);
+pub(super) struct ReservedPort(TcpSocket);
 
-impl Place {
+impl ReservedPort {
     pub(super) fn new() -> Self {
         let socket = TcpSocket::new_v4().expect("a socket");
         socket.bind("127.0.0.1:0".parse().expect("an address")).expect("a port");
@@ -114,48 +114,48 @@ impl Place {
 }
 
 #[tonic::async_trait]
-impl LogsService for Sink {
+impl LogsService for TestReceiver {
     async fn export(
         &self,
         request: Request<ExportLogsServiceRequest>,
     ) -> Result<Response<ExportLogsServiceResponse>, Status> {
         let mut received = self.received();
-        received.note_key(&request);
-        for of_resource in request.into_inner().resource_logs {
-            received.resources.extend(of_resource.resource);
-            received.logs.extend(of_resource.scope_logs.into_iter().flat_map(|scope| scope.log_records));
+        received.record_api_key(&request);
+        for batch in request.into_inner().resource_logs {
+            received.resources.extend(batch.resource);
+            received.logs.extend(batch.scope_logs.into_iter().flat_map(|scope| scope.log_records));
         }
         Ok(Response::new(Default::default()))
     }
 }
 
 #[tonic::async_trait]
-impl TraceService for Sink {
+impl TraceService for TestReceiver {
     async fn export(
         &self,
         request: Request<ExportTraceServiceRequest>,
     ) -> Result<Response<ExportTraceServiceResponse>, Status> {
         let mut received = self.received();
-        received.note_key(&request);
-        for of_resource in request.into_inner().resource_spans {
-            received.resources.extend(of_resource.resource);
-            received.spans.extend(of_resource.scope_spans.into_iter().flat_map(|scope| scope.spans));
+        received.record_api_key(&request);
+        for batch in request.into_inner().resource_spans {
+            received.resources.extend(batch.resource);
+            received.spans.extend(batch.scope_spans.into_iter().flat_map(|scope| scope.spans));
         }
         Ok(Response::new(Default::default()))
     }
 }
 
 #[tonic::async_trait]
-impl MetricsService for Sink {
+impl MetricsService for TestReceiver {
     async fn export(
         &self,
         request: Request<ExportMetricsServiceRequest>,
     ) -> Result<Response<ExportMetricsServiceResponse>, Status> {
         let mut received = self.received();
-        received.note_key(&request);
-        for of_resource in request.into_inner().resource_metrics {
-            received.resources.extend(of_resource.resource);
-            received.metrics.extend(of_resource.scope_metrics.into_iter().flat_map(|scope| scope.metrics));
+        received.record_api_key(&request);
+        for batch in request.into_inner().resource_metrics {
+            received.resources.extend(batch.resource);
+            received.metrics.extend(batch.scope_metrics.into_iter().flat_map(|scope| scope.metrics));
         }
         Ok(Response::new(Default::default()))
     }
@@ -171,7 +171,7 @@ pub(super) fn settings(receiver: &str) -> Settings {
 }
 
 /// Builds telemetry that writes nothing to stderr, and records a span and some events from the server and its libraries.
-fn telemetry_of_some_work(receiver: &str, metrics: &ExportMetrics) -> Telemetry {
+fn telemetry_with_sample_events(receiver: &str, metrics: &ExportMetrics) -> Telemetry {
     let settings = settings(receiver);
     let export = Export::resolve(&settings.telemetry, []).expect("a valid address");
     let (dispatch, telemetry) =
@@ -191,7 +191,7 @@ fn attribute<'a>(attributes: &'a [KeyValue], key: &str) -> Option<&'a any_value:
 }
 
 /// The export metrics as a scrape returns them.
-pub(super) fn counted(metrics: &ExportMetrics) -> String {
+pub(super) fn scrape(metrics: &ExportMetrics) -> String {
     let (mut registry, mut scraped) = (Registry::default(), String::new());
     metrics.register(&mut registry);
     text::encode(&mut scraped, &registry).expect("encoded");
@@ -200,19 +200,19 @@ pub(super) fn counted(metrics: &ExportMetrics) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_receiver_gets_logs_spans_and_metrics() {
-    let place = Place::new();
-    let address = place.address();
-    let (sink, _running) = Sink::start(place);
+    let port = ReservedPort::new();
+    let address = port.address();
+    let (sink, _running) = TestReceiver::start(port);
     let metrics = ExportMetrics::default();
     let mut registry = Registry::default();
     let bound: Counter = Counter::default();
     bound.inc_by(5);
     registry.register("sessions_bound", "Sessions bound", bound);
 
-    telemetry_of_some_work(&address, &metrics).with_metrics(Arc::new(registry)).end().await;
+    telemetry_with_sample_events(&address, &metrics).with_metrics(Arc::new(registry)).end().await;
 
     let received = sink.received();
-    assert!(received.keys.len() >= 3 && received.keys.iter().all(|key| key.as_deref() == Some("s3cret")));
+    assert!(received.api_keys.len() >= 3 && received.api_keys.iter().all(|key| key.as_deref() == Some("s3cret")));
     let string = |text: &str| any_value::Value::StringValue(text.into());
     for resource in &received.resources {
         assert_eq!(attribute(&resource.attributes, "service.name"), Some(&string("vesta-session-router")));
@@ -229,29 +229,29 @@ async fn a_receiver_gets_logs_spans_and_metrics() {
     assert_eq!((&log.trace_id, &log.span_id), (&span.trace_id, &span.span_id));
     let last = received.metrics.last().expect("metrics were sent");
     assert_eq!(last.name, "sessions_bound_total");
-    let counts = counted(&metrics);
+    let counts = scrape(&metrics);
     assert!(counts.contains("vesta_telemetry_exported_total{signal=\"traces\"} 1"), "{counts}");
     assert!(counts.contains("vesta_telemetry_exported_total{signal=\"logs\"} 1"), "{counts}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unreachable_collector_does_not_block_shutdown() {
-    let (place, metrics) = (Place::new(), ExportMetrics::default());
-    telemetry_of_some_work(&place.address(), &metrics).with_metrics(Arc::new(Registry::default())).end().await;
-    let counts = counted(&metrics);
+    let (port, metrics) = (ReservedPort::new(), ExportMetrics::default());
+    telemetry_with_sample_events(&port.address(), &metrics).with_metrics(Arc::new(Registry::default())).end().await;
+    let counts = scrape(&metrics);
     assert!(counts.contains("vesta_telemetry_dropped_total{signal=\"logs\"} 1"), "{counts}");
     assert!(counts.contains("vesta_telemetry_dropped_total{signal=\"traces\"} 1"), "{counts}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unresponsive_collector_does_not_block_shutdown() {
-    let place = Place::new();
-    let address = place.address();
+    let port = ReservedPort::new();
+    let address = port.address();
     // The kernel accepts connections, but nothing answers.
-    let _silent = place.0.listen(16).expect("listening");
-    let telemetry = telemetry_of_some_work(&address, &ExportMetrics::default());
+    let _silent = port.0.listen(16).expect("listening");
+    let telemetry = telemetry_with_sample_events(&address, &ExportMetrics::default());
     let otlp = telemetry.with_metrics(Arc::new(Registry::default())).otlp.expect("a receiver is set");
-    otlp.end(Duration::from_millis(50)).await;
+    otlp.shutdown(Duration::from_millis(50)).await;
 }
 
 #[test]

@@ -28,7 +28,7 @@ use crate::config::settings::OtlpProtocol;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The HTTP/2 keepalive interval while a request is pending, and also the timeout of each keepalive ping.
-const PING: Duration = Duration::from_secs(4);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(4);
 
 /// The headers from the configuration, which are reloaded. Clones share them.
 pub(super) type SharedHeaders = Arc<RwLock<Headers>>;
@@ -53,8 +53,8 @@ impl Connection {
     /// Must be called within a runtime.
     pub(super) fn new(destination: &Destination, headers: &SharedHeaders) -> Result<Self, TelemetryError> {
         let transport = match destination.protocol {
-            OtlpProtocol::Grpc => channel(destination).map(Transport::Grpc),
-            OtlpProtocol::Http => client(destination).map(Transport::Http),
+            OtlpProtocol::Grpc => grpc_channel(destination).map(Transport::Grpc),
+            OtlpProtocol::Http => http_client(destination).map(Transport::Http),
         };
         let transport = transport.map_err(|error| TelemetryError::Connection(with_causes(&*error)))?;
         Ok(Self { destination: destination.clone(), transport, headers: headers.clone(), runtime: Handle::current() })
@@ -115,12 +115,12 @@ impl HttpClient for Connection {
     }
 }
 
-fn channel(destination: &Destination) -> Result<Channel, HttpError> {
+fn grpc_channel(destination: &Destination) -> Result<Channel, HttpError> {
     let endpoint = Endpoint::from_shared(destination.url.to_string())?
         .connect_timeout(CONNECT_TIMEOUT)
         .timeout(destination.timeout)
-        .http2_keep_alive_interval(PING)
-        .keep_alive_timeout(PING);
+        .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
+        .keep_alive_timeout(KEEPALIVE_INTERVAL);
     if destination.url.scheme() == "http" {
         return Ok(endpoint.connect_lazy());
     }
@@ -134,7 +134,7 @@ fn channel(destination: &Destination) -> Result<Channel, HttpError> {
     Ok(endpoint.tls_config(tls)?.connect_lazy())
 }
 
-fn client(destination: &Destination) -> Result<reqwest::Client, HttpError> {
+fn http_client(destination: &Destination) -> Result<reqwest::Client, HttpError> {
     // Never follow redirects, which would send the secret headers to another host.
     let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
     let mut builder = builder.connect_timeout(CONNECT_TIMEOUT).timeout(destination.timeout);

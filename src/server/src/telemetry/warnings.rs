@@ -11,7 +11,7 @@ use tracing_subscriber::layer::Context;
 use vesta_admin::nodes::Warning;
 use vesta_admin::types::{Time, now};
 
-const KEPT: usize = 50;
+const WARNINGS_MAX: usize = 50;
 const CHARS_MAX: usize = 500;
 
 static RECENT: Mutex<VecDeque<Warning>> = Mutex::new(VecDeque::new());
@@ -31,7 +31,7 @@ impl<S: Subscriber> Layer<S> for Recorder {
         let (level, message) =
             (event.metadata().level().as_str().to_lowercase(), text.chars().take(CHARS_MAX).collect());
         let mut recent = RECENT.lock();
-        if recent.len() == KEPT {
+        if recent.len() == WARNINGS_MAX {
             recent.pop_front();
         }
         recent.push_back(Warning { time: Time(now()), level, node: String::new(), message });

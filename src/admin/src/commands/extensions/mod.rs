@@ -19,12 +19,12 @@ pub(super) fn register(registry: &mut Registry) {
 }
 
 /// One of the lists in `[plugins]`: gRPC plug-ins, webhooks or rules.
-trait List {
+trait ExtensionList {
     /// One of [`crate::settings::PLUGIN_LISTS`].
     const KEY: &str;
-    const NOUN: &str;
+    const DISPLAY_NAME: &str;
 
-    fn has(config: &vesta_plugins::Config, name: &str) -> bool;
+    fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool;
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -40,34 +40,34 @@ struct Switch {
     enabled: Option<bool>,
 }
 
-fn scope<L: List>(name: &str) -> String {
+fn scope<L: ExtensionList>(name: &str) -> String {
     format!("{}/{name}", L::KEY)
 }
 
 /// The stored entry, if there is one.
-async fn stored<L: List>(call: &Call, name: &str) -> Result<Option<Input>> {
+async fn stored_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Option<Input>> {
     call.refresh_settings().await?;
     let scope = scope::<L>(name);
     match call.entries().await?.iter().find(|it| it.scope == scope) {
         Some(entry) => {
             serde_json::from_str(&entry.value).map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
         }
-        None if L::has(&call.configuration.plugins(), name) => Err(ErrorKind::Conflict
-            .with_detail(format!("the configuration file defines the {} {name}, so change it there", L::NOUN))),
+        None if L::is_configured(&call.configuration.plugins(), name) => Err(ErrorKind::Conflict
+            .with_detail(format!("the configuration file defines the {} {name}, so change it there", L::DISPLAY_NAME))),
         None => Ok(None),
     }
 }
 
-async fn existing<L: List>(call: &Call, name: &str) -> Result<Input> {
-    stored::<L>(call, name).await?.ok_or_else(|| missing(format!("{} {name}", L::NOUN)))
+async fn require_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Input> {
+    stored_entry::<L>(call, name).await?.ok_or_else(|| missing(format!("{} {name}", L::DISPLAY_NAME)))
 }
 
-async fn save<L: List>(call: &Call, name: &str, entry: Input) -> Result<()> {
+async fn save<L: ExtensionList>(call: &Call, name: &str, entry: Input) -> Result<()> {
     call.put_entry(&scope::<L>(name), L::KEY, Some(&Value::from(entry).to_string())).await
 }
 
 /// Converts a form to its name and an entry to store, omitting null fields.
-fn entry_of(form: &impl Serialize) -> Result<(String, Input)> {
+fn form_to_entry(form: &impl Serialize) -> Result<(String, Input)> {
     let Ok(Value::Object(mut entry)) = serde_json::to_value(form) else {
         return Err(invalid("the input is not an object"));
     };
@@ -75,19 +75,19 @@ fn entry_of(form: &impl Serialize) -> Result<(String, Input)> {
     Ok((entry.get("name").and_then(Value::as_str).unwrap_or_default().to_owned(), entry))
 }
 
-async fn add<L: List>(call: &Call, form: impl Serialize) -> Result<String> {
-    let (name, entry) = entry_of(&form)?;
-    if stored::<L>(call, &name).await?.is_some() {
-        return Err(ErrorKind::Conflict.with_detail(format!("the {} {name} exists already", L::NOUN)));
+async fn add<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<String> {
+    let (name, entry) = form_to_entry(&form)?;
+    if stored_entry::<L>(call, &name).await?.is_some() {
+        return Err(ErrorKind::Conflict.with_detail(format!("the {} {name} exists already", L::DISPLAY_NAME)));
     }
     save::<L>(call, &name, entry).await?;
-    Ok(format!("Added the {} {name}.", L::NOUN))
+    Ok(format!("Added the {} {name}.", L::DISPLAY_NAME))
 }
 
 /// Updates the fields that `form` sets. An empty string removes a field, unless the field's value is already the empty string.
-async fn update<L: List>(call: &Call, form: impl Serialize) -> Result<String> {
-    let (name, fields) = entry_of(&form)?;
-    let mut entry = existing::<L>(call, &name).await?;
+async fn update<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<String> {
+    let (name, fields) = form_to_entry(&form)?;
+    let mut entry = require_entry::<L>(call, &name).await?;
     for (name, value) in fields {
         match value == "" && entry.get(&name) != Some(&value) {
             true => entry.remove(&name),
@@ -95,32 +95,32 @@ async fn update<L: List>(call: &Call, form: impl Serialize) -> Result<String> {
         };
     }
     save::<L>(call, &name, entry).await?;
-    Ok(format!("Changed the {} {name}.", L::NOUN))
+    Ok(format!("Changed the {} {name}.", L::DISPLAY_NAME))
 }
 
 /// Replaces an entry. It keeps its secret unless a new one is given, and stays enabled or disabled.
-async fn replace<L: List>(call: Call, form: impl Serialize) -> Result<Done> {
-    let (name, mut entry) = entry_of(&form)?;
+async fn replace<L: ExtensionList>(call: Call, form: impl Serialize) -> Result<Done> {
+    let (name, mut entry) = form_to_entry(&form)?;
     for (key, value) in
-        existing::<L>(&call, &name).await?.into_iter().filter(|(key, _)| key == "secret" || key == "enabled")
+        require_entry::<L>(&call, &name).await?.into_iter().filter(|(key, _)| key == "secret" || key == "enabled")
     {
         entry.entry(key).or_insert(value);
     }
     save::<L>(&call, &name, entry).await?;
-    done(format!("Changed the {} {name}.", L::NOUN))
+    done(format!("Changed the {} {name}.", L::DISPLAY_NAME))
 }
 
-async fn switch<L: List, const ENABLED: bool>(call: Call, Named { name }: Named) -> Result<Done> {
-    let mut entry = existing::<L>(&call, &name).await?;
+async fn set_enabled<L: ExtensionList, const ENABLED: bool>(call: Call, Named { name }: Named) -> Result<Done> {
+    let mut entry = require_entry::<L>(&call, &name).await?;
     entry.insert("enabled".into(), ENABLED.into());
     save::<L>(&call, &name, entry).await?;
-    done(format!("{} the {} {name}.", if ENABLED { "Enabled" } else { "Disabled" }, L::NOUN))
+    done(format!("{} the {} {name}.", if ENABLED { "Enabled" } else { "Disabled" }, L::DISPLAY_NAME))
 }
 
-async fn remove<L: List>(call: Call, Named { name }: Named) -> Result<Done> {
-    existing::<L>(&call, &name).await?;
+async fn remove<L: ExtensionList>(call: Call, Named { name }: Named) -> Result<Done> {
+    require_entry::<L>(&call, &name).await?;
     call.put_entry(&scope::<L>(&name), L::KEY, None).await?;
-    done(format!("Removed the {} {name}.", L::NOUN))
+    done(format!("Removed the {} {name}.", L::DISPLAY_NAME))
 }
 
 /// Serializes a password field's real value instead of redacting it, so that the entry can be stored.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use vesta_plugins::config::{OnFailure, Plugin};
 use vesta_plugins::hub::PluginStatus;
 
-use super::{List, add, remove, replace, switch};
+use super::{ExtensionList, add, remove, replace, set_enabled};
 use crate::access::Role::{Administrator, Operator};
 use crate::commands::Nothing;
 use crate::error::Result;
@@ -25,18 +25,18 @@ pub(super) fn register(registry: &mut Registry) {
     registry.add("plugin.set", "PUT /plugins/{name}", Administrator, text, |call, form: Form| {
         replace::<Plugins>(call, form)
     });
-    registry.add("plugin.enable", "POST /plugins/{name}/enable", Administrator, "Enable", switch::<Plugins, true>);
-    registry.add("plugin.disable", "POST /plugins/{name}/disable", Administrator, "Disable", switch::<Plugins, false>);
+    registry.add("plugin.enable", "POST /plugins/{name}/enable", Administrator, "Enable", set_enabled::<Plugins, true>);
+    registry.add("plugin.disable", "POST /plugins/{name}/disable", Administrator, "Disable", set_enabled::<Plugins, false>);
     registry.add("plugin.remove", "DELETE /plugins/{name}", Administrator, "Remove", remove::<Plugins>);
 }
 
 struct Plugins;
 
-impl List for Plugins {
+impl ExtensionList for Plugins {
     const KEY: &str = "grpc";
-    const NOUN: &str = "plug-in";
+    const DISPLAY_NAME: &str = "plug-in";
 
-    fn has(config: &vesta_plugins::Config, name: &str) -> bool {
+    fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool {
         config.grpc.iter().any(|it| it.name == name)
     }
 }
@@ -90,13 +90,13 @@ struct Row {
 }
 
 async fn list(call: Call, _: Nothing) -> Result<Page<Row>> {
-    let routers: Vec<BTreeMap<String, PluginStatus>> = call.gather(Request::Plugins).await?;
+    let routers: Vec<BTreeMap<String, PluginStatus>> = call.query_all_routers(Request::Plugins).await?;
     let row = |plugin: Plugin| {
         let Plugin { name, url, kinds, senders, recipients, on_failure, namespaces, events, authenticates, .. } =
             plugin;
-        let seen = || routers.iter().filter_map(|statuses| statuses.get(&name));
-        let (calls, failures) = (seen().map(|it| it.calls).sum(), seen().map(|it| it.failures).sum());
-        let description = seen().find_map(|it| it.error.clone()).filter(|_| plugin.enabled);
+        let statuses_by_router = || routers.iter().filter_map(|statuses| statuses.get(&name));
+        let (calls, failures) = (statuses_by_router().map(|it| it.calls).sum(), statuses_by_router().map(|it| it.failures).sum());
+        let description = statuses_by_router().find_map(|it| it.error.clone()).filter(|_| plugin.enabled);
         let status = if plugin.enabled { description.as_ref().map_or("working", |_| "failing") } else { "disabled" };
         let timeout = Period(plugin.timeout.0);
         Row {

@@ -6,7 +6,7 @@ use vesta_modules::groups::commands::Group;
 use vesta_plugins::config::{Action, Rule};
 use vesta_xmpp::BareJid;
 
-use super::{List, Named, add, remove, replace, switch, update};
+use super::{ExtensionList, Named, add, remove, replace, set_enabled, update};
 use crate::access::Role::{Administrator, Operator};
 use crate::error::{Result, invalid, missing, optional};
 use crate::registry::{Call, Registry};
@@ -27,18 +27,18 @@ pub(super) fn register(registry: &mut Registry) {
         update_rule,
     );
     registry.add("rule.set", "PUT /rules/{name}", Administrator, "Edit. Replaces all fields.", replace_rule);
-    registry.add("rule.enable", "POST /rules/{name}/enable", Administrator, "Enable", switch::<Rules, true>);
-    registry.add("rule.disable", "POST /rules/{name}/disable", Administrator, "Disable", switch::<Rules, false>);
+    registry.add("rule.enable", "POST /rules/{name}/enable", Administrator, "Enable", set_enabled::<Rules, true>);
+    registry.add("rule.disable", "POST /rules/{name}/disable", Administrator, "Disable", set_enabled::<Rules, false>);
     registry.add("rule.remove", "DELETE /rules/{name}", Administrator, "Remove", remove::<Rules>);
 }
 
 struct Rules;
 
-impl List for Rules {
+impl ExtensionList for Rules {
     const KEY: &str = "rules";
-    const NOUN: &str = "rule";
+    const DISPLAY_NAME: &str = "rule";
 
-    fn has(config: &vesta_plugins::Config, name: &str) -> bool {
+    fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool {
         config.rules.iter().any(|it| it.name == name)
     }
 }

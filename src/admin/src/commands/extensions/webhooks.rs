@@ -7,7 +7,7 @@ use vesta_plugins::config::Webhook;
 use vesta_plugins::webhook::{Sender, new_secret};
 use vesta_storage::administration::webhooks::StoredDelivery;
 
-use super::{List, Named, add, remove, replace, switch, update};
+use super::{ExtensionList, Named, add, remove, replace, set_enabled, update};
 use crate::access::Role::Administrator;
 use crate::commands::federation::Step;
 use crate::error::{Result, invalid, missing};
@@ -40,13 +40,13 @@ pub(super) fn register(registry: &mut Registry) {
         "Test. Sends an event of the type test.",
         test,
     );
-    registry.add("webhook.enable", "POST /webhooks/{name}/enable", Administrator, "Enable", switch::<Webhooks, true>);
+    registry.add("webhook.enable", "POST /webhooks/{name}/enable", Administrator, "Enable", set_enabled::<Webhooks, true>);
     registry.add(
         "webhook.disable",
         "POST /webhooks/{name}/disable",
         Administrator,
         "Disable",
-        switch::<Webhooks, false>,
+        set_enabled::<Webhooks, false>,
     );
     registry.add("webhook.remove", "DELETE /webhooks/{name}", Administrator, "Remove. Its queue is deleted.", delete);
     registry.add("webhook.deliveries", "GET /webhooks/{name}/deliveries", Administrator, "Deliveries", deliveries);
@@ -60,15 +60,15 @@ pub(super) fn register(registry: &mut Registry) {
 }
 
 /// `webhook.add` returns this in place of a secret that the caller supplied. An update that sends it back keeps the secret.
-const AS_GIVEN: &str = "(as given)";
+const SECRET_PLACEHOLDER: &str = "(as given)";
 
 struct Webhooks;
 
-impl List for Webhooks {
+impl ExtensionList for Webhooks {
     const KEY: &str = "webhooks";
-    const NOUN: &str = "webhook";
+    const DISPLAY_NAME: &str = "webhook";
 
-    fn has(config: &vesta_plugins::Config, name: &str) -> bool {
+    fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool {
         config.webhooks.iter().any(|it| it.name == name)
     }
 }
@@ -103,7 +103,7 @@ async fn create(call: Call, form: Form) -> Result<Created> {
     let (name, generated) = (form.name.clone(), form.secret.is_none().then(new_secret));
     let secret = form.secret.or(generated.as_deref().map(|it| Password(it.into())));
     add::<Webhooks>(&call, Form { secret, ..form }).await?;
-    Ok(Created { secret: generated.unwrap_or_else(|| AS_GIVEN.into()), webhook: get(call, Named { name }).await? })
+    Ok(Created { secret: generated.unwrap_or_else(|| SECRET_PLACEHOLDER.into()), webhook: get(call, Named { name }).await? })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -114,7 +114,7 @@ struct Update {
 }
 
 async fn update_webhook(call: Call, Update { mut form }: Update) -> Result<Saved<Row>> {
-    form.secret.take_if(|secret| secret.expose() == AS_GIVEN.as_bytes());
+    form.secret.take_if(|secret| secret.expose() == SECRET_PLACEHOLDER.as_bytes());
     saved(update::<Webhooks>(&call, &form).await?, get(call, Named { name: form.name }).await?)
 }
 

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 
 use super::Dump;
-use crate::{Result, unreadable};
+use crate::{Result, input_error};
 
 const BYTES_MAX: u64 = 32 << 20;
 
@@ -25,10 +25,10 @@ impl Lobs {
     pub(super) fn open(dump: &Dump) -> Result<Self> {
         let (path, mut lobs) = (dump.path.with_extension("lobs"), HashMap::<_, Lob>::new());
         let file = File::open(&path)
-            .map_err(|error| unreadable(&path, format_args!("{error}; it holds the bookmarks and PEP items")))?;
+            .map_err(|error| input_error(&path, format_args!("{error}; it holds the bookmarks and PEP items")))?;
         for table in ["lob_ids", "lobs"] {
             dump.read(table, None, &mut |row| {
-                let row = row.map_err(|place| unreadable(&dump.path, place))?;
+                let row = row.map_err(|place| input_error(&dump.path, place))?;
                 let (lob, number) = (lobs.entry(row.text("lob_id").to_owned()).or_default(), |column| {
                     row.number(column).unwrap_or(0).unsigned_abs()
                 });

@@ -12,13 +12,13 @@ use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use self::lobs::Lobs;
-use super::tables::{Each, Row, Tables};
-use crate::{Result, unreadable};
+use super::tables::{RowCallback, Row, Tables};
+use crate::{Result, input_error};
 
 const STATEMENT_BYTES_MAX: u64 = 64 << 20;
 
 /// The columns of schema 38, and of the Monitoring plug-in's schema 10, for a script without `CREATE` statements.
-const COLUMNS: &str = "\
+const DEFAULT_COLUMNS: &str = "\
 ofuser username storedkey serverkey salt iterations plainpassword encryptedpassword name email creationdate modificationdate
 ofuserflag username name starttime endtime
 ofuserprop username name propvalue
@@ -52,7 +52,7 @@ lob_ids lob_id lob_length lob_usage_count lob_type";
 
 /// Consecutive rows of one table.
 #[derive(Clone, Copy)]
-struct Run {
+struct RowRange {
     start: u64,
     line: u64,
     rows: u64,
@@ -62,7 +62,7 @@ struct Run {
 #[derive(Default)]
 struct Table {
     columns: Vec<String>,
-    runs: Vec<Run>,
+    ranges: Vec<RowRange>,
 }
 
 pub(super) struct Dump {
@@ -74,7 +74,7 @@ pub(super) struct Dump {
 }
 
 /// Reads statements, or the lines of a `COPY`.
-struct Statements<'a> {
+struct StatementReader<'a> {
     path: &'a Path,
     input: BufReader<File>,
     is_hsqldb: bool,
@@ -82,12 +82,12 @@ struct Statements<'a> {
     line: u64,
 }
 
-impl<'a> Statements<'a> {
+impl<'a> StatementReader<'a> {
     fn open(path: &'a Path, is_hsqldb: bool, position: u64, line: u64) -> Result<Self> {
         let file = File::open(path).and_then(|mut file| file.seek(SeekFrom::Start(position)).map(|_| file));
         Ok(Self {
             path,
-            input: BufReader::with_capacity(1 << 16, file.map_err(|error| unreadable(path, error))?),
+            input: BufReader::with_capacity(1 << 16, file.map_err(|error| input_error(path, error))?),
             is_hsqldb,
             position,
             line,
@@ -98,13 +98,13 @@ impl<'a> Statements<'a> {
     fn next(&mut self, is_copy: bool) -> Result<Option<Vec<u8>>> {
         let (mut text, mut quotes) = (Vec::new(), 0);
         loop {
-            let (length, room) = (text.len(), STATEMENT_BYTES_MAX - text.len() as u64);
+            let (length, bytes_left) = (text.len(), STATEMENT_BYTES_MAX - text.len() as u64);
             let count = (&mut self.input)
-                .take(room)
+                .take(bytes_left)
                 .read_until(b'\n', &mut text)
-                .map_err(|error| unreadable(self.path, error))?;
-            if count as u64 == room {
-                return Err(unreadable(
+                .map_err(|error| input_error(self.path, error))?;
+            if count as u64 == bytes_left {
+                return Err(input_error(
                     self.path,
                     format_args!("line {}: a statement is longer than 64 MiB", self.line),
                 ));
@@ -126,16 +126,16 @@ impl<'a> Statements<'a> {
 impl Dump {
     /// Opens and indexes a dump. Also returns the path of `security.xml` in the surrounding Openfire installation, if there is one.
     pub(super) fn open(location: &Path) -> Result<(Self, Option<PathBuf>)> {
-        location.metadata().map_err(|error| unreadable(location, error))?;
+        location.metadata().map_err(|error| input_error(location, error))?;
         let candidates =
             [location.into(), location.join("embedded-db/openfire.script"), location.join("openfire.script")];
         let path: PathBuf = candidates
             .into_iter()
             .find(|path: &PathBuf| path.is_file())
-            .ok_or_else(|| unreadable(location, "the directory has no openfire.script"))?;
+            .ok_or_else(|| input_error(location, "the directory has no openfire.script"))?;
         let is_hsqldb = path.extension().is_some_and(|extension| extension == "script");
         if is_hsqldb && path.with_extension("log").metadata().is_ok_and(|log| log.len() > 0) {
-            return Err(unreadable(
+            return Err(input_error(
                 &path,
                 "Openfire is running or has crashed, so its latest data is not in this file; stop it cleanly first",
             ));
@@ -143,36 +143,36 @@ impl Dump {
         let security =
             path.parent().map(|directory| directory.join("../conf/security.xml")).filter(|path| path.is_file());
         let mut dump = Self { path, is_hsqldb, tables: HashMap::new(), lob_scale: 32 };
-        dump.index()?;
+        dump.build_index()?;
         Ok((dump, security))
     }
 
-    fn index(&mut self) -> Result<()> {
-        let (mut statements, mut previous) = (Statements::open(&self.path, self.is_hsqldb, 0, 1)?, String::new());
+    fn build_index(&mut self) -> Result<()> {
+        let (mut statements, mut previous) = (StatementReader::open(&self.path, self.is_hsqldb, 0, 1)?, String::new());
         loop {
-            let run = Run { start: statements.position, line: statements.line, rows: 0, is_copy: false };
+            let range = RowRange { start: statements.position, line: statements.line, rows: 0, is_copy: false };
             let Some(bytes) = statements.next(false)? else { break };
             let (text, before) = (String::from_utf8_lossy(&bytes), std::mem::take(&mut previous));
             let text = text.trim_start_matches('\u{feff}');
-            if let Some((name, columns, _)) = syntax::target(text, "INSERT INTO ") {
+            if let Some((name, columns, _)) = syntax::parse_target(text, "INSERT INTO ") {
                 let table = self.tables.entry(name.clone()).or_default();
                 if before != name {
-                    table.runs.push(run);
+                    table.ranges.push(range);
                 }
-                table.runs.last_mut().into_iter().for_each(|run| run.rows += 1);
+                table.ranges.last_mut().into_iter().for_each(|range| range.rows += 1);
                 table.columns = columns.unwrap_or(std::mem::take(&mut table.columns));
                 previous = name;
-            } else if let Some((name, Some(columns), _)) = syntax::target(text, "COPY ") {
-                let mut run = Run { start: statements.position, line: statements.line, rows: 0, is_copy: true };
-                let truncated = || unreadable(&self.path, format_args!("the file ends inside the table {name}"));
+            } else if let Some((name, Some(columns), _)) = syntax::parse_target(text, "COPY ") {
+                let mut range = RowRange { start: statements.position, line: statements.line, rows: 0, is_copy: true };
+                let truncated = || input_error(&self.path, format_args!("the file ends inside the table {name}"));
                 while statements.next(true)?.ok_or_else(truncated)? != b"\\." {
-                    run.rows += 1;
+                    range.rows += 1;
                 }
-                self.tables.insert(name, Table { columns, runs: vec![run] });
-            } else if let Some((name, Some(columns), _)) = syntax::target(text, "CREATE MEMORY TABLE ") {
-                self.tables.insert(name, Table { columns, runs: Vec::new() });
-            } else if let Some((name, ..)) = syntax::target(text, "CREATE CACHED TABLE ") {
-                return Err(unreadable(
+                self.tables.insert(name, Table { columns, ranges: vec![range] });
+            } else if let Some((name, Some(columns), _)) = syntax::parse_target(text, "CREATE MEMORY TABLE ") {
+                self.tables.insert(name, Table { columns, ranges: Vec::new() });
+            } else if let Some((name, ..)) = syntax::parse_target(text, "CREATE CACHED TABLE ") {
+                return Err(input_error(
                     &self.path,
                     format_args!(
                         "the table {name} is CACHED, so its rows are not in this file; use HSQLDB's SET TABLE {name} TYPE MEMORY"
@@ -182,7 +182,7 @@ impl Dump {
                 self.lob_scale = scale.trim().parse().unwrap_or(self.lob_scale);
             }
         }
-        for mut names in COLUMNS.lines().map(str::split_whitespace) {
+        for mut names in DEFAULT_COLUMNS.lines().map(str::split_whitespace) {
             if let Some(table) =
                 names.next().and_then(|name| self.tables.get_mut(name)).filter(|table| table.columns.is_empty())
             {
@@ -192,14 +192,14 @@ impl Dump {
         Ok(())
     }
 
-    fn read(&self, name: &str, lobs: Option<&Lobs>, each: &mut Each<'_>) -> Result<()> {
-        let Some(Table { columns, runs }) = self.tables.get(name) else { return Ok(()) };
-        for run in runs {
-            let mut statements = Statements::open(&self.path, self.is_hsqldb, run.start, run.line)?;
-            for _ in 0..run.rows {
-                let (line, bytes) = (statements.line, statements.next(run.is_copy)?.unwrap_or_default());
+    fn read(&self, name: &str, lobs: Option<&Lobs>, each: &mut RowCallback<'_>) -> Result<()> {
+        let Some(Table { columns, ranges }) = self.tables.get(name) else { return Ok(()) };
+        for range in ranges {
+            let mut statements = StatementReader::open(&self.path, self.is_hsqldb, range.start, range.line)?;
+            for _ in 0..range.rows {
+                let (line, bytes) = (statements.line, statements.next(range.is_copy)?.unwrap_or_default());
                 let values = std::str::from_utf8(&bytes).map_err(|_| "it is not UTF-8".to_owned()).and_then(|text| {
-                    match run.is_copy {
+                    match range.is_copy {
                         true => Ok(syntax::copy_values(text)),
                         false => syntax::insert_values(text, self.is_hsqldb, &|index, number| match lobs {
                             Some(lobs) if columns.get(index).is_some_and(|column| column == "payload") => {
@@ -223,16 +223,16 @@ impl Dump {
 }
 
 impl Tables for Dump {
-    fn has(&self, table: &str) -> bool {
+    fn has_table(&self, table: &str) -> bool {
         self.tables.contains_key(table)
     }
 
     fn count(&mut self, table: &str) -> Result<u64> {
-        Ok(self.tables.get(table).map_or(0, |table| table.runs.iter().map(|run| run.rows).sum()))
+        Ok(self.tables.get(table).map_or(0, |table| table.ranges.iter().map(|range| range.rows).sum()))
     }
 
-    fn scan(&mut self, table: &str, order: &[&str], each: &mut Each<'_>) -> Result<()> {
-        let lobs = (table == "ofpubsubitem" && self.has("lob_ids")).then(|| Lobs::open(self)).transpose()?;
+    fn scan(&mut self, table: &str, order: &[&str], each: &mut RowCallback<'_>) -> Result<()> {
+        let lobs = (table == "ofpubsubitem" && self.has_table("lob_ids")).then(|| Lobs::open(self)).transpose()?;
         // HSQLDB writes a table in the order of its key.
         if order.is_empty() || self.is_hsqldb {
             return self.read(table, lobs.as_ref(), each);

@@ -31,10 +31,10 @@ pub(super) enum Connection {
 }
 
 /// An attempt to connect. It is shared, so that it goes on when a caller stops waiting.
-type Attempt = Shared<BoxFuture<'static, RedisResult<Connection>>>;
+type ConnectAttempt = Shared<BoxFuture<'static, RedisResult<Connection>>>;
 
 /// Connects to Redis on demand and caches the connection.
-pub(super) struct Connector(Mutex<(Target, Option<Attempt>)>);
+pub(super) struct Connector(Mutex<(Target, Option<ConnectAttempt>)>);
 
 impl Connector {
     pub(super) fn new(target: Target) -> Self {
@@ -68,7 +68,7 @@ impl Connector {
     }
 }
 
-fn tcp() -> TcpSettings {
+fn tcp_settings() -> TcpSettings {
     TcpSettings::default().set_user_timeout(TCP_USER_TIMEOUT)
 }
 
@@ -79,12 +79,12 @@ async fn connect(target: Target) -> RedisResult<Connection> {
         match &target.sentinel_master {
             // A sentinel has either no password or the data nodes' password, so try both.
             Some(master) => {
-                attempts.push(through_sentinel(seed, RedisConnectionInfo::default(), master).boxed());
+                attempts.push(connect_through_sentinel(seed, RedisConnectionInfo::default(), master).boxed());
                 if seed.redis_settings().password().is_some() {
-                    attempts.push(through_sentinel(seed, seed.redis_settings().clone().set_db(0), master).boxed());
+                    attempts.push(connect_through_sentinel(seed, seed.redis_settings().clone().set_db(0), master).boxed());
                 }
             }
-            None => attempts.push(directly(seed, &target.seeds).boxed()),
+            None => attempts.push(connect_directly(seed, &target.seeds).boxed()),
         }
     }
     Ok(select_ok(attempts).await?.0)
@@ -95,8 +95,8 @@ async fn open(client: Client) -> RedisResult<MultiplexedConnection> {
     client.get_multiplexed_async_connection_with_config(&config.set_response_timeout(Some(RESPONSE_TIMEOUT))).await
 }
 
-async fn directly(seed: &ConnectionInfo, all: &[ConnectionInfo]) -> RedisResult<Connection> {
-    let mut connection = open(Client::open(seed.clone().set_tcp_settings(tcp()))?).await?;
+async fn connect_directly(seed: &ConnectionInfo, all: &[ConnectionInfo]) -> RedisResult<Connection> {
+    let mut connection = open(Client::open(seed.clone().set_tcp_settings(tcp_settings()))?).await?;
     let info: String = match redis::cmd("INFO").query_async(&mut connection).await {
         Ok(info) => info,
         // An ACL or a proxy may forbid INFO. In that case, treat the server as a primary.
@@ -106,7 +106,7 @@ async fn directly(seed: &ConnectionInfo, all: &[ConnectionInfo]) -> RedisResult<
     let has = |ending: &str| info.lines().any(|line| line.ends_with(ending));
     if has("cluster_enabled:1") {
         let builder = ClusterClientBuilder::new(all.to_vec())
-            .tcp_settings(tcp())
+            .tcp_settings(tcp_settings())
             .retries(2)
             .min_retry_wait(20)
             .max_retry_wait(100);
@@ -121,10 +121,10 @@ async fn directly(seed: &ConnectionInfo, all: &[ConnectionInfo]) -> RedisResult<
     }
 }
 
-async fn through_sentinel(seed: &ConnectionInfo, login: RedisConnectionInfo, master: &str) -> RedisResult<Connection> {
+async fn connect_through_sentinel(seed: &ConnectionInfo, login: RedisConnectionInfo, master: &str) -> RedisResult<Connection> {
     let mut node = SentinelNodeConnectionInfo::default()
         .set_redis_connection_info(seed.redis_settings().clone())
-        .set_tcp_settings(tcp());
+        .set_tcp_settings(tcp_settings());
     if let ConnectionAddr::TcpTls { insecure, .. } = seed.addr() {
         node = node.set_tls_mode(if *insecure { TlsMode::Insecure } else { TlsMode::Secure });
     }

@@ -28,13 +28,13 @@ use vesta_xmpp::BareJid;
 use self::connection::{Connection, Connector};
 use crate::config::secrets::Credentials;
 
-const CONNECTIONS: &str = "connections";
-const BANS: &str = "bans";
+const CONNECTIONS_KEY: &str = "connections";
+const BANS_KEY: &str = "bans";
 /// How long a connection manager's report stays valid unless it is renewed.
-const HEARD_FOR: Duration = Duration::from_secs(10);
+const REPORT_TTL: Duration = Duration::from_secs(10);
 
 /// A script that stores one connection manager's report and returns the other managers' reports, the bans and the current time.
-const EXCHANGE: &str = "
+const EXCHANGE_SCRIPT: &str = "
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 local others = {}
@@ -54,12 +54,12 @@ redis.call('ZREMRANGEBYSCORE', KEYS[2], '-inf', now)
 return {now, others, redis.call('ZRANGE', KEYS[2], 0, -1, 'WITHSCORES')}";
 
 /// A script that bans an address, starting now.
-const BAN: &str = "
+const BAN_SCRIPT: &str = "
 local time = redis.call('TIME')
 redis.call('ZADD', KEYS[1], time[1] * 1000 + math.floor(time[2] / 1000) + ARGV[2], ARGV[1])";
 
 /// Counts a failed login under both keys. The first failure sets the expiry.
-const COUNT_FAILURE: &str = "
+const COUNT_FAILURE_SCRIPT: &str = "
 local counts = {}
 for at, key in ipairs(KEYS) do
   redis.call('SET', key, 0, 'PX', ARGV[1], 'NX')
@@ -72,7 +72,7 @@ pub struct RedisReputation {
     connector: Connector,
     /// This connection manager's name.
     name: String,
-    forgotten_after: Duration,
+    failure_ttl: Duration,
 }
 
 impl fmt::Debug for RedisReputation {
@@ -87,8 +87,8 @@ impl RedisReputation {
     ///
     /// # Errors
     /// The URL is invalid.
-    pub fn new(credentials: &Credentials, name: &str, forgotten_after: Duration) -> Result<Self, String> {
-        Ok(Self { connector: Connector::new(url::parse(credentials)?), name: name.to_owned(), forgotten_after })
+    pub fn new(credentials: &Credentials, name: &str, failure_ttl: Duration) -> Result<Self, String> {
+        Ok(Self { connector: Connector::new(url::parse(credentials)?), name: name.to_owned(), failure_ttl })
     }
 
     /// Reconnects with another URL or password.
@@ -108,15 +108,15 @@ fn eval(script: &str, keys: &[String]) -> redis::Cmd {
 }
 
 /// The keys of an address's failure counters: the one for `account`, and the total.
-fn failed(redis: &Connection, address: IpAddr, account: &BareJid) -> [String; 2] {
+fn failure_keys(redis: &Connection, address: IpAddr, account: &BareJid) -> [String; 2] {
     /// Long enough that finding two accounts with the same digest is infeasible.
     const DIGEST_BYTES: usize = 16;
-    let of_address = redis.key(&format!("failed:{address}"));
-    let mut at_account = format!("{of_address}:");
+    let address_key = redis.key(&format!("failed:{address}"));
+    let mut account_key = format!("{address_key}:");
     for byte in &digest(&SHA256, account.as_str().as_bytes()).as_ref()[..DIGEST_BYTES] {
-        let _ = write!(at_account, "{byte:02x}");
+        let _ = write!(account_key, "{byte:02x}");
     }
-    [at_account, of_address]
+    [account_key, address_key]
 }
 
 fn unavailable(error: RedisError) -> Unavailable {
@@ -131,7 +131,7 @@ fn milliseconds(duration: Duration) -> i64 {
 impl ReputationStore for RedisReputation {
     async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
         let call = self.connector.run(|mut redis| async move {
-            let keys = failed(&redis, address, account);
+            let keys = failure_keys(&redis, address, account);
             redis.mget(&keys[..]).await
         });
         let counts: (Option<u32>, Option<u32>) = call.await.map_err(unavailable)?;
@@ -140,8 +140,8 @@ impl ReputationStore for RedisReputation {
 
     async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
         let call = self.connector.run(|mut redis| async move {
-            let mut count = eval(COUNT_FAILURE, &failed(&redis, address, account));
-            count.arg(milliseconds(self.forgotten_after)).query_async(&mut redis).await
+            let mut count = eval(COUNT_FAILURE_SCRIPT, &failure_keys(&redis, address, account));
+            count.arg(milliseconds(self.failure_ttl)).query_async(&mut redis).await
         });
         let (per_account, per_address) = call.await.map_err(unavailable)?;
         Ok(Failures { per_account, per_address })
@@ -149,27 +149,27 @@ impl ReputationStore for RedisReputation {
 
     async fn record_success(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable> {
         let call = self.connector.run(|mut redis| async move {
-            let [at_account, _] = failed(&redis, address, account);
-            redis.del(at_account).await
+            let [account_key, _] = failure_keys(&redis, address, account);
+            redis.del(account_key).await
         });
         call.await.map_err(unavailable)
     }
 
-    async fn exchange(&self, here: &[(IpAddr, u32)]) -> Result<ClusterReport, Unavailable> {
-        let word: String = here.iter().map(|(address, connections)| format!(" {address} {connections}")).collect();
+    async fn exchange(&self, local_counts: &[(IpAddr, u32)]) -> Result<ClusterReport, Unavailable> {
+        let report: String = local_counts.iter().map(|(address, connections)| format!(" {address} {connections}")).collect();
         let call = self.connector.run(|mut redis| async move {
-            let mut exchange = eval(EXCHANGE, &[redis.key(CONNECTIONS), redis.key(BANS)]);
-            exchange.arg(&self.name).arg(milliseconds(HEARD_FOR)).arg(word).query_async(&mut redis).await
+            let mut exchange = eval(EXCHANGE_SCRIPT, &[redis.key(CONNECTIONS_KEY), redis.key(BANS_KEY)]);
+            exchange.arg(&self.name).arg(milliseconds(REPORT_TTL)).arg(report).query_async(&mut redis).await
         });
         let (now, others, bans): (i64, Vec<String>, Vec<(String, f64)>) = call.await.map_err(unavailable)?;
-        let left = |until: f64| Duration::from_millis((until as i64).saturating_sub(now).max(0) as u64);
-        let bans = bans.into_iter().filter_map(|(address, until)| Some((address.parse().ok()?, left(until))));
-        Ok(ClusterReport { connections: sum(&others), bans: bans.collect() })
+        let remaining = |until: f64| Duration::from_millis((until as i64).saturating_sub(now).max(0) as u64);
+        let bans = bans.into_iter().filter_map(|(address, until)| Some((address.parse().ok()?, remaining(until))));
+        Ok(ClusterReport { connections: sum_connections(&others), bans: bans.collect() })
     }
 
-    async fn ban(&self, address: IpAddr, lasts: Duration) -> Result<(), Unavailable> {
+    async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), Unavailable> {
         let call = self.connector.run(|mut redis| async move {
-            eval(BAN, &[redis.key(BANS)])
+            eval(BAN_SCRIPT, &[redis.key(BANS_KEY)])
                 .arg(address.to_string())
                 .arg(milliseconds(lasts))
                 .query_async(&mut redis)
@@ -180,16 +180,16 @@ impl ReputationStore for RedisReputation {
 
     async fn lift_ban(&self, address: IpAddr) -> Result<(), Unavailable> {
         let call =
-            self.connector.run(|mut redis| async move { redis.zrem(redis.key(BANS), address.to_string()).await });
+            self.connector.run(|mut redis| async move { redis.zrem(redis.key(BANS_KEY), address.to_string()).await });
         call.await.map_err(unavailable)
     }
 }
 
 /// Sums the connection counts in the managers' reports, each of the form `UNTIL ADDRESS COUNT ADDRESS COUNT …`.
-fn sum(words: &[String]) -> HashMap<IpAddr, u32> {
+fn sum_connections(reports: &[String]) -> HashMap<IpAddr, u32> {
     let mut connections = HashMap::new();
-    for word in words {
-        let mut fields = word.split(' ').skip(1);
+    for report in reports {
+        let mut fields = report.split(' ').skip(1);
         while let (Some(address), Some(count)) = (fields.next(), fields.next()) {
             if let (Ok(address), Ok(count)) = (address.parse(), count.parse::<u32>()) {
                 let sum = connections.entry(address).or_insert(0u32);

@@ -18,7 +18,7 @@ pub(super) struct Target {
 /// Parses the Redis URL. The error never contains the URL, which may hold a password.
 pub(super) fn parse(credentials: &Credentials) -> Result<Target, String> {
     let Some((scheme, rest)) = credentials.url.split_once("://") else {
-        return single(&credentials.url, credentials).map(|seed| Target { seeds: vec![seed], sentinel_master: None });
+        return parse_server(&credentials.url, credentials).map(|seed| Target { seeds: vec![seed], sentinel_master: None });
     };
     let (scheme, is_sentinel) = match scheme.split_once(['+', '-']) {
         Some((scheme, "sentinel")) => (scheme, true),
@@ -29,9 +29,9 @@ pub(super) fn parse(credentials: &Credentials) -> Result<Target, String> {
     let (user, hosts) = authority.split_at(authority.rfind('@').map_or(0, |at| at + 1));
     let mut sentinel_master = None;
     if is_sentinel {
-        let named = path.strip_prefix('/').unwrap_or_default();
+        let after_slash = path.strip_prefix('/').unwrap_or_default();
         let name;
-        (name, path) = named.split_at(named.find(['/', '?', '#']).unwrap_or(named.len()));
+        (name, path) = after_slash.split_at(after_slash.find(['/', '?', '#']).unwrap_or(after_slash.len()));
         if name.is_empty() {
             return Err("a Sentinel URL must name the master: redis+sentinel://host:26379/MASTER".into());
         }
@@ -40,12 +40,12 @@ pub(super) fn parse(credentials: &Credentials) -> Result<Target, String> {
     let seed = |host: &str| {
         let has_port = host.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
         let port = if is_sentinel && !has_port { format!(":{SENTINEL_PORT}") } else { String::new() };
-        single(&format!("{scheme}://{user}{}{port}{path}", host.trim()), credentials)
+        parse_server(&format!("{scheme}://{user}{}{port}{path}", host.trim()), credentials)
     };
     Ok(Target { seeds: hosts.split(',').map(seed).collect::<Result<_, _>>()?, sentinel_master })
 }
 
-fn single(url: &str, credentials: &Credentials) -> Result<ConnectionInfo, String> {
+fn parse_server(url: &str, credentials: &Credentials) -> Result<ConnectionInfo, String> {
     let info =
         url.into_connection_info().map_err(|error| format!("{error}. Expected redis://user:password@host:6379/0"))?;
     let settings =

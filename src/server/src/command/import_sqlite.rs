@@ -11,12 +11,12 @@ use vesta_migration::{Progress, Report};
 use vesta_storage::{CopyError, SqliteCopy};
 
 use super::Failure;
-use super::database::{Bar, Database, io_failure, no_database};
-use super::import::Common;
+use super::database::{ProgressDisplay, Database, io_failure, no_database};
+use super::import::ImportOptions;
 use crate::compose::{self, DATABASE, SOCKET};
 use crate::config::{environment, load};
 
-pub(super) fn run(directory: &Path, url: Option<String>, common: &Common) -> Result<Report, Failure> {
+pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions) -> Result<Report, Failure> {
     let (source, mut settings) = (directory.join(DATABASE), load(common.target.config.as_deref(), environment())?);
     if !source.is_file() {
         return Err(no_database(directory));
@@ -27,7 +27,7 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &Common) -> Res
     if compose::uses_sqlite(&settings)? {
         return Err(CopyError::NotPostgres.into());
     }
-    let (database, bar, mut report) = (Database::open_with(settings, directory, true)?, Bar::new(), Report::default());
+    let (database, bar, mut report) = (Database::open_with(settings, directory, true)?, ProgressDisplay::new(), Report::default());
     if std::os::unix::net::UnixStream::connect(directory.join(SOCKET)).is_ok() {
         report.skipped(
             "changes",
@@ -51,13 +51,13 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &Common) -> Res
         copy.tables.iter().for_each(|(table, rows)| report.imported(table, *rows as usize));
         bar.begin(copy.tables.iter().map(|(_, rows)| rows).sum());
         // Files are copied first, because a second run of the command copies the files again, but not the database.
-        files(&database, &directory.join("files"), common.dry_run, &mut report).await?;
-        copy.run(database.existing(directory)?, common.overwrite, common.dry_run, &|rows| bar.advance(rows)).await?;
+        copy_files(&database, &directory.join("files"), common.dry_run, &mut report).await?;
+        copy.run(database.existing_store(directory)?, common.overwrite, common.dry_run, &|rows| bar.advance(rows)).await?;
         Ok(report)
     })
 }
 
-async fn files(database: &Database, source: &Path, dry_run: bool, report: &mut Report) -> Result<(), Failure> {
+async fn copy_files(database: &Database, source: &Path, dry_run: bool, report: &mut Report) -> Result<(), Failure> {
     let (files, failed) = (&database.settings.files, |error: &dyn std::fmt::Display| {
         Failure::Unreachable(format!("cannot copy the uploaded files: {error}"))
     });
