@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::error::Error;
-use crate::runs::{Group, Run, Series, Spread, figure, gather, read_all};
+use crate::runs::{Group, Run, Series, Spread, figure, group_runs, read_all};
 
 /// Arguments of the `compare` command.
 #[derive(Debug, Args)]
@@ -36,60 +36,60 @@ impl Compare {
 
 /// Formats the medians side by side, by scenario and figure, followed by the series that only one file has.
 fn compare(before: &[Run], after: &[Run]) -> String {
-    let labels = Labels::of(before, after);
-    let (before, after) = (gather(before), gather(after));
+    let labels = LabelMatching::of(before, after);
+    let (before, after) = (group_runs(before), group_runs(after));
     let mut out = String::new();
-    let mut alone = Vec::new();
-    for (group, series) in all(&before) {
-        match find(&after, group, |label| labels.match_up(series.label, label)) {
+    let mut unmatched = Vec::new();
+    for (group, series) in all_series(&before) {
+        match find_series(&after, group, |label| labels.is_match(series.label, label)) {
             Some(other) => write_pair(&mut out, group, series, other),
-            None => alone.push(format!("only before: {}", name(group, series))),
+            None => unmatched.push(format!("only before: {}", series_title(group, series))),
         }
     }
-    for (group, series) in all(&after) {
-        if find(&before, group, |label| labels.match_up(label, series.label)).is_none() {
-            alone.push(format!("only after:  {}", name(group, series)));
+    for (group, series) in all_series(&after) {
+        if find_series(&before, group, |label| labels.is_match(label, series.label)).is_none() {
+            unmatched.push(format!("only after:  {}", series_title(group, series)));
         }
     }
-    for line in alone {
-        line_to(&mut out, &line);
+    for line in unmatched {
+        push_line(&mut out, &line);
     }
-    line_to(&mut out, "* farther apart than the values of either side   ? a single run tells no spread");
+    push_line(&mut out, "* farther apart than the values of either side   ? a single run tells no spread");
     out
 }
 
 /// How labels are matched between the two files.
-enum Labels {
+enum LabelMatching {
     /// Equal labels match.
-    Same,
+    ByName,
     /// Each file has one label, so the two match regardless of their names (such as `main` and `faster-scan`).
-    One,
+    SingleLabel,
 }
 
-impl Labels {
+impl LabelMatching {
     fn of(before: &[Run], after: &[Run]) -> Self {
         let labels = |runs: &[Run]| runs.iter().map(|run| run.label().to_owned()).collect::<BTreeSet<_>>().len();
         match (labels(before), labels(after)) {
-            (1, 1) => Labels::One,
-            _ => Labels::Same,
+            (1, 1) => LabelMatching::SingleLabel,
+            _ => LabelMatching::ByName,
         }
     }
 
-    fn match_up(&self, before: &str, after: &str) -> bool {
-        matches!(self, Labels::One) || before == after
+    fn is_match(&self, before: &str, after: &str) -> bool {
+        matches!(self, LabelMatching::SingleLabel) || before == after
     }
 }
 
-fn all<'a>(groups: &'a [Group<'a>]) -> impl Iterator<Item = (&'a Group<'a>, &'a Series<'a>)> {
+fn all_series<'a>(groups: &'a [Group<'a>]) -> impl Iterator<Item = (&'a Group<'a>, &'a Series<'a>)> {
     groups.iter().flat_map(|group| group.series.iter().map(move |series| (group, series)))
 }
 
-fn find<'a>(groups: &'a [Group], like: &Group, is_meant: impl Fn(&str) -> bool) -> Option<&'a Series<'a>> {
-    let group = groups.iter().find(|it| it.scenario == like.scenario && it.parameters == like.parameters)?;
-    group.series.iter().find(|series| is_meant(series.label))
+fn find_series<'a>(groups: &'a [Group], reference: &Group, label_matches: impl Fn(&str) -> bool) -> Option<&'a Series<'a>> {
+    let group = groups.iter().find(|it| it.scenario == reference.scenario && it.parameters == reference.parameters)?;
+    group.series.iter().find(|series| label_matches(series.label))
 }
 
-fn name(group: &Group, series: &Series) -> String {
+fn series_title(group: &Group, series: &Series) -> String {
     format!("{}, {}", series.label, group.title())
 }
 
@@ -99,29 +99,29 @@ fn write_pair(out: &mut String, group: &Group, before: &Series, after: &Series) 
         false => format!("{} → {}", before.label, after.label),
     };
     let (count_before, count_after) = (before.runs.len(), after.runs.len());
-    line_to(out, &format!("{label}, {} (runs: {count_before} and {count_after})", group.title()));
-    line_to(out, &format!("  {:<42} {:>12} {:>12} {:>10}", "median", "before", "after", "change"));
+    push_line(out, &format!("{label}, {} (runs: {count_before} and {count_after})", group.title()));
+    push_line(out, &format!("  {:<42} {:>12} {:>12} {:>10}", "median", "before", "after", "change"));
     for figure in group.figures() {
         if let (Some(before), Some(after)) = (before.spread(figure), after.spread(figure)) {
-            line_to(out, &row(figure, &before, &after));
+            push_line(out, &format_row(figure, &before, &after));
         }
     }
     out.push('\n');
 }
 
-fn row(figure: &str, before: &Spread, after: &Spread) -> String {
+fn format_row(figure: &str, before: &Spread, after: &Spread) -> String {
     let mark = match before.differs_from(after) {
         Some(true) => " *",
         Some(false) => "",
         None => " ?",
     };
-    let (name, change) = (figure::title(figure), change(before.median, after.median));
+    let (name, change) = (figure::title(figure), format_change(before.median, after.median));
     let (before, after) = (figure::format(before.median), figure::format(after.median));
     format!("  {name:<42} {before:>12} {after:>12} {change:>10}{mark}")
 }
 
 /// Formats the change as a percentage of `before`.
-fn change(before: f64, after: f64) -> String {
+fn format_change(before: f64, after: f64) -> String {
     match (before, after) {
         _ if before == after => "0.0 %".into(),
         (0.0, _) => "new".into(),
@@ -129,7 +129,7 @@ fn change(before: f64, after: f64) -> String {
     }
 }
 
-fn line_to(out: &mut String, line: &str) {
+fn push_line(out: &mut String, line: &str) {
     let _ = writeln!(out, "{line}");
 }
 
@@ -138,7 +138,7 @@ mod tests {
     use super::*;
     use crate::runs::tests::runs;
 
-    fn of(label: &str, values: &[f64]) -> Vec<Run> {
+    fn runs_with_p99(label: &str, values: &[f64]) -> Vec<Run> {
         let line = |value| format!(r#"{{"scenario":"chat","label":"{label}","pairs":100,"p99_ms":{value},"lost":0}}"#);
         let lines: Vec<String> = values.iter().map(line).collect();
         runs(&lines.iter().map(String::as_str).collect::<Vec<_>>())
@@ -150,31 +150,31 @@ mod tests {
 
     #[test]
     fn comparison_shows_medians_and_marks_changes_beyond_the_spread() {
-        let text = compare(&of("vesta", &[2.0, 2.1, 1.9]), &of("vesta", &[1.0, 1.1, 0.9]));
+        let text = compare(&runs_with_p99("vesta", &[2.0, 2.1, 1.9]), &runs_with_p99("vesta", &[1.0, 1.1, 0.9]));
         assert!(text.starts_with("vesta, chat: pairs 100 (runs: 3 and 3)\n"), "{text}");
         let words: Vec<_> = line_of(&text, "p99 ms").split_whitespace().collect();
         assert_eq!(words, ["p99", "ms", "2", "1", "-50.0", "%", "*"]);
         assert!(line_of(&text, "lost").ends_with("0.0 %"));
-        let near = compare(&of("vesta", &[2.0, 2.5, 1.9]), &of("vesta", &[1.8, 1.9, 2.3]));
+        let near = compare(&runs_with_p99("vesta", &[2.0, 2.5, 1.9]), &runs_with_p99("vesta", &[1.8, 1.9, 2.3]));
         assert!(line_of(&near, "p99 ms").ends_with("-5.0 %"), "{near}");
     }
 
     #[test]
     fn single_run_is_marked_as_having_unknown_spread() {
-        let text = compare(&of("vesta", &[2.0]), &of("vesta", &[1.0, 1.1]));
+        let text = compare(&runs_with_p99("vesta", &[2.0]), &runs_with_p99("vesta", &[1.0, 1.1]));
         assert!(line_of(&text, "p99 ms").ends_with('?'), "{text}");
     }
 
     #[test]
     fn files_with_one_label_each_are_compared_even_if_labels_differ() {
-        let text = compare(&of("main", &[2.0]), &of("faster", &[1.0]));
+        let text = compare(&runs_with_p99("main", &[2.0]), &runs_with_p99("faster", &[1.0]));
         assert!(text.starts_with("main → faster, chat"), "{text}");
     }
 
     #[test]
     fn series_present_on_only_one_side_are_listed() {
-        let before = [of("vesta", &[2.0]), of("ejabberd", &[9.0])].concat();
-        let after = [of("vesta", &[2.0]), of("prosody", &[9.0])].concat();
+        let before = [runs_with_p99("vesta", &[2.0]), runs_with_p99("ejabberd", &[9.0])].concat();
+        let after = [runs_with_p99("vesta", &[2.0]), runs_with_p99("prosody", &[9.0])].concat();
         let text = compare(&before, &after);
         assert!(text.contains("only before: ejabberd, chat: pairs 100\n"), "{text}");
         assert!(text.contains("only after:  prosody, chat: pairs 100\n"), "{text}");
@@ -182,6 +182,6 @@ mod tests {
 
     #[test]
     fn change_is_a_percentage_of_the_baseline() {
-        assert_eq!([change(4.0, 5.0), change(0.0, 0.0), change(0.0, 2.0)], ["+25.0 %", "0.0 %", "new"]);
+        assert_eq!([format_change(4.0, 5.0), format_change(0.0, 0.0), format_change(0.0, 2.0)], ["+25.0 %", "0.0 %", "new"]);
     }
 }

@@ -16,7 +16,7 @@ use vesta_xmpp::scan::Item;
 use vesta_xmpp::{BareJid, Envelope, FullJid, IqType, PresenceType, StanzaType};
 
 use crate::account::Account;
-use crate::crew::Share;
+use crate::workers::Share;
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
@@ -24,7 +24,7 @@ use crate::progress::Progress;
 use crate::target::Target;
 
 /// The timeout for each read from the server while rosters are built.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// Asks for the roster (RFC 6121 §2.2).
 pub const ROSTER_GET: &str = "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>";
 
@@ -44,7 +44,7 @@ pub struct ContactArguments {
 
 /// Users divided into groups of mutual contacts.
 #[derive(Debug)]
-pub struct Circles {
+pub struct ContactGroups {
     target: Target,
     accounts: Vec<Account>,
     mechanism: Mechanism,
@@ -63,7 +63,7 @@ pub struct User {
     pub stream: Stream,
 }
 
-impl Circles {
+impl ContactGroups {
     /// Divides the requested number of accounts into contact groups.
     ///
     /// # Errors
@@ -89,12 +89,12 @@ impl Circles {
 
     /// The users in the groups assigned to one process.
     pub fn users(&self, share: Share) -> Range<usize> {
-        let circles = share.range(self.accounts.len() / self.size);
-        circles.start * self.size..circles.end * self.size
+        let groups = share.range(self.accounts.len() / self.size);
+        groups.start * self.size..groups.end * self.size
     }
 
     /// All users in this user's contact group.
-    pub fn circle(&self, user: usize) -> Range<usize> {
+    pub fn group_of(&self, user: usize) -> Range<usize> {
         let first = user - self.position(user);
         first..first + self.size
     }
@@ -126,21 +126,21 @@ impl Circles {
     ///
     /// # Errors
     /// A login fails, or the server does not follow RFC 6121 §3.
-    pub async fn gather(&self, users: Range<usize>, resource: &str, progress: &Progress) -> Result<Vec<User>, Error> {
-        progress.begin("logging in", users.len() as u64);
-        let gathered = for_each(users, self.at_once, progress, |user| self.log_in(user, resource)).await?;
-        progress.begin("making rosters", gathered.len() as u64);
+    pub async fn prepare_users(&self, users: Range<usize>, resource: &str, progress: &Progress) -> Result<Vec<User>, Error> {
+        progress.begin_stage("logging in", users.len() as u64);
+        let logged_in = for_each(users, self.at_once, progress, |user| self.log_in(user, resource)).await?;
+        progress.begin_stage("making rosters", logged_in.len() as u64);
         // Run all users concurrently, because they wait for each other.
-        let all = gathered.len();
-        let befriend = |mut user: User| async move {
-            self.befriend(&mut user).await?;
+        let all = logged_in.len();
+        let subscribe = |mut user: User| async move {
+            self.subscribe_to_contacts(&mut user).await?;
             Ok(user)
         };
-        for_each(gathered, all, progress, befriend).await
+        for_each(logged_in, all, progress, subscribe).await
     }
 
-    async fn befriend(&self, user: &mut User) -> Result<(), Error> {
-        let others = self.circle(user.number).filter(|other| *other != user.number);
+    async fn subscribe_to_contacts(&self, user: &mut User) -> Result<(), Error> {
+        let others = self.group_of(user.number).filter(|other| *other != user.number);
         let contacts = others.map(|other| self.jid(other)).collect::<Result<HashSet<_>, _>>()?;
         let roster = fetch_roster(&mut user.stream).await?;
         if roster.items.iter().any(|item| !contacts.contains(&item.jid.to_bare())) {
@@ -156,7 +156,7 @@ impl Circles {
             presence(PresenceType::Subscribe, contact.clone()).write(&mut out, None);
         }
         user.stream.send_raw(&out).await?;
-        settle(&mut user.stream, &user.jid, missing).await
+        await_subscriptions(&mut user.stream, &user.jid, missing).await
     }
 }
 
@@ -164,14 +164,14 @@ impl Circles {
 ///
 /// # Errors
 /// The connection broke, or the echo does not arrive.
-pub async fn appear(stream: &mut Stream, jid: &FullJid) -> Result<(), Error> {
+pub async fn send_initial_presence(stream: &mut Stream, jid: &FullJid) -> Result<(), Error> {
     stream.send_raw(b"<presence/>").await?;
-    settle(stream, jid, HashSet::new()).await
+    await_subscriptions(stream, jid, HashSet::new()).await
 }
 
 /// Processes stanzas until all of `missing` have mutual subscriptions and the server has echoed the session's own presence (RFC 6121
 /// §4.2.2).
-async fn settle(stream: &mut Stream, jid: &FullJid, mut missing: HashSet<BareJid>) -> Result<(), Error> {
+async fn await_subscriptions(stream: &mut Stream, jid: &FullJid, mut missing: HashSet<BareJid>) -> Result<(), Error> {
     let mut is_available = false;
     while !is_available || !missing.is_empty() {
         let stanza = next_stanza(stream).await?;
@@ -183,7 +183,7 @@ async fn settle(stream: &mut Stream, jid: &FullJid, mut missing: HashSet<BareJid
                 stream.send(&presence(PresenceType::Subscribed, from.to_bare())).await?;
             }
             (StanzaType::Iq(IqType::Set), _) => {
-                for item in roster(&stanza).items.iter().filter(|item| item.subscription == Subscription::Both) {
+                for item in parse_roster(&stanza).items.iter().filter(|item| item.subscription == Subscription::Both) {
                     missing.remove(&item.jid.to_bare());
                 }
                 stream.send(&stanza.result(None)).await?;
@@ -199,7 +199,7 @@ async fn fetch_roster(stream: &mut Stream) -> Result<Roster, Error> {
     loop {
         let stanza = next_stanza(stream).await?;
         if stanza.id.as_deref() == Some("roster") && stanza.kind == StanzaType::Iq(IqType::Result) {
-            return Ok(roster(&stanza));
+            return Ok(parse_roster(&stanza));
         }
     }
 }
@@ -208,7 +208,7 @@ async fn fetch_roster(stream: &mut Stream) -> Result<Roster, Error> {
 async fn next_stanza(stream: &mut Stream) -> Result<Envelope, Error> {
     loop {
         let item =
-            timeout(SILENCE_MAX, stream.next()).await.map_err(|_| Error::TimedOut("a stanza of the server"))??;
+            timeout(READ_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut("a stanza of the server"))??;
         match item {
             Item::Stanza(stanza) => return Ok(stanza),
             Item::Close => return Err(vesta_client::Error::Closed.into()),
@@ -218,7 +218,7 @@ async fn next_stanza(stream: &mut Stream) -> Result<Envelope, Error> {
 }
 
 /// Parses the roster in an IQ. Returns an empty roster if there is none.
-fn roster(stanza: &Envelope) -> Roster {
+fn parse_roster(stanza: &Envelope) -> Roster {
     let payload = stanza.payload_element().ok().flatten();
     payload.and_then(|payload| Roster::parse(&payload).ok()).unwrap_or_default()
 }

@@ -12,11 +12,11 @@ const SECTOR_BYTES: u64 = 512;
 /// Bytes written to all disks since boot, or 0 if the system does not report them. Unsynced writes are counted later or never.
 pub fn written_bytes() -> u64 {
     let Ok(disks) = fs::read_dir("/sys/block") else { return 0 };
-    disks.flatten().filter_map(|disk| written_to(&disk.path())).sum()
+    disks.flatten().filter_map(|disk| disk_written_bytes(&disk.path())).sum()
 }
 
 /// Bytes written to a disk. Returns `None` for virtual devices: software-joined partitions, RAM disks and loop files.
-fn written_to(disk: &Path) -> Option<u64> {
+fn disk_written_bytes(disk: &Path) -> Option<u64> {
     disk.join("device").exists().then_some(())?;
     Some(sectors_written(&fs::read_to_string(disk.join("stat")).ok()?)? * SECTOR_BYTES)
 }
@@ -41,6 +41,6 @@ mod tests {
 
     #[test]
     fn path_without_a_device_has_no_write_count() {
-        assert_eq!(written_to(Path::new("/nowhere")), None);
+        assert_eq!(disk_written_bytes(Path::new("/nowhere")), None);
     }
 }

@@ -26,7 +26,7 @@ pub enum Error {
     WorkerFailed,
     /// The process that started this one has ended.
     #[error("the coordinator is gone")]
-    CoordinatorGone,
+    CoordinatorExited,
     /// The arguments are invalid.
     #[error("{0}")]
     Usage(String),

@@ -14,14 +14,14 @@ use crate::target::Target;
 
 const MECHANISM: HashedToken = HashedToken(Some(ChannelBindingType::TlsExporter));
 
-fn authenticate(mechanism: &str, message: &[u8], device: usize) -> Element {
+fn authenticate_element(mechanism: &str, message: &[u8], device: usize) -> Element {
     Element::new(ns::SASL2, "authenticate")
         .with("mechanism", mechanism)
         .with_child(Element::new(ns::SASL2, "initial-response").with_text(encode_base64(message)))
         .with_child(Element::new(ns::SASL2, "user-agent").with("id", format!("loadtest{device}")))
 }
 
-async fn success(stream: &mut Stream) -> Result<Element, Error> {
+async fn wait_for_success(stream: &mut Stream) -> Result<Element, Error> {
     loop {
         match stream.next().await? {
             Item::Open(_) => {}
@@ -38,11 +38,11 @@ async fn success(stream: &mut Stream) -> Result<Element, Error> {
 /// The server has no FAST, or the connection has no TLS.
 pub async fn get_token(target: &Target, account: &Account, device: usize) -> Result<Token, Error> {
     let mut stream = login::connect(target).await?;
-    let request = authenticate("PLAIN", format!("\0{}\0{}", account.name, account.password).as_bytes(), device);
+    let request = authenticate_element("PLAIN", format!("\0{}\0{}", account.name, account.password).as_bytes(), device);
     stream
         .send_element(&request.with_child(Element::new(ns::FAST, "request-token").with("mechanism", MECHANISM.name())))
         .await?;
-    let token = success(&mut stream).await?.child(ns::FAST, "token").and_then(Token::parse);
+    let token = wait_for_success(&mut stream).await?.child(ns::FAST, "token").and_then(Token::parse);
     token.ok_or_else(|| Error::Usage(format!("the server issues no token for {}", MECHANISM.name())))
 }
 
@@ -56,12 +56,12 @@ pub async fn resume(
     (device, token): (usize, &Token),
     resume: Command,
 ) -> Result<(Stream, Result<u32, Failed>), Error> {
-    let mut stream = login::secure(target).await?;
+    let mut stream = login::connect_with_starttls(target).await?;
     let proof = client_proof(&token.secret, MECHANISM.binding(stream.channel_bindings()).unwrap_or_default());
-    let request = authenticate(MECHANISM.name(), &[account.name.as_bytes(), b"\0", proof.expose()].concat(), device);
+    let request = authenticate_element(MECHANISM.name(), &[account.name.as_bytes(), b"\0", proof.expose()].concat(), device);
     let request = request.with_child(Element::new(ns::FAST, "fast")).with_child(resume.to_element());
-    stream.send_raw(&[login::header(target).as_bytes(), &request.to_bytes(ns::CLIENT)].concat()).await?;
-    match success(&mut stream).await?.children().find_map(|child| Notice::read(child).ok().flatten()) {
+    stream.send_raw(&[login::stream_header(target).as_bytes(), &request.to_bytes(ns::CLIENT)].concat()).await?;
+    match wait_for_success(&mut stream).await?.children().find_map(|child| Notice::read(child).ok().flatten()) {
         Some(Notice::Resumed { handled }) => Ok((stream, Ok(handled))),
         Some(Notice::Failed(failed)) => Ok((stream, Err(failed))),
         other => Err(Error::Unexpected { expected: "a resumed stream", got: format!("{other:?}") }),

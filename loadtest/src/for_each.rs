@@ -11,14 +11,14 @@ use crate::progress::Progress;
 /// aborts the rest.
 pub async fn for_each<I, T, F>(
     items: I,
-    at_once: usize,
+    concurrency: usize,
     progress: &Progress,
-    act: impl FnMut(I::Item) -> F,
+    operation: impl FnMut(I::Item) -> F,
 ) -> Result<Vec<T>, Error>
 where
     I: IntoIterator,
     F: Future<Output = Result<T, Error>>,
 {
-    let running = stream::iter(items.into_iter().map(act)).buffer_unordered(at_once.max(1));
+    let running = stream::iter(items.into_iter().map(operation)).buffer_unordered(concurrency.max(1));
     running.inspect_ok(|_| progress.add(1)).try_collect().await
 }

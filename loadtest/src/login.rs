@@ -17,7 +17,7 @@ use crate::error::Error;
 use crate::target::{Security, Target};
 
 /// How long a login may take before it counts as failed.
-const LOGIN_MAX: Duration = Duration::from_secs(60);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Connects and logs in.
 ///
@@ -29,9 +29,9 @@ pub async fn log_in(
     mechanism: Mechanism,
     resource: &str,
 ) -> Result<(Stream, FullJid), Error> {
-    let mut stream = enter(target, account, mechanism).await?;
+    let mut stream = connect_and_authenticate(target, account, mechanism).await?;
     let binding = bind(&mut stream, resource);
-    let jid = timeout(LOGIN_MAX, binding).await.map_err(|_| Error::TimedOut("a login"))??;
+    let jid = timeout(LOGIN_TIMEOUT, binding).await.map_err(|_| Error::TimedOut("a login"))??;
     Ok((stream, jid))
 }
 
@@ -39,15 +39,15 @@ pub async fn log_in(
 ///
 /// # Errors
 /// As [`log_in`].
-pub async fn enter(target: &Target, account: &Account, mechanism: Mechanism) -> Result<Stream, Error> {
-    let entering = async {
+pub async fn connect_and_authenticate(target: &Target, account: &Account, mechanism: Mechanism) -> Result<Stream, Error> {
+    let negotiation = async {
         let mut stream = connect(target).await?;
         authenticate(&mut stream, account, mechanism).await?;
         stream.restart();
-        open(&mut stream, target).await?;
+        open_stream(&mut stream, target).await?;
         Ok(stream)
     };
-    timeout(LOGIN_MAX, entering).await.map_err(|_| Error::TimedOut("a login"))?
+    timeout(LOGIN_TIMEOUT, negotiation).await.map_err(|_| Error::TimedOut("a login"))?
 }
 
 /// Connects, and opens the stream up to the pre-authentication features.
@@ -55,8 +55,8 @@ pub async fn enter(target: &Target, account: &Account, mechanism: Mechanism) -> 
 /// # Errors
 /// The server is unreachable, or does not offer the expected TLS.
 pub async fn connect(target: &Target) -> Result<Stream, Error> {
-    let mut stream = secure(target).await?;
-    open(&mut stream, target).await?;
+    let mut stream = connect_with_starttls(target).await?;
+    open_stream(&mut stream, target).await?;
     Ok(stream)
 }
 
@@ -64,10 +64,10 @@ pub async fn connect(target: &Target) -> Result<Stream, Error> {
 ///
 /// # Errors
 /// As [`connect`].
-pub async fn secure(target: &Target) -> Result<Stream, Error> {
+pub async fn connect_with_starttls(target: &Target) -> Result<Stream, Error> {
     let mut stream = target.dial().await?;
     if target.security() == Security::Starttls {
-        open(&mut stream, target).await?;
+        open_stream(&mut stream, target).await?;
         stream.send_raw(b"<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await?;
         let answer = stream.next().await?;
         let Item::Element(element) = &answer else { return Err(Error::unexpected("leave to start TLS", &answer)) };
@@ -89,13 +89,13 @@ pub async fn authenticate(
     mechanism: Mechanism,
 ) -> Result<Option<Salted>, Error> {
     match mechanism {
-        Mechanism::Plain => plain(stream, account).await.map(|()| None),
+        Mechanism::Plain => authenticate_plain(stream, account).await.map(|()| None),
         Mechanism::Scram { hash, .. } => scram(stream, account, hash).await.map(Some),
     }
 }
 
 /// The opening stream header for the target's domain.
-pub fn header(target: &Target) -> String {
+pub fn stream_header(target: &Target) -> String {
     format!(
         "<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' \
          version='1.0' to='{}'>",
@@ -103,8 +103,8 @@ pub fn header(target: &Target) -> String {
     )
 }
 
-async fn open(stream: &mut Stream, target: &Target) -> Result<Element, Error> {
-    stream.send_raw(header(target).as_bytes()).await?;
+async fn open_stream(stream: &mut Stream, target: &Target) -> Result<Element, Error> {
+    stream.send_raw(stream_header(target).as_bytes()).await?;
     match stream.next().await? {
         Item::Open(_) => {}
         other => return Err(Error::unexpected("a stream header", &other)),
@@ -115,38 +115,38 @@ async fn open(stream: &mut Stream, target: &Target) -> Result<Element, Error> {
     }
 }
 
-async fn plain(stream: &mut Stream, account: &Account) -> Result<(), Error> {
+async fn authenticate_plain(stream: &mut Stream, account: &Account) -> Result<(), Error> {
     send_auth(stream, "PLAIN", &format!("\0{}\0{}", account.name, account.password)).await?;
-    sasl(stream, "success").await.map(drop)
+    read_sasl_element(stream, "success").await.map(drop)
 }
 
 /// Authenticates with SCRAM (RFC 5802 §5), without channel binding.
 async fn scram(stream: &mut Stream, account: &Account, hash: Hash) -> Result<Salted, Error> {
-    let first = format!("n={},r={}", account.name, nonce());
-    send_auth(stream, Mechanism::Scram { hash, plus: false }.name(), &format!("n,,{first}")).await?;
-    let challenge = sasl(stream, "challenge").await?;
+    let client_first = format!("n={},r={}", account.name, nonce());
+    send_auth(stream, Mechanism::Scram { hash, plus: false }.name(), &format!("n,,{client_first}")).await?;
+    let challenge = read_sasl_element(stream, "challenge").await?;
     let attribute = |name| challenge.split(',').find_map(|it| it.strip_prefix(name)).unwrap_or_default();
     let salt = decode_base64(attribute("s=")).unwrap_or_default();
     let iterations = attribute("i=").parse().unwrap_or_default();
-    let salted = salted(account, hash, salt, iterations)?;
+    let salted = scram_keys(account, hash, salt, iterations)?;
 
     let without_proof = format!("c=biws,r={}", attribute("r="));
-    let auth_message = format!("{first},{challenge},{without_proof}");
+    let auth_message = format!("{client_first},{challenge},{without_proof}");
     let proof = encode_base64(&scram::client_proof(hash, &salted.password, auth_message.as_bytes()));
     let response = encode_base64(format!("{without_proof},p={proof}").as_bytes());
     stream.send_raw(format!("<response xmlns='{}'>{response}</response>", ns::SASL).as_bytes()).await?;
 
-    let last = sasl(stream, "success").await?;
-    let signature = last.strip_prefix("v=").and_then(|text| decode_base64(text).ok()).unwrap_or_default();
+    let server_final = read_sasl_element(stream, "success").await?;
+    let signature = server_final.strip_prefix("v=").and_then(|text| decode_base64(text).ok()).unwrap_or_default();
     if !scram::verify_server_signature(hash, &salted.password, auth_message.as_bytes(), &signature) {
-        return Err(Error::Unexpected { expected: "the server's signature", got: last });
+        return Err(Error::Unexpected { expected: "the server's signature", got: server_final });
     }
     Ok(salted)
 }
 
 /// The account's SCRAM keys. They are derived only if the account has none, because deriving them during a measurement adds load on the
 /// generator.
-fn salted(account: &Account, hash: Hash, salt: Vec<u8>, iterations: u32) -> Result<Salted, Error> {
+fn scram_keys(account: &Account, hash: Hash, salt: Vec<u8>, iterations: u32) -> Result<Salted, Error> {
     match &account.salted {
         None => Ok(Salted::derive(hash, &account.password.as_str().into(), salt, iterations)),
         Some(known) if known.is_for(hash, &salt, iterations) => Ok(known.clone()),
@@ -170,7 +170,7 @@ async fn send_auth(stream: &mut Stream, mechanism: &str, message: &str) -> Resul
 }
 
 /// The decoded text of the next SASL element, which must be named `name`.
-async fn sasl(stream: &mut Stream, name: &'static str) -> Result<String, Error> {
+async fn read_sasl_element(stream: &mut Stream, name: &'static str) -> Result<String, Error> {
     let item = stream.next().await?;
     match &item {
         Item::Element(element) if element.is(ns::SASL, name) => {

@@ -23,17 +23,17 @@
 //! | [`relay`] | a plain socket-to-socket relay, as a baseline |
 
 mod account;
-mod circumstances;
+mod run_metadata;
 mod command;
 mod compare;
 mod contacts;
-mod crew;
+mod workers;
 mod disks;
 mod error;
 mod fast;
 mod for_each;
 mod login;
-mod management;
+mod stream_management;
 mod order;
 mod page;
 mod pair;

@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 
 /// Counts reordered and duplicate messages, and tracks the missing ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Order {
+pub struct SequenceTracker {
     /// One more than the highest number received.
     next: u64,
     /// Lower numbers that have not been received.
     missing: BTreeSet<u64>,
     /// The number of messages that arrived after a later one.
-    pub overtaken: u64,
+    pub reordered: u64,
     /// The number of duplicates.
-    pub doubled: u64,
+    pub duplicates: u64,
 }
 
-impl Order {
+impl SequenceTracker {
     /// Records the number of a received message. Returns whether it is new.
-    pub fn take(&mut self, number: u64) -> bool {
+    pub fn record(&mut self, number: u64) -> bool {
         if number >= self.next {
             self.missing.extend(self.next..number);
             self.next = number + 1;
@@ -25,8 +25,8 @@ impl Order {
         }
         let is_new = self.missing.remove(&number);
         match is_new {
-            true => self.overtaken += 1,
-            false => self.doubled += 1,
+            true => self.reordered += 1,
+            false => self.duplicates += 1,
         }
         is_new
     }
@@ -41,23 +41,23 @@ impl Order {
 mod tests {
     use super::*;
 
-    fn after(numbers: &[u64]) -> Order {
-        let mut order = Order::default();
+    fn tracker_with(numbers: &[u64]) -> SequenceTracker {
+        let mut order = SequenceTracker::default();
         for number in numbers {
-            order.take(*number);
+            order.record(*number);
         }
         order
     }
 
     #[test]
     fn in_order_delivery_counts_no_errors() {
-        assert_eq!(after(&[0, 1, 2]), Order { next: 3, ..Order::default() });
-        assert_eq!(after(&[0, 1, 2]).lost(3), 0);
+        assert_eq!(tracker_with(&[0, 1, 2]), SequenceTracker { next: 3, ..SequenceTracker::default() });
+        assert_eq!(tracker_with(&[0, 1, 2]).lost(3), 0);
     }
 
     #[test]
     fn losses_duplicates_and_reordering_are_counted_separately() {
-        let order = after(&[0, 2, 1, 1, 5]);
-        assert_eq!((order.overtaken, order.doubled, order.lost(7)), (1, 1, 3));
+        let order = tracker_with(&[0, 2, 1, 1, 5]);
+        assert_eq!((order.reordered, order.duplicates, order.lost(7)), (1, 1, 3));
     }
 }

@@ -8,10 +8,10 @@ use memchr::memmem::Finder;
 use memchr::memrchr;
 
 /// The marker that starts a probe's text in a message body or a presence status.
-static BODY: LazyLock<Vec<u8>> = LazyLock::new(|| mark("body"));
-static STATUS: LazyLock<Vec<u8>> = LazyLock::new(|| mark("status"));
+static BODY_MARKER: LazyLock<Vec<u8>> = LazyLock::new(|| build_marker("body"));
+static STATUS_MARKER: LazyLock<Vec<u8>> = LazyLock::new(|| build_marker("status"));
 /// The length of the number and the time together, each followed by a colon.
-const NUMBERS: usize = 2 * (DIGITS + 1);
+const NUMBERS_LEN: usize = 2 * (DIGITS + 1);
 const DIGITS: usize = 16;
 
 /// The sequence number and send time of one probe.
@@ -25,19 +25,19 @@ pub struct Probe {
 
 /// The marker needs no escaping, so a server has no reason to change it. It includes the process id, so offline messages from an earlier
 /// run do not count as probes.
-fn mark(element: &str) -> Vec<u8> {
+fn build_marker(element: &str) -> Vec<u8> {
     format!("<{element}>probe:{:08x}:", std::process::id()).into_bytes()
 }
 
 /// Writes probes of one kind.
 #[derive(Debug)]
-pub struct Writer {
+pub struct ProbeWriter {
     before_id: Vec<u8>,
-    mark: Vec<u8>,
-    after: Vec<u8>,
+    marker: Vec<u8>,
+    suffix: Vec<u8>,
 }
 
-impl Writer {
+impl ProbeWriter {
     /// A writer of chat messages to one recipient, each padded to at least `bytes` bytes on the wire.
     pub fn messages(to: &str, bytes: usize) -> Self {
         Self::of_type("chat", to, bytes)
@@ -66,15 +66,15 @@ impl Writer {
     }
 
     fn padded(before_id: String, open: String, end: &str, bytes: usize) -> Self {
-        let mark = [open.as_bytes(), &BODY].concat();
-        let bare = before_id.len() + DIGITS + b"'>".len() + mark.len() + NUMBERS + end.len();
-        let after = [&vec![b'.'; bytes.saturating_sub(bare)][..], end.as_bytes()].concat();
-        Self { before_id: before_id.into_bytes(), mark, after }
+        let marker = [open.as_bytes(), &BODY_MARKER].concat();
+        let unpadded_len = before_id.len() + DIGITS + b"'>".len() + marker.len() + NUMBERS_LEN + end.len();
+        let suffix = [&vec![b'.'; bytes.saturating_sub(unpadded_len)][..], end.as_bytes()].concat();
+        Self { before_id: before_id.into_bytes(), marker, suffix }
     }
 
     /// A writer of presence stanzas that are broadcast to all contacts.
     pub fn presences() -> Self {
-        Self { before_id: b"<presence id='".to_vec(), mark: STATUS.clone(), after: b"</status></presence>".to_vec() }
+        Self { before_id: b"<presence id='".to_vec(), marker: STATUS_MARKER.clone(), suffix: b"</status></presence>".to_vec() }
     }
 
     /// Appends one probe stanza to `out`.
@@ -82,77 +82,77 @@ impl Writer {
         let Probe { number, sent_us } = probe;
         out.extend_from_slice(&self.before_id);
         write!(out, "{number:0DIGITS$}'>").expect("memory can be written to");
-        out.extend_from_slice(&self.mark);
+        out.extend_from_slice(&self.marker);
         write!(out, "{number:0DIGITS$}:{sent_us:0DIGITS$}:").expect("memory can be written to");
-        out.extend_from_slice(&self.after);
+        out.extend_from_slice(&self.suffix);
     }
 }
 
 /// Finds probes of one kind in a byte stream that arrives in chunks.
 #[derive(Debug)]
-pub struct Reader {
-    mark: &'static [u8],
+pub struct ProbeReader {
+    marker: &'static [u8],
     finder: Finder<'static>,
     /// The tail of the last chunk, if it is the start of a probe.
-    rest: Vec<u8>,
+    partial_match: Vec<u8>,
 }
 
-impl Reader {
+impl ProbeReader {
     /// A reader for message probes.
     pub fn messages() -> Self {
-        Self::of(&BODY)
+        Self::with_marker(&BODY_MARKER)
     }
 
     /// A reader for presence probes.
     pub fn presences() -> Self {
-        Self::of(&STATUS)
+        Self::with_marker(&STATUS_MARKER)
     }
 
-    fn of(mark: &'static [u8]) -> Self {
-        Self { mark, finder: Finder::new(mark), rest: Vec::new() }
+    fn with_marker(marker: &'static [u8]) -> Self {
+        Self { marker, finder: Finder::new(marker), partial_match: Vec::new() }
     }
 
     /// Scans a chunk and calls `on_probe` for each probe in it.
-    pub fn take(&mut self, piece: &[u8], mut found: impl FnMut(Probe)) {
+    pub fn scan(&mut self, chunk: &[u8], mut on_probe: impl FnMut(Probe)) {
         let joined;
-        let bytes = match self.rest.is_empty() {
-            true => piece,
+        let bytes = match self.partial_match.is_empty() {
+            true => chunk,
             false => {
-                joined = [&std::mem::take(&mut self.rest)[..], piece].concat();
+                joined = [&std::mem::take(&mut self.partial_match)[..], chunk].concat();
                 &joined
             }
         };
         let mut at = 0;
         while let Some(found_at) = self.finder.find(&bytes[at..]) {
             let begin = at + found_at;
-            let numbers = begin + self.mark.len();
-            let Some(numbers) = bytes.get(numbers..numbers + NUMBERS) else {
-                self.rest.extend_from_slice(&bytes[begin..]);
+            let numbers = begin + self.marker.len();
+            let Some(numbers) = bytes.get(numbers..numbers + NUMBERS_LEN) else {
+                self.partial_match.extend_from_slice(&bytes[begin..]);
                 return;
             };
             if let Some(probe) = parse(numbers) {
-                found(probe);
+                on_probe(probe);
             }
-            at = begin + self.mark.len();
+            at = begin + self.marker.len();
         }
         // A marker's only `<` is its first byte.
-        let tail = &bytes[bytes.len().saturating_sub(self.mark.len() - 1).max(at)..];
-        if let Some(begin) = memrchr(b'<', tail).filter(|begin| self.mark.starts_with(&tail[*begin..])) {
-            self.rest.extend_from_slice(&tail[begin..]);
+        let tail = &bytes[bytes.len().saturating_sub(self.marker.len() - 1).max(at)..];
+        if let Some(begin) = memrchr(b'<', tail).filter(|begin| self.marker.starts_with(&tail[*begin..])) {
+            self.partial_match.extend_from_slice(&tail[begin..]);
         }
     }
 }
 
 fn parse(numbers: &[u8]) -> Option<Probe> {
     let number = |digits: &[u8]| std::str::from_utf8(digits).ok()?.parse().ok();
-    Some(Probe { number: number(&numbers[..DIGITS])?, sent_us: number(&numbers[DIGITS + 1..NUMBERS - 1])? })
+    Some(Probe { number: number(&numbers[..DIGITS])?, sent_us: number(&numbers[DIGITS + 1..NUMBERS_LEN - 1])? })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn written(writer: &Writer, count: u64) -> (Vec<Probe>, Vec<u8>) {
+    fn write_probes(writer: &ProbeWriter, count: u64) -> (Vec<Probe>, Vec<u8>) {
         let probes: Vec<_> = (0..count).map(|number| Probe { number, sent_us: 1_000_000 + number }).collect();
         let mut out = Vec::new();
         for probe in &probes {
@@ -161,32 +161,32 @@ mod tests {
         (probes, out)
     }
 
-    fn assert_found_in_any_pieces(mut reader: impl FnMut() -> Reader, probes: &[Probe], bytes: &[u8]) {
+    fn assert_found_at_any_chunk_size(mut reader: impl FnMut() -> ProbeReader, probes: &[Probe], bytes: &[u8]) {
         for size in 1..bytes.len() {
             let (mut reader, mut found) = (reader(), Vec::new());
-            for piece in bytes.chunks(size) {
-                reader.take(piece, |probe| found.push(probe));
+            for chunk in bytes.chunks(size) {
+                reader.scan(chunk, |probe| found.push(probe));
             }
             assert_eq!(found, probes, "in pieces of {size} bytes");
         }
     }
 
     #[test]
-    fn messages_are_as_long_as_asked_for() {
-        assert_eq!(written(&Writer::messages("juliet@localhost/load", 300), 3).1.len(), 900);
+    fn messages_have_the_requested_size() {
+        assert_eq!(write_probes(&ProbeWriter::messages("juliet@localhost/load", 300), 3).1.len(), 900);
     }
 
     #[test]
     fn probes_are_found_at_any_chunk_size() {
-        let (probes, bytes) = written(&Writer::messages("juliet@localhost/load", 300), 4);
-        assert_found_in_any_pieces(Reader::messages, &probes, &bytes);
-        let (probes, bytes) = written(&Writer::presences(), 4);
-        assert_found_in_any_pieces(Reader::presences, &probes, &bytes);
+        let (probes, bytes) = write_probes(&ProbeWriter::messages("juliet@localhost/load", 300), 4);
+        assert_found_at_any_chunk_size(ProbeReader::messages, &probes, &bytes);
+        let (probes, bytes) = write_probes(&ProbeWriter::presences(), 4);
+        assert_found_at_any_chunk_size(ProbeReader::presences, &probes, &bytes);
     }
 
     #[test]
     fn message_reader_ignores_presence_probes() {
-        let (_, bytes) = written(&Writer::presences(), 4);
-        Reader::messages().take(&bytes, |probe| panic!("{probe:?}"));
+        let (_, bytes) = write_probes(&ProbeWriter::presences(), 4);
+        ProbeReader::messages().scan(&bytes, |probe| panic!("{probe:?}"));
     }
 }

@@ -29,7 +29,7 @@ pub struct Usage {
     /// Seconds of CPU in the kernel.
     pub system_s: f64,
     /// Context switches.
-    pub switches: u64,
+    pub context_switches: u64,
 }
 
 impl Usage {
@@ -44,7 +44,7 @@ impl Usage {
         Usage {
             user_s: self.user_s - earlier.user_s,
             system_s: self.system_s - earlier.system_s,
-            switches: self.switches.saturating_sub(earlier.switches),
+            context_switches: self.context_switches.saturating_sub(earlier.context_switches),
         }
     }
 }
@@ -53,13 +53,13 @@ impl AddAssign for Usage {
     fn add_assign(&mut self, other: Usage) {
         self.user_s += other.user_s;
         self.system_s += other.system_s;
-        self.switches += other.switches;
+        self.context_switches += other.context_switches;
     }
 }
 
 impl Processes {
     /// This process and its descendants.
-    pub fn own() -> Self {
+    pub fn current() -> Self {
         Self { pids: vec![std::process::id()] }
     }
 
@@ -74,7 +74,7 @@ impl Processes {
     /// A listed process has exited or cannot be inspected.
     pub fn usage(&self) -> Result<Usage, Error> {
         let mut sum = Usage::default();
-        for pid in self.family() {
+        for pid in self.process_tree() {
             // A descendant may exit during the scan. Its usage then counts toward its parent's.
             match usage(pid) {
                 Err(error) if self.pids.contains(&pid) => return Err(error),
@@ -90,7 +90,7 @@ impl Processes {
     /// As [`Processes::usage`].
     pub fn memory_bytes(&self) -> Result<u64, Error> {
         let mut sum = 0;
-        for pid in self.family() {
+        for pid in self.process_tree() {
             match memory_bytes(pid) {
                 Err(error) if self.pids.contains(&pid) => return Err(error),
                 bytes => sum += bytes.unwrap_or_default(),
@@ -100,14 +100,14 @@ impl Processes {
     }
 
     /// The listed processes and all their descendants.
-    fn family(&self) -> BTreeSet<u32> {
-        let (mut family, mut found) = (BTreeSet::new(), self.pids.clone());
-        while let Some(pid) = found.pop() {
-            if family.insert(pid) {
-                found.extend(children(pid));
+    fn process_tree(&self) -> BTreeSet<u32> {
+        let (mut tree, mut pending) = (BTreeSet::new(), self.pids.clone());
+        while let Some(pid) = pending.pop() {
+            if tree.insert(pid) {
+                pending.extend(children(pid));
             }
         }
-        family
+        tree
     }
 }
 
@@ -124,24 +124,24 @@ fn usage(pid: u32) -> Result<Usage, Error> {
     // two for exited children) are the 12th to 15th.
     let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
     let seconds = |at: usize| fields.get(at).and_then(|field| field.parse().ok()).unwrap_or(0.0) / TICKS_PER_SECOND;
-    Ok(Usage { user_s: seconds(11) + seconds(13), system_s: seconds(12) + seconds(14), switches: switches(pid)? })
+    Ok(Usage { user_s: seconds(11) + seconds(13), system_s: seconds(12) + seconds(14), context_switches: context_switches(pid)? })
 }
 
 /// The context switches of all the process's live threads.
-fn switches(pid: u32) -> Result<u64, Error> {
+fn context_switches(pid: u32) -> Result<u64, Error> {
     let path = format!("/proc/{pid}/task");
     let tasks = std::fs::read_dir(&path).map_err(Error::file(Path::new(&path)))?;
     // A thread may exit during the scan.
     let texts = tasks.flatten().filter_map(|task| std::fs::read_to_string(task.path().join("status")).ok());
-    Ok(texts.map(|text| value(&text, "voluntary_ctxt_switches:") + value(&text, "nonvoluntary_ctxt_switches:")).sum())
+    Ok(texts.map(|text| field_value(&text, "voluntary_ctxt_switches:") + field_value(&text, "nonvoluntary_ctxt_switches:")).sum())
 }
 
 fn memory_bytes(pid: u32) -> Result<u64, Error> {
-    Ok(value(&read(&format!("/proc/{pid}/smaps_rollup"))?, "Pss:") * 1024)
+    Ok(field_value(&read(&format!("/proc/{pid}/smaps_rollup"))?, "Pss:") * 1024)
 }
 
 /// The number in the line that begins with `name`.
-pub fn value(text: &str, name: &str) -> u64 {
+pub fn field_value(text: &str, name: &str) -> u64 {
     let line = text.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default();
     line.split_whitespace().next().and_then(|number| number.parse().ok()).unwrap_or_default()
 }
@@ -156,18 +156,18 @@ mod tests {
 
     #[test]
     fn a_process_uses_cpu_and_memory() {
-        assert!(Processes::own().memory_bytes().expect("of Linux") > 100 * 1024);
-        assert!(Processes::own().usage().expect("of Linux").switches > 0);
+        assert!(Processes::current().memory_bytes().expect("of Linux") > 100 * 1024);
+        assert!(Processes::current().usage().expect("of Linux").context_switches > 0);
         assert!(Processes { pids: vec![u32::MAX] }.usage().is_err());
     }
 
     #[test]
     fn process_tree_includes_each_child_once() {
         let mut child = std::process::Command::new("sleep").arg("60").spawn().expect("of every system");
-        let own = Processes::own();
-        assert!(own.family().contains(&child.id()));
+        let own = Processes::current();
+        assert!(own.process_tree().contains(&child.id()));
         let both = Processes { pids: vec![std::process::id(), child.id()] };
-        assert_eq!(both.family(), own.family());
+        assert_eq!(both.process_tree(), own.process_tree());
         child.kill().expect("it runs");
         child.wait().expect("it has ended");
     }
@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn proc_fields_are_matched_by_their_full_name() {
         let status = "voluntary_ctxt_switches:\t12\nnonvoluntary_ctxt_switches:\t3\n";
-        assert_eq!(value(status, "voluntary_ctxt_switches:"), 12);
-        assert_eq!(value("Rss:   5 kB\nPss:                 7 kB\nPss_Dirty: 1 kB\n", "Pss:"), 7);
+        assert_eq!(field_value(status, "voluntary_ctxt_switches:"), 12);
+        assert_eq!(field_value("Rss:   5 kB\nPss:                 7 kB\nPss_Dirty: 1 kB\n", "Pss:"), 7);
     }
 }

@@ -17,7 +17,7 @@ pub const INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub struct Progress {
     stage: Mutex<String>,
-    of: AtomicU64,
+    total: AtomicU64,
     done: AtomicU64,
     finished: Notify,
 }
@@ -35,24 +35,24 @@ pub struct Snapshot {
 
 impl Progress {
     /// Starts a new stage with `of` items.
-    pub fn begin(&self, stage: &str, of: u64) {
+    pub fn begin_stage(&self, stage: &str, of: u64) {
         stage.clone_into(&mut self.stage.lock().unwrap_or_else(PoisonError::into_inner));
         self.done.store(0, Ordering::Relaxed);
-        self.of.store(of, Ordering::Relaxed);
+        self.total.store(of, Ordering::Relaxed);
     }
 
     /// Adds `count` completed items.
     pub fn add(&self, count: u64) {
         let done = self.done.fetch_add(count, Ordering::Relaxed) + count;
-        let of = self.of.load(Ordering::Relaxed);
-        if done >= of && done - count < of {
+        let total = self.total.load(Ordering::Relaxed);
+        if done >= total && done - count < total {
             self.finished.notify_one();
         }
     }
 
     /// Waits until all items are complete. Supports only one waiter.
     pub async fn finished(&self) {
-        while self.done.load(Ordering::Relaxed) < self.of.load(Ordering::Relaxed) {
+        while self.done.load(Ordering::Relaxed) < self.total.load(Ordering::Relaxed) {
             self.finished.notified().await;
         }
     }
@@ -62,16 +62,16 @@ impl Progress {
         Snapshot {
             stage: self.stage.lock().unwrap_or_else(PoisonError::into_inner).clone(),
             done: self.done.load(Ordering::Relaxed),
-            of: self.of.load(Ordering::Relaxed),
+            of: self.total.load(Ordering::Relaxed),
         }
     }
 
     /// Calls the callback with a snapshot every second, forever.
-    pub async fn tell(&self, mut tell: impl FnMut(Snapshot)) -> Infallible {
+    pub async fn report_periodically(&self, mut report_periodically: impl FnMut(Snapshot)) -> Infallible {
         let mut interval = tokio::time::interval(INTERVAL);
         loop {
             interval.tick().await;
-            tell(self.snapshot());
+            report_periodically(self.snapshot());
         }
     }
 }
@@ -99,41 +99,41 @@ impl Snapshot {
 
 /// The status line on standard error. Nothing is written unless that is a terminal.
 #[derive(Debug)]
-pub struct Line {
+pub struct StatusLine {
     is_shown: bool,
-    began: Instant,
-    last: (Instant, Snapshot),
+    started_at: Instant,
+    last_update: (Instant, Snapshot),
 }
 
-impl Default for Line {
+impl Default for StatusLine {
     fn default() -> Self {
         let now = Instant::now();
-        Self { is_shown: std::io::stderr().is_terminal(), began: now, last: (now, Snapshot::default()) }
+        Self { is_shown: std::io::stderr().is_terminal(), started_at: now, last_update: (now, Snapshot::default()) }
     }
 }
 
-impl Line {
+impl StatusLine {
     /// Redraws the line, unless it was just drawn. Updates from several processes arrive in quick succession.
     pub fn show(&mut self, snapshot: Snapshot) {
         let now = Instant::now();
-        let (before, last) = &self.last;
+        let (before, last) = &self.last_update;
         if now - *before < INTERVAL / 2 && last.stage == snapshot.stage {
             return;
         }
         // A stage that has just started has no rate yet.
-        let is_same = last.stage == snapshot.stage && snapshot.done >= last.done;
-        let since = if is_same { snapshot.done - last.done } else { 0 };
-        let per_second = since as f64 / (now - *before).as_secs_f64().max(0.001);
+        let is_same_stage = last.stage == snapshot.stage && snapshot.done >= last.done;
+        let newly_done = if is_same_stage { snapshot.done - last.done } else { 0 };
+        let per_second = newly_done as f64 / (now - *before).as_secs_f64().max(0.001);
         if self.is_shown && !snapshot.stage.is_empty() {
-            let text = snapshot.text(per_second, now - self.began);
+            let text = snapshot.text(per_second, now - self.started_at);
             // The line is only informational, so write errors are ignored.
             let _ = write!(std::io::stderr(), "\r\x1b[K{text}");
         }
-        self.last = (now, snapshot);
+        self.last_update = (now, snapshot);
     }
 }
 
-impl Drop for Line {
+impl Drop for StatusLine {
     fn drop(&mut self) {
         if self.is_shown {
             let _ = write!(std::io::stderr(), "\r\x1b[K");
@@ -148,9 +148,9 @@ mod tests {
     #[tokio::test]
     async fn a_stage_is_finished_when_all_is_done() {
         let progress = Progress::default();
-        progress.begin("nothing", 0);
+        progress.begin_stage("nothing", 0);
         progress.finished().await;
-        progress.begin("logging in", 3);
+        progress.begin_stage("logging in", 3);
         progress.add(2);
         let (mut finished, one) = (std::pin::pin!(progress.finished()), async { progress.add(1) });
         tokio::select! {

@@ -8,25 +8,25 @@ pub struct Random {
 
 impl Random {
     /// Creates a generator. Each `stream` number gives an independent sequence for the same `seed`.
-    pub fn new(seed: u64, row: u64) -> Self {
+    pub fn new(seed: u64, stream: u64) -> Self {
         let mut random = Self { state: seed };
-        random.state = random.next() ^ row.wrapping_mul(0xd1b5_4a32_d192_ed03);
+        random.state = random.next() ^ stream.wrapping_mul(0xd1b5_4a32_d192_ed03);
         random
     }
 
     /// A uniform number that is at least 0 and less than 1.
-    pub fn unit(&mut self) -> f64 {
+    pub fn fraction(&mut self) -> f64 {
         (self.next() >> 11) as f64 / (1u64 << 53) as f64
     }
 
     /// A uniform integer less than `bound`, which must not be 0.
     pub fn below(&mut self, bound: usize) -> usize {
-        (self.unit() * bound as f64) as usize
+        (self.fraction() * bound as f64) as usize
     }
 
     /// An exponentially distributed number with mean 1: the interval between events of a Poisson process.
     pub fn exponential(&mut self) -> f64 {
-        -(1.0 - self.unit()).ln()
+        -(1.0 - self.fraction()).ln()
     }
 
     fn next(&mut self) -> u64 {
@@ -43,13 +43,13 @@ mod tests {
 
     #[test]
     fn random_sequence_is_determined_by_seed_and_stream_number() {
-        let row = |seed, row| {
-            let mut random = Random::new(seed, row);
+        let stream = |seed, stream| {
+            let mut random = Random::new(seed, stream);
             std::iter::repeat_with(move || random.next()).take(4).collect::<Vec<_>>()
         };
-        assert_eq!(row(1, 2), row(1, 2));
-        assert_ne!(row(1, 2), row(2, 2));
-        assert_ne!(row(1, 2), row(1, 3));
+        assert_eq!(stream(1, 2), stream(1, 2));
+        assert_ne!(stream(1, 2), stream(2, 2));
+        assert_ne!(stream(1, 2), stream(1, 3));
     }
 
     #[test]

@@ -12,36 +12,36 @@ use crate::tally::{Latencies, Tally};
 /// share it. The process has one thread, so the lock is never contended.
 #[derive(Debug)]
 pub struct Recorder {
-    began: Instant,
+    started_at: Instant,
     /// The bounds of the measurement window, in microseconds of the clock; `u64::MAX` until known.
     from_us: AtomicU64,
     until_us: AtomicU64,
-    recorded: Mutex<Recorded>,
+    recorded: Mutex<Measurements>,
 }
 
 #[derive(Debug, Default)]
-struct Recorded {
+struct Measurements {
     latencies: Latencies,
-    named: BTreeMap<&'static str, Latencies>,
+    named_latencies: BTreeMap<&'static str, Latencies>,
     timeline: Vec<u64>,
 }
 
 impl Default for Recorder {
     fn default() -> Self {
         let unknown = || AtomicU64::new(u64::MAX);
-        Self { began: Instant::now(), from_us: unknown(), until_us: unknown(), recorded: Mutex::default() }
+        Self { started_at: Instant::now(), from_us: unknown(), until_us: unknown(), recorded: Mutex::default() }
     }
 }
 
 impl Recorder {
     /// Microseconds since the run began.
     pub fn now_us(&self) -> u64 {
-        self.began.elapsed().as_micros() as u64
+        self.started_at.elapsed().as_micros() as u64
     }
 
     /// The instant `at_us` microseconds after the run began.
     pub fn instant(&self, at_us: u64) -> Instant {
-        self.began + std::time::Duration::from_micros(at_us)
+        self.started_at + std::time::Duration::from_micros(at_us)
     }
 
     /// Starts the measurement window.
@@ -62,21 +62,21 @@ impl Recorder {
     /// Records events that completed at `now_us`, each given by its scheduled start time. An event is counted if it completes within the
     /// measurement window. Its latency is recorded if it was scheduled within the window, however late it completes. Otherwise the figures
     /// would omit the requests that the server answers too late.
-    pub fn take(&self, now_us: u64, meant_us: impl IntoIterator<Item = u64>) {
-        let stretch = self.from_us.load(Ordering::Relaxed)..self.until_us.load(Ordering::Relaxed);
-        if now_us < stretch.start {
+    pub fn record(&self, now_us: u64, scheduled_us: impl IntoIterator<Item = u64>) {
+        let window = self.from_us.load(Ordering::Relaxed)..self.until_us.load(Ordering::Relaxed);
+        if now_us < window.start {
             return;
         }
         let mut recorded = self.recorded.lock().unwrap_or_else(PoisonError::into_inner);
         let mut count = 0;
-        for meant_us in meant_us {
+        for scheduled_us in scheduled_us {
             count += 1;
-            if stretch.contains(&meant_us) {
-                recorded.latencies.record(now_us.saturating_sub(meant_us));
+            if window.contains(&scheduled_us) {
+                recorded.latencies.record(now_us.saturating_sub(scheduled_us));
             }
         }
-        if stretch.contains(&now_us) {
-            let second = ((now_us - stretch.start) / 1_000_000) as usize;
+        if window.contains(&now_us) {
+            let second = ((now_us - window.start) / 1_000_000) as usize;
             if recorded.timeline.len() <= second {
                 recorded.timeline.resize(second + 1, 0);
             }
@@ -85,19 +85,19 @@ impl Recorder {
     }
 
     /// Records latencies under `name` without counting events. Only those scheduled within the measurement window are recorded.
-    pub fn take_named(&self, name: &'static str, now_us: u64, meant_us: impl IntoIterator<Item = u64>) {
-        let stretch = self.from_us.load(Ordering::Relaxed)..self.until_us.load(Ordering::Relaxed);
+    pub fn record_named(&self, name: &'static str, now_us: u64, scheduled_us: impl IntoIterator<Item = u64>) {
+        let window = self.from_us.load(Ordering::Relaxed)..self.until_us.load(Ordering::Relaxed);
         let mut recorded = self.recorded.lock().unwrap_or_else(PoisonError::into_inner);
-        for meant_us in meant_us.into_iter().filter(|meant_us| stretch.contains(meant_us)) {
-            recorded.named.entry(name).or_default().record(now_us.saturating_sub(meant_us));
+        for scheduled_us in scheduled_us.into_iter().filter(|scheduled_us| window.contains(scheduled_us)) {
+            recorded.named_latencies.entry(name).or_default().record(now_us.saturating_sub(scheduled_us));
         }
     }
 
     /// Takes the recorded measurements, leaving the recorder empty.
-    pub fn tally(&self) -> Tally {
+    pub fn take_tally(&self) -> Tally {
         let mut recorded = self.recorded.lock().unwrap_or_else(PoisonError::into_inner);
-        let Recorded { latencies, named, timeline } = std::mem::take(&mut *recorded);
-        let named = named.into_iter().map(|(name, latencies)| (name.to_owned(), latencies)).collect();
+        let Measurements { latencies, named_latencies, timeline } = std::mem::take(&mut *recorded);
+        let named = named_latencies.into_iter().map(|(name, latencies)| (name.to_owned(), latencies)).collect();
         Tally { latencies, named, timeline, ..Tally::default() }
     }
 }
@@ -106,7 +106,7 @@ impl Recorder {
 mod tests {
     use super::*;
 
-    fn over(from_us: u64, until_us: u64) -> Recorder {
+    fn recorder_with_window(from_us: u64, until_us: u64) -> Recorder {
         let recorder = Recorder::default();
         recorder.from_us.store(from_us, Ordering::Relaxed);
         recorder.until_us.store(until_us, Ordering::Relaxed);
@@ -115,12 +115,12 @@ mod tests {
 
     #[test]
     fn message_scheduled_in_the_measurement_window_is_timed_even_if_late() {
-        let recorder = over(1_000_000, 3_000_000);
-        recorder.take(900_000, [800_000]);
-        recorder.take(1_500_000, [900_000, 1_400_000]);
-        recorder.take(2_500_000, [2_400_000]);
-        recorder.take(9_000_000, [2_999_999, 3_000_000]);
-        let tally = recorder.tally();
+        let recorder = recorder_with_window(1_000_000, 3_000_000);
+        recorder.record(900_000, [800_000]);
+        recorder.record(1_500_000, [900_000, 1_400_000]);
+        recorder.record(2_500_000, [2_400_000]);
+        recorder.record(9_000_000, [2_999_999, 3_000_000]);
+        let tally = recorder.take_tally();
         assert_eq!(tally.timeline, [2, 1]);
         assert_eq!(tally.latencies.count(), 3);
         assert!(tally.latencies.percentile_ms(100.0) >= 6_000.0);
@@ -128,18 +128,18 @@ mod tests {
 
     #[test]
     fn named_latencies_do_not_count_as_events() {
-        let recorder = over(1_000_000, 3_000_000);
-        recorder.take_named("acknowledged", 1_500_000, [900_000, 1_400_000]);
-        recorder.take_named("acknowledged", 9_000_000, [2_999_999, 3_000_000]);
-        let tally = recorder.tally();
+        let recorder = recorder_with_window(1_000_000, 3_000_000);
+        recorder.record_named("acknowledged", 1_500_000, [900_000, 1_400_000]);
+        recorder.record_named("acknowledged", 9_000_000, [2_999_999, 3_000_000]);
+        let tally = recorder.take_tally();
         assert_eq!((tally.events(), tally.latencies.count(), tally.named["acknowledged"].count()), (0, 0, 2));
     }
 
     #[test]
     fn nothing_is_recorded_before_measurement_starts() {
         let recorder = Recorder::default();
-        recorder.take(5, [4]);
-        recorder.take_named("acknowledged", 5, [4]);
-        assert_eq!(recorder.tally(), Tally::default());
+        recorder.record(5, [4]);
+        recorder.record_named("acknowledged", 5, [4]);
+        assert_eq!(recorder.take_tally(), Tally::default());
     }
 }

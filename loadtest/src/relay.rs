@@ -33,7 +33,7 @@ pub enum Side {
 }
 
 /// The timeout for a connection's first line.
-const HELLO_MAX: Duration = Duration::from_secs(10);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Hello {
     /// The length of the line in bytes.
@@ -63,24 +63,24 @@ impl fmt::Display for Hello {
 /// # Errors
 /// Accepting a connection failed.
 pub async fn serve(listener: TcpListener) -> Result<(), Error> {
-    let (mut greetings, mut relays) = (JoinSet::new(), JoinSet::new());
+    let (mut hello_tasks, mut relays) = (JoinSet::new(), JoinSet::new());
     // The connections whose other end has not connected yet. Bounded only by the number of connections.
-    let mut waiting = HashMap::<u64, (Side, TcpStream)>::new();
+    let mut unpaired = HashMap::<u64, (Side, TcpStream)>::new();
     loop {
         tokio::select! {
             accepted = listener.accept() => {
                 let (connection, _) = accepted.map_err(Error::system("a connection"))?;
-                greetings.spawn(greet(connection));
+                hello_tasks.spawn(read_hello(connection));
             }
-            Some(greeted) = greetings.join_next() => {
-                let Ok(Some((hello, connection))) = greeted else { continue };
-                match waiting.remove(&hello.pair) {
+            Some(hello_result) = hello_tasks.join_next() => {
+                let Ok(Some((hello, connection))) = hello_result else { continue };
+                match unpaired.remove(&hello.pair) {
                     Some((side, other)) if side != hello.side => {
                         relays.spawn(relay(connection, other));
                     }
                     // The same end has connected again, and replaces the earlier connection.
                     _ => {
-                        waiting.insert(hello.pair, (hello.side, connection));
+                        unpaired.insert(hello.pair, (hello.side, connection));
                     }
                 }
             }
@@ -90,10 +90,10 @@ pub async fn serve(listener: TcpListener) -> Result<(), Error> {
 }
 
 /// Reads a connection's first line; `None` if no valid line arrives in time.
-async fn greet(mut connection: TcpStream) -> Option<(Hello, TcpStream)> {
+async fn read_hello(mut connection: TcpStream) -> Option<(Hello, TcpStream)> {
     connection.set_nodelay(true).ok()?;
     let mut line = [0; Hello::BYTES];
-    timeout(HELLO_MAX, connection.read_exact(&mut line)).await.ok()?.ok()?;
+    timeout(HELLO_TIMEOUT, connection.read_exact(&mut line)).await.ok()?.ok()?;
     Some((Hello::parse(&line)?, connection))
 }
 
@@ -131,13 +131,13 @@ mod tests {
                 connection.write_all(Hello { pair, side }.to_string().as_bytes()).await.expect("it reads");
                 connection
             };
-            let _stranger = connect(Side::A, 8).await;
+            let _unpaired = connect(Side::A, 8).await;
             let mut sender = connect(Side::A, 7).await;
             sender.write_all(b"<message/>").await.expect("it waits");
             let mut receiver = connect(Side::B, 7).await;
-            let mut came = [0; 10];
-            receiver.read_exact(&mut came).await.expect("they come");
-            assert_eq!(&came, b"<message/>");
+            let mut received = [0; 10];
+            receiver.read_exact(&mut received).await.expect("they come");
+            assert_eq!(&received, b"<message/>");
         };
         tokio::select! {
             ended = serve(listener) => panic!("{ended:?}"),

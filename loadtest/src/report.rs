@@ -36,7 +36,7 @@ impl Report {
 
     /// Adds the event count, the event rate, and the resource cost for the server and the load generator.
     #[must_use]
-    pub fn with_cost(self, events: &'static str, count: u64, cost: &Cost) -> Self {
+    pub fn with_cost(self, events: &'static str, count: u64, cost: &ResourceCost) -> Self {
         let per_100_000 = |amount: f64| amount * 100_000.0 / count.max(1) as f64;
         let seconds = cost.elapsed.as_secs_f64();
         self.with(events, count)
@@ -45,9 +45,9 @@ impl Report {
             .with_number("server_cpu_seconds_per_100_000", per_100_000(cost.server.cpu_s()))
             .with_number("server_user_seconds_per_100_000", per_100_000(cost.server.user_s))
             .with_number("server_system_seconds_per_100_000", per_100_000(cost.server.system_s))
-            .with_number("server_context_switches_per_event", cost.server.switches as f64 / count.max(1) as f64)
+            .with_number("server_context_switches_per_event", cost.server.context_switches as f64 / count.max(1) as f64)
             .with_number("disk_written_bytes_per_event", cost.disk_written_bytes as f64 / count.max(1) as f64)
-            .with_number("own_cpu_seconds_per_100_000", per_100_000(cost.own.cpu_s()))
+            .with_number("own_cpu_seconds_per_100_000", per_100_000(cost.generator.cpu_s()))
     }
 
     /// Adds latency percentiles and their histogram: pairs of an upper bound in milliseconds and a count.
@@ -100,13 +100,13 @@ impl fmt::Display for Report {
 
 /// The resource cost of one phase of a run.
 #[derive(Clone, Copy, Debug)]
-pub struct Cost {
+pub struct ResourceCost {
     /// The duration of the phase.
     pub elapsed: Duration,
     /// The server's usage.
     pub server: Usage,
     /// The load generator's usage, over all its processes.
-    pub own: Usage,
+    pub generator: Usage,
     /// The bytes written to this machine's disks by any process.
     pub disk_written_bytes: u64,
 }

@@ -18,41 +18,41 @@ const SECOND_US: u64 = 1_000_000;
 
 impl Schedule {
     /// How many messages, over all pairs, are due by `now_us`.
-    pub fn due(&self, now_us: u64) -> u64 {
+    pub fn due_count(&self, now_us: u64) -> u64 {
         match now_us.checked_sub(self.start_us) {
             None => 0,
-            Some(passed_us) => ((passed_us / self.tick_us + 1) * self.tick_us * self.rate).div_ceil(SECOND_US),
+            Some(elapsed_us) => ((elapsed_us / self.tick_us + 1) * self.tick_us * self.rate).div_ceil(SECOND_US),
         }
     }
 
     /// The intended send time of message `number`, counted from 0 over all pairs.
-    pub fn meant_us(&self, number: u64) -> u64 {
+    pub fn scheduled_us(&self, number: u64) -> u64 {
         let ticks = number * SECOND_US / (self.rate * self.tick_us);
         self.start_us + ticks * self.tick_us
     }
 
     /// One pair's share of the schedule.
-    pub fn of_pair(self, pair: u64) -> Turn {
-        Turn { schedule: self, pair }
+    pub fn for_pair(self, pair: u64) -> PairSchedule {
+        PairSchedule { schedule: self, pair }
     }
 }
 
 /// One pair's share of a schedule: one message in each round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Turn {
+pub struct PairSchedule {
     schedule: Schedule,
     pair: u64,
 }
 
-impl Turn {
+impl PairSchedule {
     /// How many of the pair's messages are due by `now_us`.
-    pub fn due(&self, now_us: u64) -> u64 {
-        self.schedule.due(now_us).saturating_sub(self.pair).div_ceil(self.schedule.pairs)
+    pub fn due_count(&self, now_us: u64) -> u64 {
+        self.schedule.due_count(now_us).saturating_sub(self.pair).div_ceil(self.schedule.pairs)
     }
 
     /// The intended send time of the pair's message `number`, counted from 0.
-    pub fn meant_us(&self, number: u64) -> u64 {
-        self.schedule.meant_us(number * self.schedule.pairs + self.pair)
+    pub fn scheduled_us(&self, number: u64) -> u64 {
+        self.schedule.scheduled_us(number * self.schedule.pairs + self.pair)
     }
 }
 
@@ -67,11 +67,11 @@ mod tests {
     fn message_becomes_due_at_its_scheduled_tick() {
         for schedule in [SLOW, FAST] {
             for number in 0..5_000 {
-                let meant_us = schedule.meant_us(number);
-                assert!(schedule.due(meant_us) > number, "message {number} of {schedule:?}");
-                let before_us = meant_us.checked_sub(1).map_or(0, |before_us| schedule.due(before_us));
+                let scheduled_us = schedule.scheduled_us(number);
+                assert!(schedule.due_count(scheduled_us) > number, "message {number} of {schedule:?}");
+                let before_us = scheduled_us.checked_sub(1).map_or(0, |before_us| schedule.due_count(before_us));
                 assert!(before_us <= number, "message {number} of {schedule:?}");
-                assert_eq!((meant_us - schedule.start_us) % schedule.tick_us, 0);
+                assert_eq!((scheduled_us - schedule.start_us) % schedule.tick_us, 0);
             }
         }
     }
@@ -81,32 +81,32 @@ mod tests {
         for schedule in [SLOW, FAST] {
             for seconds in [1, 60, 3600] {
                 let last_tick_us = schedule.start_us + seconds * SECOND_US - schedule.tick_us;
-                assert_eq!(schedule.due(last_tick_us), schedule.rate * seconds);
+                assert_eq!(schedule.due_count(last_tick_us), schedule.rate * seconds);
             }
         }
     }
 
     #[test]
     fn nothing_is_due_before_the_start() {
-        assert_eq!((SLOW.due(0), SLOW.due(499), SLOW.due(500)), (0, 0, 1));
+        assert_eq!((SLOW.due_count(0), SLOW.due_count(499), SLOW.due_count(500)), (0, 0, 1));
     }
 
     #[test]
     fn per_pair_schedules_add_up_to_the_whole_schedule() {
         for schedule in [SLOW, FAST] {
             for now_us in (0..2_000_000).step_by(3_333) {
-                let turns = (0..schedule.pairs).map(|pair| schedule.of_pair(pair).due(now_us));
-                assert_eq!(turns.sum::<u64>(), schedule.due(now_us));
+                let due_per_pair = (0..schedule.pairs).map(|pair| schedule.for_pair(pair).due_count(now_us));
+                assert_eq!(due_per_pair.sum::<u64>(), schedule.due_count(now_us));
             }
-            let pair = schedule.of_pair(3);
-            assert_eq!(pair.meant_us(10), schedule.meant_us(10 * schedule.pairs + 3));
+            let pair = schedule.for_pair(3);
+            assert_eq!(pair.scheduled_us(10), schedule.scheduled_us(10 * schedule.pairs + 3));
         }
     }
 
     #[test]
     fn one_second_stall_makes_one_second_of_messages_due() {
-        let (before, after) = (FAST.due(1_000_000), FAST.due(2_000_000));
+        let (before, after) = (FAST.due_count(1_000_000), FAST.due_count(2_000_000));
         assert_eq!(after - before, FAST.rate);
-        assert_eq!(FAST.meant_us(before), 1_000_250);
+        assert_eq!(FAST.scheduled_us(before), 1_000_250);
     }
 }

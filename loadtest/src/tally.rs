@@ -132,14 +132,14 @@ mod tests {
         tally
     }
 
-    fn sent(tally: &Tally) -> Tally {
+    fn json_round_trip(tally: &Tally) -> Tally {
         serde_json::from_str(&serde_json::to_string(tally).expect("JSON")).expect("the same JSON")
     }
 
     #[test]
     fn tallies_of_two_processes_add_up_to_that_of_one() {
-        let mut sum = sent(&tally(1, &[90, 5_000_017], &[3, 4]));
-        sum.merge(sent(&tally(2, &[17, 90, 1_234_567], &[1, 1, 1])));
+        let mut sum = json_round_trip(&tally(1, &[90, 5_000_017], &[3, 4]));
+        sum.merge(json_round_trip(&tally(2, &[17, 90, 1_234_567], &[1, 1, 1])));
         assert_eq!(sum, tally(3, &[17, 90, 90, 1_234_567, 5_000_017], &[4, 5, 1]));
         assert_eq!((sum.count("lost"), sum.count("doubled"), sum.events(), sum.latencies.count()), (3, 0, 10, 5));
     }

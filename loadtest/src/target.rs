@@ -40,17 +40,17 @@ impl TargetArguments {
     }
 
     /// One copy of the arguments per server, each with only that server.
-    pub fn each(&self) -> impl Iterator<Item = Self> {
+    pub fn per_server(&self) -> impl Iterator<Item = Self> {
         self.servers.iter().map(|server| Self { servers: vec![*server], ..self.clone() })
     }
 
     /// A copy of the arguments with another server and domain.
-    pub fn at(&self, server: SocketAddr, domain: &str) -> Self {
+    pub fn with_server(&self, server: SocketAddr, domain: &str) -> Self {
         Self { servers: vec![server], domain: domain.into(), ..self.clone() }
     }
 
     /// A copy of the arguments that connects to `relay` without TLS.
-    pub fn at_relay(&self, relay: SocketAddr) -> Self {
+    pub fn with_relay(&self, relay: SocketAddr) -> Self {
         Self { servers: vec![relay], security: Security::Clear, ..self.clone() }
     }
 }
@@ -74,7 +74,7 @@ pub struct Target {
     arguments: TargetArguments,
     /// The domain and trust settings for the TLS handshake.
     config: Config,
-    connections: AtomicUsize,
+    connection_count: AtomicUsize,
 }
 
 impl Target {
@@ -85,9 +85,9 @@ impl Target {
     pub fn new(arguments: TargetArguments) -> Result<Self, Error> {
         let domain = &arguments.domain;
         let mut config = Config::new(domain, "").map_err(|error| Error::Usage(format!("{domain:?}: {error}")))?;
-        config.trust = Trust::Custom(tls()?);
+        config.trust = Trust::Custom(tls_config()?);
         config.keepalive = Keepalive::Off;
-        Ok(Self { arguments, config, connections: AtomicUsize::new(0) })
+        Ok(Self { arguments, config, connection_count: AtomicUsize::new(0) })
     }
 
     /// The virtual host.
@@ -105,7 +105,7 @@ impl Target {
     /// # Errors
     /// The server can't be reached.
     pub async fn dial(&self) -> Result<Stream, Error> {
-        let number = self.connections.fetch_add(1, Ordering::Relaxed);
+        let number = self.connection_count.fetch_add(1, Ordering::Relaxed);
         let server = self.arguments.servers[number % self.arguments.servers.len()];
         let socket = match server {
             SocketAddr::V4(_) => TcpSocket::new_v4(),
@@ -148,12 +148,12 @@ impl Target {
 }
 
 /// A TLS configuration that accepts any certificate and disables resumption, so that every handshake is a full one.
-fn tls() -> Result<Arc<ClientConfig>, Error> {
+fn tls_config() -> Result<Arc<ClientConfig>, Error> {
     let provider = Arc::new(aws_lc_rs::default_provider());
     let schemes = provider.signature_verification_algorithms.supported_schemes();
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let builder = builder.map_err(|error| Error::Usage(error.to_string()))?;
-    let verifier = Arc::new(Unverified { schemes });
+    let verifier = Arc::new(NoVerifier { schemes });
     let mut config = builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth();
     config.resumption = Resumption::disabled();
     Ok(Arc::new(config))
@@ -161,11 +161,11 @@ fn tls() -> Result<Arc<ClientConfig>, Error> {
 
 /// Verifies neither certificates nor signatures, so that the client's cryptography does not count as the server's cost.
 #[derive(Debug)]
-struct Unverified {
+struct NoVerifier {
     schemes: Vec<SignatureScheme>,
 }
 
-impl ServerCertVerifier for Unverified {
+impl ServerCertVerifier for NoVerifier {
     fn verify_server_cert(
         &self,
         _end_entity: &CertificateDer<'_>,
@@ -216,7 +216,7 @@ mod tests {
     fn target_with_several_servers_splits_into_one_per_server() {
         let line = ["", "--server", "127.0.0.1:1", "--server", "127.0.0.1:2", "--security", "clear"];
         let target = Line::try_parse_from(line).expect("well-formed").target;
-        let each: Vec<_> = target.each().map(|one| (one.servers, one.security)).collect();
+        let each: Vec<_> = target.per_server().map(|one| (one.servers, one.security)).collect();
         let servers: Vec<SocketAddr> = target.servers;
         assert_eq!(each, [(vec![servers[0]], Security::Clear), (vec![servers[1]], Security::Clear)]);
     }

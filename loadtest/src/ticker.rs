@@ -30,8 +30,8 @@ impl Ticker {
     /// The thread cannot be spawned.
     pub fn start(first: Instant, period: Duration) -> Result<Self, Error> {
         let shared = Arc::<Shared>::default();
-        let of_thread = shared.clone();
-        let thread = thread::Builder::new().name("ticker".into()).spawn(move || of_thread.run(first, period));
+        let thread_shared = shared.clone();
+        let thread = thread::Builder::new().name("ticker".into()).spawn(move || thread_shared.run(first, period));
         Ok(Self { shared, thread: Some(thread.map_err(Error::system("a thread"))?) })
     }
 

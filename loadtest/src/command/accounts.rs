@@ -9,9 +9,9 @@ use vesta_xmpp::sasl::Mechanism;
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::{Envelope, IqType, StanzaType};
 
-use super::mechanism;
+use super::parse_mechanism;
 use crate::account::{self, Account};
-use crate::crew::{Run, Scenario, Worker};
+use crate::workers::{RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login;
@@ -35,7 +35,7 @@ pub struct Accounts {
     #[arg(long, default_value = "loadtest")]
     password: String,
     /// SCRAM mechanism whose keys are saved.
-    #[arg(long, default_value = "SCRAM-SHA-1", value_parser = mechanism)]
+    #[arg(long, default_value = "SCRAM-SHA-1", value_parser = parse_mechanism)]
     mechanism: Mechanism,
     /// Concurrent registrations per process.
     #[arg(long, default_value_t = 8)]
@@ -56,23 +56,23 @@ impl Scenario for Accounts {
     }
 
     /// Creates this worker's accounts. Existing accounts are reused unchanged.
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let target = Target::new(self.target.clone())?;
         let (progress, numbers) = (worker.progress.clone(), worker.share.range(self.count));
-        progress.begin("making accounts", numbers.len() as u64);
-        let make = async |number| {
-            let (account, is_new) = self.make(&target, format!("{}{number}", self.prefix)).await?;
+        progress.begin_stage("making accounts", numbers.len() as u64);
+        let create = async |number| {
+            let (account, is_new) = self.create_account(&target, format!("{}{number}", self.prefix)).await?;
             Ok((number, account, is_new))
         };
-        let mut made = for_each(numbers, self.at_once, &progress, make).await?;
-        made.sort_by_key(|(number, ..)| *number);
+        let mut created = for_each(numbers, self.at_once, &progress, create).await?;
+        created.sort_by_key(|(number, ..)| *number);
         let mut tally = Tally::default();
-        tally.add("made", made.iter().filter(|(.., is_new)| *is_new).count() as u64);
-        tally.accounts = made.iter().filter_map(|(_, account, _)| account.to_line()).collect();
+        tally.add("made", created.iter().filter(|(.., is_new)| *is_new).count() as u64);
+        tally.accounts = created.iter().filter_map(|(_, account, _)| account.to_line()).collect();
         Ok(tally)
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         account::write_lines(&self.out, &run.tally.accounts)?;
         Ok(Report::new(Self::NAME).with("accounts", run.tally.accounts.len()).with("made", run.tally.count("made")))
     }
@@ -80,7 +80,7 @@ impl Scenario for Accounts {
 
 impl Accounts {
     /// Registers and then authenticates on one stream. Also returns whether the account is new.
-    async fn make(&self, target: &Target, name: String) -> Result<(Account, bool), Error> {
+    async fn create_account(&self, target: &Target, name: String) -> Result<(Account, bool), Error> {
         let mut account = Account { name, password: self.password.clone(), salted: None };
         let mut stream = login::connect(target).await?;
         let is_new = register(&mut stream, &account).await?;

@@ -19,16 +19,16 @@ use vesta_xmpp::payload::rsm::{self, Position};
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::{Envelope, IqType, StanzaType};
 
-use super::Common;
-use super::chat::couples;
+use super::CommonArguments;
+use super::chat::accounts_of_pairs;
 use crate::account::Account;
-use crate::contacts::appear;
-use crate::crew::{Gate, Run, Scenario, Worker};
+use crate::contacts::send_initial_presence;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
-use crate::pair::{Pace, Pair, Shared};
-use crate::probe::Writer;
+use crate::pair::{Pacing, Pair, Shared};
+use crate::probe::ProbeWriter;
 use crate::process::Processes;
 use crate::progress::Progress;
 use crate::recorder::Recorder;
@@ -37,21 +37,21 @@ use crate::tally::Tally;
 use crate::target::Target;
 
 /// How long the server may take for one page.
-const PAGE_TIME_MAX: Duration = Duration::from_secs(60);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The number of sender and receiver pairs that fill an archive.
 const WRITERS: usize = 8;
 /// The number of messages that each sender has in flight.
 const WINDOW: u64 = 100;
 /// The page size for reading a whole archive. A server may return fewer messages.
-const PIECE_MESSAGES: u32 = 250;
+const SCAN_PAGE_SIZE: u32 = 250;
 /// The names of the measured positions in reports.
-const PLACES: [&str; 3] = ["start", "middle", "end"];
+const POSITION_NAMES: [&str; 3] = ["start", "middle", "end"];
 
 /// Arguments of the `archive` command.
 #[derive(Debug, Args)]
 pub struct Archive {
     #[command(flatten)]
-    common: Common,
+    common: CommonArguments,
     /// Number of archives. Each is read on one connection and needs two accounts.
     #[arg(long, default_value_t = 1)]
     pairs: usize,
@@ -73,16 +73,16 @@ pub struct Archive {
 }
 
 /// An archive's size and page boundaries.
-struct Contents {
+struct ArchiveIndex {
     messages: u64,
     /// For each page read, the number of messages before it and its position. Never empty.
-    pieces: Vec<(u64, Position)>,
+    page_starts: Vec<(u64, Position)>,
 }
 
 /// An archive under test: its connection and the starting position for each of the [`POSITION_NAMES`].
-struct Archived {
+struct OpenArchive {
     stream: Stream,
-    places: [Position; 3],
+    start_positions: [Position; 3],
 }
 
 impl Scenario for Archive {
@@ -92,28 +92,28 @@ impl Scenario for Archive {
         &self.common.processes
     }
 
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        if self.archived_messages < (self.pages * PLACES.len()) as u64 * u64::from(self.page_messages) {
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        if self.archived_messages < (self.pages * POSITION_NAMES.len()) as u64 * u64::from(self.page_messages) {
             return Err(Error::Usage("the archive has too few messages for so many pages at each place".into()));
         }
-        let (target, accounts) = self.common.open()?;
-        let (couples, progress) = (couples(&accounts, worker.share.range(self.pairs))?, worker.progress.clone());
+        let (target, accounts) = self.common.load()?;
+        let (pair_accounts, progress) = (accounts_of_pairs(&accounts, worker.share.range(self.pairs))?, worker.progress.clone());
         let mut archives = Vec::new();
-        for couple in couples.chunks_exact(2) {
+        for couple in pair_accounts.chunks_exact(2) {
             archives.push(self.open(&target, couple, &progress).await?);
         }
-        worker.meet(Gate::Connected).await?;
-        let (all, unseen) = (archives.len(), Progress::default());
+        worker.wait_at(Barrier::Connected).await?;
+        let (all, hidden_progress) = (archives.len(), Progress::default());
         let recorder = Recorder::default();
-        worker.meet(Gate::Begin).await?;
+        worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
-        progress.begin("reading pages", (archives.len() * PLACES.len() * self.pages * self.rounds) as u64);
-        for_each(archives, all, &unseen, |archive| self.read(archive, &recorder, &progress)).await?;
-        worker.meet(Gate::End).await?;
-        Ok(recorder.tally())
+        progress.begin_stage("reading pages", (archives.len() * POSITION_NAMES.len() * self.pages * self.rounds) as u64);
+        for_each(archives, all, &hidden_progress, |archive| self.measure_reads(archive, &recorder, &progress)).await?;
+        worker.wait_at(Barrier::End).await?;
+        Ok(recorder.take_tally())
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         let report = Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
             .with("pairs", self.pairs)
@@ -121,42 +121,42 @@ impl Scenario for Archive {
             .with("page_messages", self.page_messages)
             .with_cost("pages", run.tally.events(), &run.cost())
             .with_latencies(&run.tally.latencies);
-        let report = PLACES.iter().fold(report, |report, place| report.with_named_latencies(place, &run.tally));
+        let report = POSITION_NAMES.iter().fold(report, |report, place| report.with_named_latencies(place, &run.tally));
         Ok(report.with_timeline(&run.tally))
     }
 }
 
 impl Archive {
     /// Opens the archive of the second account in `pair_accounts`, and fills it to the required size.
-    async fn open(&self, target: &Target, couple: &[Account], progress: &Arc<Progress>) -> Result<Archived, Error> {
+    async fn open(&self, target: &Target, pair_accounts: &[Account], progress: &Arc<Progress>) -> Result<OpenArchive, Error> {
         // This session sends no presence, so it receives only responses to its own requests.
-        let (mut stream, _) = log_in(target, &couple[1], self.common.mechanism, "reading").await?;
-        let mut contents = read_all(&mut stream, progress).await?;
+        let (mut stream, _) = log_in(target, &pair_accounts[1], self.common.mechanism, "reading").await?;
+        let mut contents = scan_archive(&mut stream, progress).await?;
         let missing = self.archived_messages.saturating_sub(contents.messages);
         if missing > 0 {
-            progress.begin("filling archives", missing);
-            self.fill(target, couple, progress).await?;
-            contents = read_all(&mut stream, progress).await?;
+            progress.begin_stage("filling archives", missing);
+            self.fill(target, pair_accounts, progress).await?;
+            contents = scan_archive(&mut stream, progress).await?;
         }
         if contents.messages < self.archived_messages {
             let got = format!("{} of {} messages", contents.messages, self.archived_messages);
             return Err(Error::Unexpected { expected: "an archive that keeps what was written", got });
         }
-        Ok(Archived { stream, places: contents.places(self.pages as u64 * u64::from(self.page_messages)) })
+        Ok(OpenArchive { stream, start_positions: contents.start_positions(self.pages as u64 * u64::from(self.page_messages)) })
     }
 
     /// Sends messages from the first account to the second until `progress` is complete.
-    async fn fill(&self, target: &Target, couple: &[Account], progress: &Arc<Progress>) -> Result<(), Error> {
+    async fn fill(&self, target: &Target, pair_accounts: &[Account], progress: &Arc<Progress>) -> Result<(), Error> {
         let shared = Shared { recorder: Arc::default(), progress: progress.clone() };
-        let wakes: [Arc<Notify>; WRITERS] = Default::default();
+        let wakers: [Arc<Notify>; WRITERS] = Default::default();
         let mut pairs = Vec::new();
-        for (number, wake) in wakes.iter().enumerate() {
+        for (number, waker) in wakers.iter().enumerate() {
             let resource = format!("archive{number}");
-            let (sender, _) = log_in(target, &couple[0], self.common.mechanism, &resource).await?;
-            let (mut receiver, jid) = log_in(target, &couple[1], self.common.mechanism, &resource).await?;
-            appear(&mut receiver, &jid).await?;
-            let writer = Writer::messages(jid.as_str(), self.size);
-            pairs.push(Pair::new(sender, receiver, writer, Pace::Window(WINDOW), wake.clone(), &shared).run());
+            let (sender, _) = log_in(target, &pair_accounts[0], self.common.mechanism, &resource).await?;
+            let (mut receiver, jid) = log_in(target, &pair_accounts[1], self.common.mechanism, &resource).await?;
+            send_initial_presence(&mut receiver, &jid).await?;
+            let writer = ProbeWriter::messages(jid.as_str(), self.size);
+            pairs.push(Pair::new(sender, receiver, writer, Pacing::Window(WINDOW), waker.clone(), &shared).run());
         }
         let mut writing = pin!(try_join_all(pairs));
         let tallies = tokio::select! {
@@ -164,7 +164,7 @@ impl Archive {
             tallies = &mut writing => tallies?,
             () = progress.finished() => {
                 shared.recorder.end();
-                wakes.iter().for_each(|wake| wake.notify_one());
+                wakers.iter().for_each(|waker| waker.notify_one());
                 writing.await?
             }
         };
@@ -175,17 +175,17 @@ impl Archive {
         }
     }
 
-    async fn read(&self, archive: Archived, recorder: &Recorder, progress: &Progress) -> Result<(), Error> {
-        let Archived { mut stream, places } = archive;
+    async fn measure_reads(&self, archive: OpenArchive, recorder: &Recorder, progress: &Progress) -> Result<(), Error> {
+        let OpenArchive { mut stream, start_positions } = archive;
         for _ in 0..self.rounds {
-            for (name, place) in PLACES.into_iter().zip(&places) {
+            for (name, place) in POSITION_NAMES.into_iter().zip(&start_positions) {
                 let mut position = place.clone();
                 for _ in 0..self.pages {
-                    let asked_us = recorder.now_us();
-                    let page = page(&mut stream, self.page_messages, position).await?;
+                    let requested_us = recorder.now_us();
+                    let page = fetch_page(&mut stream, self.page_messages, position).await?;
                     let now_us = recorder.now_us();
-                    recorder.take(now_us, [asked_us]);
-                    recorder.take_named(name, now_us, [asked_us]);
+                    recorder.record(now_us, [requested_us]);
+                    recorder.record_named(name, now_us, [requested_us]);
                     progress.add(1);
                     position = match page.fin.page.last {
                         Some(last) if page.messages == self.page_messages => Position::After(last),
@@ -201,24 +201,24 @@ impl Archive {
     }
 }
 
-impl Contents {
+impl ArchiveIndex {
     /// The starting position for each of the [`POSITION_NAMES`], with at least `read_count` messages after it.
-    fn places(&self, read: u64) -> [Position; 3] {
-        let end = self.messages.saturating_sub(read);
-        let last_within = |most| self.pieces.iter().rfind(|(before, _)| *before <= most);
-        [0, end / 2, end].map(|most| last_within(most).map_or(Position::First, |(_, position)| position.clone()))
+    fn start_positions(&self, read_count: u64) -> [Position; 3] {
+        let end = self.messages.saturating_sub(read_count);
+        let last_within = |offset_max| self.page_starts.iter().rfind(|(before, _)| *before <= offset_max);
+        [0, end / 2, end].map(|offset_max| last_within(offset_max).map_or(Position::First, |(_, position)| position.clone()))
     }
 }
 
 /// Reads a whole archive to count its messages, because not all servers report the count.
-async fn read_all(stream: &mut Stream, progress: &Progress) -> Result<Contents, Error> {
-    progress.begin("reading whole archives", 0);
-    let mut contents = Contents { messages: 0, pieces: Vec::new() };
+async fn scan_archive(stream: &mut Stream, progress: &Progress) -> Result<ArchiveIndex, Error> {
+    progress.begin_stage("reading whole archives", 0);
+    let mut contents = ArchiveIndex { messages: 0, page_starts: Vec::new() };
     let mut position = Position::First;
     loop {
-        let page = page(stream, PIECE_MESSAGES, position.clone()).await?;
+        let page = fetch_page(stream, SCAN_PAGE_SIZE, position.clone()).await?;
         progress.add(page.messages.into());
-        contents.pieces.push((contents.messages, position));
+        contents.page_starts.push((contents.messages, position));
         contents.messages += u64::from(page.messages);
         match page.fin.page.last {
             Some(last) if !page.fin.complete => position = Position::After(last),
@@ -234,13 +234,13 @@ struct Page {
 }
 
 /// Requests a page of the account's own archive (XEP-0313 §4) and waits until it is complete.
-async fn page(stream: &mut Stream, messages_max: u32, position: Position) -> Result<Page, Error> {
+async fn fetch_page(stream: &mut Stream, messages_max: u32, position: Position) -> Result<Page, Error> {
     const ID: &str = "page";
     let query = Query { page: Some(rsm::Request { max: Some(messages_max), position }), ..Query::default() };
     stream.send(&Envelope::iq(IqType::Set, ID, Some(&query.to_element()))).await?;
     let mut messages = 0;
     loop {
-        let item = timeout(PAGE_TIME_MAX, stream.next()).await.map_err(|_| Error::TimedOut("a page"))??;
+        let item = timeout(PAGE_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut("a page"))??;
         match &item {
             Item::Stanza(Envelope { kind: StanzaType::Message(_), .. }) => messages += 1,
             Item::Stanza(stanza) if stanza.id.as_deref() == Some(ID) => {
@@ -269,8 +269,8 @@ mod tests {
                 0 => Position::First,
                 _ => Position::After(before.to_string()),
             };
-            let pieces = (0..=messages).step_by(250).map(|before| (before, position(before))).collect();
-            Contents { messages, pieces }.places(read)
+            let page_starts = (0..=messages).step_by(250).map(|before| (before, position(before))).collect();
+            ArchiveIndex { messages, page_starts }.start_positions(read)
         };
         let after = |id: &str| Position::After(id.into());
         assert_eq!(places(100_000, 500), [Position::First, after("49750"), after("99500")]);

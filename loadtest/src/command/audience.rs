@@ -14,34 +14,34 @@ use vesta_xmpp::Envelope;
 use vesta_xmpp::scan::Item;
 
 use crate::error::Error;
-use crate::order::Order;
-use crate::probe::{Probe, Reader, Writer};
+use crate::order::SequenceTracker;
+use crate::probe::{Probe, ProbeReader, ProbeWriter};
 use crate::progress::Progress;
 use crate::recorder::Recorder;
 use crate::tally::Tally;
 
 /// After this long without data, outstanding messages count as lost, and a request has timed out.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Adds one audience's losses, duplicates and differences in order.
-pub(super) fn count(audience: &[Participant], tally: &mut Tally) {
+pub(super) fn tally_audience(audience: &[Participant], tally: &mut Tally) {
     for participant in audience {
         participant.add_to(tally);
-        tally.add("disordered", u64::from(participant.heard.finish() != audience[0].heard.finish()));
+        tally.add("disordered", u64::from(participant.arrival_hash.finish() != audience[0].arrival_hash.finish()));
     }
 }
 
 /// Waits for the expected stanza. Fails on an error stanza.
-pub(super) async fn answer(
+pub(super) async fn wait_for_stanza(
     stream: &mut Stream,
     expected: &'static str,
-    is_it: fn(&Envelope) -> bool,
+    is_expected: fn(&Envelope) -> bool,
 ) -> Result<(), Error> {
     loop {
-        let item = timeout(SILENCE_MAX, stream.next()).await.map_err(|_| Error::TimedOut(expected))??;
+        let item = timeout(READ_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut(expected))??;
         match &item {
             Item::Stanza(stanza) if stanza.kind.is_error() => return Err(Error::unexpected(expected, &item)),
-            Item::Stanza(stanza) if is_it(stanza) => return Ok(()),
+            Item::Stanza(stanza) if is_expected(stanza) => return Ok(()),
             Item::Close => return Err(vesta_client::Error::Closed.into()),
             _ => {}
         }
@@ -49,13 +49,13 @@ pub(super) async fn answer(
 }
 
 /// Sends this many more messages to each audience, and waits until everyone has them.
-pub(super) async fn talk(
+pub(super) async fn exchange_messages(
     participants: Vec<Participant>,
     messages: u64,
     stage: &str,
     progress: &Arc<Progress>,
 ) -> Result<Vec<Participant>, Error> {
-    progress.begin(stage, participants.len() as u64 * messages);
+    progress.begin_stage(stage, participants.len() as u64 * messages);
     let mut tasks = JoinSet::new();
     for (number, participant) in participants.into_iter().enumerate() {
         let progress = progress.clone();
@@ -72,20 +72,20 @@ pub(super) async fn talk(
 /// A client that receives every message, and sends its share of them if it is a speaker.
 pub(super) struct Participant {
     /// Its index in the audience.
-    place: u64,
+    index: u64,
     /// The number of speakers. They have the lowest indexes.
-    of: u64,
+    speaker_count: u64,
     window: u64,
     /// The number of messages scheduled so far, across all speakers.
-    said: u64,
+    scheduled: u64,
     /// The number of messages received or no longer expected.
-    came: u64,
+    received: u64,
     /// Tracks the message order of each speaker, by position.
-    orders: HashMap<u64, Order>,
+    orders: HashMap<u64, SequenceTracker>,
     /// A hash of all message numbers in order of arrival.
-    heard: DefaultHasher,
-    writer: Writer,
-    reader: Reader,
+    arrival_hash: DefaultHasher,
+    writer: ProbeWriter,
+    reader: ProbeReader,
     recorder: Arc<Recorder>,
     stream: Stream,
 }
@@ -93,20 +93,20 @@ pub(super) struct Participant {
 impl Participant {
     pub(super) fn new(
         stream: Stream,
-        (place, speakers): (usize, usize),
+        (index, speakers): (usize, usize),
         window: u64,
-        writer: Writer,
+        writer: ProbeWriter,
         recorder: Arc<Recorder>,
     ) -> Self {
-        let (place, of, reader) = (place as u64, speakers as u64, Reader::messages());
+        let (index, speaker_count, reader) = (index as u64, speakers as u64, ProbeReader::messages());
         Self {
-            place,
-            of,
+            index,
+            speaker_count,
             window,
-            said: 0,
-            came: 0,
+            scheduled: 0,
+            received: 0,
             orders: HashMap::new(),
-            heard: DefaultHasher::new(),
+            arrival_hash: DefaultHasher::new(),
             writer,
             reader,
             recorder,
@@ -115,26 +115,26 @@ impl Participant {
     }
 
     async fn run(mut self, messages: u64, progress: &Progress) -> Result<Self, Error> {
-        let first = self.said;
-        self.said += messages;
-        let mut due: Vec<u64> = (first..self.said.min(first + self.window)).collect();
-        while self.came < self.said {
-            self.say(&due).await?;
-            let Ok(bytes) = timeout(SILENCE_MAX, self.stream.read_raw()).await else {
-                self.came = self.said;
+        let first = self.scheduled;
+        self.scheduled += messages;
+        let mut due: Vec<u64> = (first..self.scheduled.min(first + self.window)).collect();
+        while self.received < self.scheduled {
+            self.send_due(&due).await?;
+            let Ok(bytes) = timeout(READ_TIMEOUT, self.stream.read_raw()).await else {
+                self.received = self.scheduled;
                 break;
             };
-            let heard = self.take(&bytes?)?;
-            progress.add(heard.len() as u64);
-            due = heard.into_iter().map(|number| number + self.window).collect();
+            let new_numbers = self.handle_input(&bytes?)?;
+            progress.add(new_numbers.len() as u64);
+            due = new_numbers.into_iter().map(|number| number + self.window).collect();
         }
         Ok(self)
     }
 
     /// Sends the messages in `due` that belong to this participant.
-    async fn say(&mut self, due: &[u64]) -> Result<(), Error> {
+    async fn send_due(&mut self, due: &[u64]) -> Result<(), Error> {
         let mut out = Vec::new();
-        for number in due.iter().filter(|number| **number < self.said && *number % self.of == self.place) {
+        for number in due.iter().filter(|number| **number < self.scheduled && *number % self.speaker_count == self.index) {
             self.writer.write(&mut out, Probe { number: *number, sent_us: self.recorder.now_us() });
         }
         if !out.is_empty() {
@@ -144,33 +144,33 @@ impl Participant {
     }
 
     /// Counts the messages in the received bytes. Returns the numbers of the new ones.
-    fn take(&mut self, bytes: &[u8]) -> Result<Vec<u64>, Error> {
+    fn handle_input(&mut self, bytes: &[u8]) -> Result<Vec<u64>, Error> {
         if bytes.is_empty() {
             return Err(vesta_client::Error::Closed.into());
         }
         let (mut numbers, mut sent_us) = (Vec::new(), Vec::new());
-        let (of, orders, heard) = (self.of, &mut self.orders, &mut self.heard);
-        self.reader.take(bytes, |probe| {
-            let order = orders.entry(probe.number % of).or_default();
-            probe.number.hash(heard);
-            if order.take(probe.number / of) {
+        let (speaker_count, orders, arrival_hash) = (self.speaker_count, &mut self.orders, &mut self.arrival_hash);
+        self.reader.scan(bytes, |probe| {
+            let order = orders.entry(probe.number % speaker_count).or_default();
+            probe.number.hash(arrival_hash);
+            if order.record(probe.number / speaker_count) {
                 numbers.push(probe.number);
                 sent_us.push(probe.sent_us);
             }
         });
-        self.came += numbers.len() as u64;
-        self.recorder.take(self.recorder.now_us(), sent_us);
+        self.received += numbers.len() as u64;
+        self.recorder.record(self.recorder.now_us(), sent_us);
         Ok(numbers)
     }
 
     fn add_to(&self, tally: &mut Tally) {
-        let silent = Order::default();
-        for place in 0..self.of.min(self.said) {
-            let order = self.orders.get(&place).unwrap_or(&silent);
-            let said = (self.said + self.of - 1 - place) / self.of;
-            tally.add("lost", order.lost(said));
-            tally.add("doubled", order.doubled);
-            tally.add("overtaken", order.overtaken);
+        let empty = SequenceTracker::default();
+        for index in 0..self.speaker_count.min(self.scheduled) {
+            let order = self.orders.get(&index).unwrap_or(&empty);
+            let sent = (self.scheduled + self.speaker_count - 1 - index) / self.speaker_count;
+            tally.add("lost", order.lost(sent));
+            tally.add("doubled", order.duplicates);
+            tally.add("overtaken", order.reordered);
         }
     }
 }

@@ -19,16 +19,16 @@ use tokio::task::{JoinError, JoinSet};
 use tokio::time::sleep;
 use vesta_client::Stream;
 
-use super::Common;
+use super::CommonArguments;
 use crate::account::Account;
-use crate::contacts::appear;
-use crate::crew::{Gate, Run, Scenario, Worker};
+use crate::contacts::send_initial_presence;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
-use crate::management::enable;
-use crate::pair::{ACKNOWLEDGED, Pace, Pair, Shared};
-use crate::probe::Writer;
+use crate::stream_management::enable;
+use crate::pair::{ACKNOWLEDGED, Pacing, Pair, Shared};
+use crate::probe::ProbeWriter;
 use crate::process::Processes;
 use crate::recorder::Recorder;
 use crate::relay::{Hello, Side};
@@ -39,17 +39,17 @@ use crate::target::Target;
 use crate::ticker::Ticker;
 
 /// The number of pairs that each process connects concurrently.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 /// The default duration of an open-loop measurement.
 const OPEN_LOOP_SECONDS: u64 = 20;
 /// The warm-up of a timed run, as a fraction of its duration.
-const WARM_UP_PART: f64 = 0.2;
+const WARM_UP_FRACTION: f64 = 0.2;
 
 /// Arguments of the `chat` command.
 #[derive(Debug, Args)]
 pub struct Chat {
     #[command(flatten)]
-    pub(super) common: Common,
+    pub(super) common: CommonArguments,
     /// A bare relay to use in place of the server (`vesta-loadtest relay`): no accounts are needed.
     #[arg(long, value_name = "ADDRESS")]
     relay: Option<SocketAddr>,
@@ -78,8 +78,8 @@ pub struct Chat {
     #[arg(long, default_value_t = 300)]
     size: usize,
     /// Whether messages are addressed to the bare or the full JID.
-    #[arg(long, value_enum, default_value_t = To::Full)]
-    to: To,
+    #[arg(long, value_enum, default_value_t = AddressKind::Full)]
+    to: AddressKind,
     /// Enables stream management (XEP-0198), and measures the time from sending a message to its acknowledgement.
     #[arg(long, conflicts_with = "relay")]
     acknowledge: bool,
@@ -87,7 +87,7 @@ pub struct Chat {
 
 /// The kind of JID that messages are addressed to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum To {
+enum AddressKind {
     /// The account's bare JID.
     Bare,
     /// The session's full JID.
@@ -95,7 +95,7 @@ enum To {
 }
 
 /// A pair's connections and the recipient's address.
-struct Ends {
+struct PairStreams {
     sender: Stream,
     receiver: Stream,
     to: String,
@@ -109,17 +109,17 @@ impl Scenario for Chat {
     }
 
     /// Warms up, measures, lets the last messages arrive.
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
         self.exchange(worker, None).await
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         Ok(self.report_as(Self::NAME, run))
     }
 }
 
 impl Chat {
-    pub(super) fn report_as(&self, name: &'static str, run: &Run) -> Report {
+    pub(super) fn report_as(&self, name: &'static str, run: &RunResults) -> Report {
         let security = self.relay.map_or_else(|| self.common.target.security_name(), |_| "clear".to_owned());
         let report = Report::new(name).with("security", security).with("pairs", self.pairs);
         let report = match self.rate {
@@ -143,33 +143,33 @@ impl Chat {
         worker: &mut Worker,
         remote: Option<&(Target, Vec<Account>)>,
     ) -> Result<Tally, Error> {
-        let ends = self.connect_all(worker, remote).await?;
-        worker.meet(Gate::Connected).await?;
+        let streams = self.connect_all(worker, remote).await?;
+        worker.wait_at(Barrier::Connected).await?;
         let shared = Shared { recorder: Arc::new(Recorder::default()), progress: worker.progress.clone() };
-        let wakes: Vec<Arc<Notify>> = ends.iter().map(|_| Arc::default()).collect();
-        let schedule = self.schedule(worker, ends.len() as u64);
+        let wakers: Vec<Arc<Notify>> = streams.iter().map(|_| Arc::default()).collect();
+        let schedule = self.schedule(worker, streams.len() as u64);
         let mut tasks = JoinSet::new();
-        for (number, (ends, wake)) in ends.into_iter().zip(&wakes).enumerate() {
-            let writer = Writer::messages(&ends.to, self.size);
-            let pace = schedule.map_or(Pace::Window(self.window), |it| Pace::Schedule(it.of_pair(number as u64)));
-            let pair = Pair::new(ends.sender, ends.receiver, writer, pace, wake.clone(), &shared);
-            tasks.spawn(if self.acknowledge { pair.acknowledging() } else { pair }.run());
+        for (number, (streams, waker)) in streams.into_iter().zip(&wakers).enumerate() {
+            let writer = ProbeWriter::messages(&streams.to, self.size);
+            let pace = schedule.map_or(Pacing::Window(self.window), |it| Pacing::Schedule(it.for_pair(number as u64)));
+            let pair = Pair::new(streams.sender, streams.receiver, writer, pace, waker.clone(), &shared);
+            tasks.spawn(if self.acknowledge { pair.with_acks() } else { pair }.run());
         }
         tokio::select! {
             measured = self.measure(worker, &shared.recorder) => measured?,
             // A pair ends early only on an error, or if the server has lost all its messages in flight.
             Some(ended) = tasks.join_next() => {
-                join(ended)?;
+                task_result(ended)?;
                 return Err(Error::TimedOut("a message"));
             }
-            paced = pace(schedule, &shared.recorder, &wakes) => return Err(paced),
+            paced = wake_on_schedule(schedule, &shared.recorder, &wakers) => return Err(paced),
         }
-        wakes.iter().for_each(|wake| wake.notify_one());
+        wakers.iter().for_each(|waker| waker.notify_one());
         let mut tally = Tally::default();
         while let Some(ended) = tasks.join_next().await {
-            tally.merge(join(ended)?);
+            tally.merge(task_result(ended)?);
         }
-        tally.merge(shared.recorder.tally());
+        tally.merge(shared.recorder.take_tally());
         Ok(tally)
     }
 
@@ -182,36 +182,36 @@ impl Chat {
 
     async fn measure(&self, worker: &mut Worker, recorder: &Recorder) -> Result<(), Error> {
         let seconds = self.seconds.or(self.rate.map(|_| OPEN_LOOP_SECONDS)).map(|seconds| seconds as f64);
-        stage(worker, "warming up", self.warm_up, seconds.map(|seconds| seconds * WARM_UP_PART)).await;
-        worker.meet(Gate::Begin).await?;
+        run_stage(worker, "warming up", self.warm_up, seconds.map(|seconds| seconds * WARM_UP_FRACTION)).await;
+        worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
-        stage(worker, "measuring", self.messages, seconds).await;
-        worker.meet(Gate::End).await?;
+        run_stage(worker, "measuring", self.messages, seconds).await;
+        worker.wait_at(Barrier::End).await?;
         recorder.end();
-        worker.progress.begin("waiting for the last messages", 0);
+        worker.progress.begin_stage("waiting for the last messages", 0);
         Ok(())
     }
 
-    async fn connect_all(&self, worker: &Worker, remote: Option<&(Target, Vec<Account>)>) -> Result<Vec<Ends>, Error> {
+    async fn connect_all(&self, worker: &Worker, remote: Option<&(Target, Vec<Account>)>) -> Result<Vec<PairStreams>, Error> {
         let numbers = worker.share.range(self.pairs);
-        worker.progress.begin("connecting pairs", numbers.len() as u64);
+        worker.progress.begin_stage("connecting pairs", numbers.len() as u64);
         if let Some(relay) = self.relay {
-            let target = Target::new(self.common.target.at_relay(relay))?;
+            let target = Target::new(self.common.target.with_relay(relay))?;
             let connect = |number| connect_to_relay(&target, number);
-            return for_each(numbers, AT_ONCE, &worker.progress, connect).await;
+            return for_each(numbers, CONCURRENCY, &worker.progress, connect).await;
         }
-        let (target, accounts) = self.common.open()?;
-        let connect = |couple| self.connect(&target, couple, remote);
-        for_each(couples(&accounts, numbers)?.chunks_exact(2), AT_ONCE, &worker.progress, connect).await
+        let (target, accounts) = self.common.load()?;
+        let connect = |pair_accounts| self.connect(&target, pair_accounts, remote);
+        for_each(accounts_of_pairs(&accounts, numbers)?.chunks_exact(2), CONCURRENCY, &worker.progress, connect).await
     }
 
     async fn connect(
         &self,
         target: &Target,
-        couple: &[Account],
+        pair_accounts: &[Account],
         remote: Option<&(Target, Vec<Account>)>,
-    ) -> Result<Ends, Error> {
-        let [romeo, juliet] = couple else { return Err(Error::Usage("a pair is two".into())) };
+    ) -> Result<PairStreams, Error> {
+        let [romeo, juliet] = pair_accounts else { return Err(Error::Usage("a pair is two".into())) };
         let mechanism = self.common.mechanism;
         let (mut sender, _) = log_in(target, romeo, mechanism, "chat").await?;
         let (target, juliet) = match remote {
@@ -222,16 +222,16 @@ impl Chat {
             }
         };
         let (mut receiver, jid) = log_in(target, juliet, mechanism, "chat").await?;
-        appear(&mut receiver, &jid).await?;
+        send_initial_presence(&mut receiver, &jid).await?;
         if self.acknowledge {
             enable(&mut sender, false).await?;
             enable(&mut receiver, false).await?;
         }
         let to = match self.to {
-            To::Bare => jid.bare_str(),
-            To::Full => jid.as_str(),
+            AddressKind::Bare => jid.bare_str(),
+            AddressKind::Full => jid.as_str(),
         };
-        Ok(Ends { sender, receiver, to: to.to_owned() })
+        Ok(PairStreams { sender, receiver, to: to.to_owned() })
     }
 }
 
@@ -239,7 +239,7 @@ impl Chat {
 ///
 /// # Errors
 /// There are too few accounts, or this process has no pairs.
-pub fn couples(accounts: &[Account], pairs: Range<usize>) -> Result<&[Account], Error> {
+pub fn accounts_of_pairs(accounts: &[Account], pairs: Range<usize>) -> Result<&[Account], Error> {
     if pairs.is_empty() {
         return Err(Error::Usage("there are more processes than pairs".into()));
     }
@@ -248,31 +248,31 @@ pub fn couples(accounts: &[Account], pairs: Range<usize>) -> Result<&[Account], 
 }
 
 /// Opens a pair's two connections to the relay. Each sends one line that lets the relay match them.
-async fn connect_to_relay(target: &Target, number: usize) -> Result<Ends, Error> {
+async fn connect_to_relay(target: &Target, number: usize) -> Result<PairStreams, Error> {
     // The process id keeps pair ids unique across the processes and successive runs that share a relay.
     let pair = u64::from(std::process::id()) << 32 | number as u64;
     let (mut sender, mut receiver) = (target.dial().await?, target.dial().await?);
     sender.send_raw(Hello { pair, side: Side::A }.to_string().as_bytes()).await?;
     receiver.send_raw(Hello { pair, side: Side::B }.to_string().as_bytes()).await?;
-    Ok(Ends { sender, receiver, to: format!("load{}@{}/chat", 2 * number + 1, target.domain()) })
+    Ok(PairStreams { sender, receiver, to: format!("load{}@{}/chat", 2 * number + 1, target.domain()) })
 }
 
 /// Runs a stage for `seconds` if given, and otherwise until this process's share of `messages` is done.
-async fn stage(worker: &Worker, name: &str, messages: u64, seconds: Option<f64>) {
+async fn run_stage(worker: &Worker, name: &str, messages: u64, seconds: Option<f64>) {
     match seconds {
         Some(seconds) => {
-            worker.progress.begin(name, 0);
+            worker.progress.begin_stage(name, 0);
             sleep(Duration::from_secs_f64(seconds)).await;
         }
         None => {
-            worker.progress.begin(name, worker.share.count(messages));
+            worker.progress.begin_stage(name, worker.share.count(messages));
             worker.progress.finished().await;
         }
     }
 }
 
 /// Wakes each pair when its next message is due. Returns only on an error.
-async fn pace(schedule: Option<Schedule>, recorder: &Recorder, wakes: &[Arc<Notify>]) -> Error {
+async fn wake_on_schedule(schedule: Option<Schedule>, recorder: &Recorder, wakers: &[Arc<Notify>]) -> Error {
     let Some(schedule) = schedule else { return std::future::pending().await };
     let period = Duration::from_micros(schedule.tick_us);
     let ticker = match Ticker::start(recorder.instant(schedule.start_us), period) {
@@ -282,16 +282,16 @@ async fn pace(schedule: Option<Schedule>, recorder: &Recorder, wakes: &[Arc<Noti
     let mut woken = 0;
     loop {
         ticker.tick().await;
-        let due = schedule.due(recorder.now_us());
+        let due = schedule.due_count(recorder.now_us());
         // After a stall, a pair has several messages due and sends them all on one wake-up.
         for number in woken..due.min(woken + schedule.pairs) {
-            wakes[(number % schedule.pairs) as usize].notify_one();
+            wakers[(number % schedule.pairs) as usize].notify_one();
         }
         woken = due;
     }
 }
 
-fn join<T>(ended: Result<Result<T, Error>, JoinError>) -> Result<T, Error> {
+fn task_result<T>(ended: Result<Result<T, Error>, JoinError>) -> Result<T, Error> {
     ended.map_err(Error::task)?
 }
 
@@ -304,7 +304,7 @@ mod tests {
         let account = |name: &str| Account { name: name.into(), password: String::new(), salted: None };
         let accounts = ["a", "b", "c", "d", "e"].map(account);
         let names =
-            |pairs| couples(&accounts, pairs).map(|of| of.iter().map(|it| it.name.as_str()).collect::<String>());
+            |pairs| accounts_of_pairs(&accounts, pairs).map(|of| of.iter().map(|it| it.name.as_str()).collect::<String>());
         assert_eq!(names(0..1).ok().as_deref(), Some("ab"));
         assert_eq!(names(1..2).ok().as_deref(), Some("cd"));
         assert!(names(1..3).is_err() && names(1..1).is_err());

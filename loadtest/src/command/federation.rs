@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::chat::Chat;
 use crate::account;
-use crate::crew::{Run, Scenario, Worker};
+use crate::workers::{RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::process::Processes;
 use crate::report::Report;
@@ -37,12 +37,12 @@ impl Scenario for Federation {
         self.chat.processes()
     }
 
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        let target = Target::new(self.chat.common.target.at(self.remote_server, &self.remote_domain))?;
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let target = Target::new(self.chat.common.target.with_server(self.remote_server, &self.remote_domain))?;
         self.chat.exchange(worker, Some(&(target, account::read_all(&self.remote_accounts)?))).await
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         Ok(self.chat.report_as(Self::NAME, run))
     }
 }

@@ -7,8 +7,8 @@ use futures_util::FutureExt as _;
 use tokio::time::sleep;
 use vesta_client::Stream;
 
-use super::Common;
-use crate::crew::{Gate, Run, Scenario, Worker};
+use super::CommonArguments;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
@@ -20,7 +20,7 @@ use crate::tally::Tally;
 #[derive(Debug, Args)]
 pub struct Idle {
     #[command(flatten)]
-    common: Common,
+    common: CommonArguments,
     /// Number of sessions. Accounts are used round-robin. Default: one per account.
     #[arg(long)]
     sessions: Option<usize>,
@@ -45,8 +45,8 @@ impl Scenario for Idle {
         &self.common.processes
     }
 
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        let (target, accounts) = self.common.open()?;
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let (target, accounts) = self.common.load()?;
         let progress = worker.progress.clone();
         let numbers = worker.share.range(self.sessions.unwrap_or(accounts.len()));
         let connect = async |number: usize| {
@@ -57,27 +57,27 @@ impl Scenario for Idle {
             }
             Ok(stream)
         };
-        worker.meet(Gate::Start).await?;
-        progress.begin("logging in", numbers.len() as u64);
+        worker.wait_at(Barrier::Start).await?;
+        progress.begin_stage("logging in", numbers.len() as u64);
         let mut streams = for_each(numbers, self.at_once, &progress, connect).await?;
-        worker.meet(Gate::Connected).await?;
-        progress.begin("settling", 0);
+        worker.wait_at(Barrier::Connected).await?;
+        progress.begin_stage("settling", 0);
         sleep(Duration::from_secs(self.settle_s)).await;
-        worker.meet(Gate::Settled).await?;
-        progress.begin("holding", 0);
-        worker.meet(Gate::Begin).await?;
+        worker.wait_at(Barrier::Settled).await?;
+        progress.begin_stage("holding", 0);
+        worker.wait_at(Barrier::Begin).await?;
         sleep(Duration::from_secs(self.hold_s)).await;
-        worker.meet(Gate::End).await?;
+        worker.wait_at(Barrier::End).await?;
         let mut tally = Tally::default();
         tally.add("sessions", streams.len() as u64);
         tally.add("sessions_lost", streams.iter_mut().filter_map(is_lost).count() as u64);
         Ok(tally)
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         let sessions = run.tally.count("sessions");
-        let (before, after) = (run.memory_bytes(Gate::Start), run.memory_bytes(Gate::Settled));
-        let logins = run.cost_between(Gate::Start, Gate::Connected);
+        let (before, after) = (run.memory_bytes(Barrier::Start), run.memory_bytes(Barrier::Settled));
+        let logins = run.cost_between(Barrier::Start, Barrier::Connected);
         let hold = run.cost();
         let per_second = |amount: f64| amount / hold.elapsed.as_secs_f64();
         Ok(Report::new(Self::NAME)
@@ -88,7 +88,7 @@ impl Scenario for Idle {
             .with("memory_after_bytes", after)
             .with_number("bytes_per_session", after.saturating_sub(before) as f64 / sessions.max(1) as f64)
             .with_number("idle_cpu_percent", per_second(hold.server.cpu_s()) * 100.0)
-            .with_number("idle_context_switches_per_second", per_second(hold.server.switches as f64))
+            .with_number("idle_context_switches_per_second", per_second(hold.server.context_switches as f64))
             .with_number("idle_disk_written_bytes_per_second", per_second(hold.disk_written_bytes as f64))
             .with_number("logins_per_second", sessions as f64 / logins.elapsed.as_secs_f64())
             .with("sessions_lost", run.tally.count("sessions_lost")))

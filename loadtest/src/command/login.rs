@@ -5,9 +5,9 @@ use std::ops::Range;
 use clap::Args;
 use vesta_client::Stream;
 
-use super::Common;
+use super::CommonArguments;
 use crate::account::Account;
-use crate::crew::{Gate, Run, Scenario, Worker};
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
@@ -22,7 +22,7 @@ use crate::target::Target;
 #[derive(Debug, Args)]
 pub struct Login {
     #[command(flatten)]
-    common: Common,
+    common: CommonArguments,
     /// Number of logins to measure. Accounts are used round-robin.
     #[arg(long, default_value_t = 10_000)]
     logins: usize,
@@ -41,21 +41,21 @@ impl Scenario for Login {
         &self.common.processes
     }
 
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        let (target, accounts) = self.common.open()?;
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let (target, accounts) = self.common.load()?;
         let (share, progress) = (worker.share, worker.progress.clone());
-        let (recorder, crowd) = (Recorder::default(), Crowd { target, accounts });
-        progress.begin("warming up", share.count(self.warm_up as u64));
-        self.round(&crowd, share.range(self.warm_up), &recorder, &progress).await?;
-        worker.meet(Gate::Begin).await?;
+        let (recorder, context) = (Recorder::default(), LoginContext { target, accounts });
+        progress.begin_stage("warming up", share.count(self.warm_up as u64));
+        self.run_logins(&context, share.range(self.warm_up), &recorder, &progress).await?;
+        worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
-        progress.begin("logging in and out", share.count(self.logins as u64));
-        self.round(&crowd, share.range(self.logins), &recorder, &progress).await?;
-        worker.meet(Gate::End).await?;
-        Ok(recorder.tally())
+        progress.begin_stage("logging in and out", share.count(self.logins as u64));
+        self.run_logins(&context, share.range(self.logins), &recorder, &progress).await?;
+        worker.wait_at(Barrier::End).await?;
+        Ok(recorder.take_tally())
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         Ok(Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
             .with("mechanism", self.common.mechanism.name())
@@ -67,26 +67,26 @@ impl Scenario for Login {
 }
 
 /// The accounts that log in, and the target server.
-struct Crowd {
+struct LoginContext {
     target: Target,
     accounts: Vec<Account>,
 }
 
 impl Login {
     /// Performs one login for each number, timed until the resource is bound.
-    async fn round(
+    async fn run_logins(
         &self,
-        crowd: &Crowd,
+        context: &LoginContext,
         numbers: Range<usize>,
         recorder: &Recorder,
         progress: &Progress,
     ) -> Result<(), Error> {
         let log_in_and_out = async |number: usize| {
-            let account = &crowd.accounts[number % crowd.accounts.len()];
+            let account = &context.accounts[number % context.accounts.len()];
             let began_us = recorder.now_us();
             let resource = format!("login{number}");
-            let (stream, _) = log_in(&crowd.target, account, self.common.mechanism, &resource).await?;
-            recorder.take(recorder.now_us(), [began_us]);
+            let (stream, _) = log_in(&context.target, account, self.common.mechanism, &resource).await?;
+            recorder.record(recorder.now_us(), [began_us]);
             log_out(stream).await
         };
         for_each(numbers, self.at_once, progress, log_in_and_out).await.map(drop)

@@ -9,12 +9,12 @@ use clap::Args;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-use super::Common;
+use super::CommonArguments;
 use super::login::log_out;
-use crate::contacts::{Circles, ContactArguments, ROSTER_GET, User};
-use crate::crew::{Gate, Run, Scenario, Worker};
+use crate::contacts::{ContactGroups, ContactArguments, ROSTER_GET, User};
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
-use crate::probe::{Probe, Reader, Writer};
+use crate::probe::{Probe, ProbeReader, ProbeWriter};
 use crate::process::Processes;
 use crate::random::Random;
 use crate::recorder::Recorder;
@@ -28,11 +28,11 @@ const MESSAGE_BYTES: usize = 300;
 #[derive(Debug, Args)]
 pub struct Mixed {
     #[command(flatten)]
-    common: Common,
+    common: CommonArguments,
     #[command(flatten)]
     contacts: ContactArguments,
     #[command(flatten)]
-    habits: Habits,
+    habits: Behavior,
     /// Duration of the measurement, in seconds.
     #[arg(long, default_value_t = 60)]
     seconds: u64,
@@ -43,7 +43,7 @@ pub struct Mixed {
 
 /// The rates at which simulated users act.
 #[derive(Clone, Copy, Debug, Args)]
-struct Habits {
+struct Behavior {
     /// Percentage of users that stay idle.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u8).range(..=100))]
     idle_percent: u8,
@@ -63,8 +63,8 @@ struct Habits {
 
 /// A user's next action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Act {
-    Write,
+enum Action {
+    SendMessage,
     ChangePresence,
     LogOutAndIn,
 }
@@ -76,31 +76,31 @@ impl Scenario for Mixed {
         &self.common.processes
     }
 
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        let (target, accounts) = self.common.open()?;
-        let circles = Arc::new(Circles::new(target, accounts, self.common.mechanism, &self.contacts)?);
-        let users = circles.gather(circles.users(worker.share), "mixed", &worker.progress).await?;
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let (target, accounts) = self.common.load()?;
+        let groups = Arc::new(ContactGroups::new(target, accounts, self.common.mechanism, &self.contacts)?);
+        let users = groups.prepare_users(groups.users(worker.share), "mixed", &worker.progress).await?;
         let recorder = Arc::new(Recorder::default());
         let mut tally = Tally::default();
         tally.add("users", users.len() as u64);
-        worker.progress.begin("living", 0);
-        worker.meet(Gate::Begin).await?;
+        worker.progress.begin_stage("living", 0);
+        worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
         let mut tasks = JoinSet::new();
         let end = Instant::now() + Duration::from_secs(self.seconds);
         for user in users {
             let random = Random::new(self.seed, user.number as u64);
-            tasks.spawn(Life::new(user, circles.clone(), self.habits, random, recorder.clone()).live(end));
+            tasks.spawn(SimulatedUser::new(user, groups.clone(), self.habits, random, recorder.clone()).run(end));
         }
         while let Some(ended) = tasks.join_next().await {
             tally.merge(ended.map_err(Error::task)??);
         }
-        worker.meet(Gate::End).await?;
-        tally.merge(recorder.tally());
+        worker.wait_at(Barrier::End).await?;
+        tally.merge(recorder.take_tally());
         Ok(tally)
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         let cost = run.cost();
         let report = Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
@@ -115,80 +115,80 @@ impl Scenario for Mixed {
     }
 }
 
-impl Habits {
+impl Behavior {
     /// Returns the delay until a user's next action, and that action. Returns `None` if all rates are zero.
-    fn next(&self, random: &mut Random) -> Option<(Duration, Act)> {
-        let Habits { messages_per_minute, presences_per_minute, logouts_per_minute, .. } = *self;
+    fn next_action(&self, random: &mut Random) -> Option<(Duration, Action)> {
+        let Behavior { messages_per_minute, presences_per_minute, logouts_per_minute, .. } = *self;
         let per_minute = messages_per_minute + presences_per_minute + logouts_per_minute;
         if per_minute <= 0.0 {
             return None;
         }
         let wait = Duration::from_secs_f64(60.0 / per_minute * random.exponential());
-        let chosen = random.unit() * per_minute;
-        let act = match () {
-            () if chosen < messages_per_minute => Act::Write,
-            () if chosen < messages_per_minute + presences_per_minute => Act::ChangePresence,
-            () => Act::LogOutAndIn,
+        let chosen = random.fraction() * per_minute;
+        let action = match () {
+            () if chosen < messages_per_minute => Action::SendMessage,
+            () if chosen < messages_per_minute + presences_per_minute => Action::ChangePresence,
+            () => Action::LogOutAndIn,
         };
-        Some((wait, act))
+        Some((wait, action))
     }
 }
 
 /// The state of one simulated user.
-struct Life {
+struct SimulatedUser {
     user: User,
-    circles: Arc<Circles>,
-    habits: Habits,
+    groups: Arc<ContactGroups>,
+    behavior: Behavior,
     random: Random,
     recorder: Arc<Recorder>,
     /// The time of the last login. Probes sent before it are not measured, because they were delayed while the user was offline.
     logged_in_us: u64,
-    messages: Reader,
-    presences: Reader,
+    messages: ProbeReader,
+    presences: ProbeReader,
     tally: Tally,
 }
 
-impl Life {
-    fn new(user: User, circles: Arc<Circles>, habits: Habits, mut random: Random, recorder: Arc<Recorder>) -> Self {
-        let is_idle = random.unit() * 100.0 < f64::from(habits.idle_percent);
-        let never = Habits { messages_per_minute: 0.0, presences_per_minute: 0.0, logouts_per_minute: 0.0, ..habits };
+impl SimulatedUser {
+    fn new(user: User, groups: Arc<ContactGroups>, behavior: Behavior, mut random: Random, recorder: Arc<Recorder>) -> Self {
+        let is_idle = random.fraction() * 100.0 < f64::from(behavior.idle_percent);
+        let never = Behavior { messages_per_minute: 0.0, presences_per_minute: 0.0, logouts_per_minute: 0.0, ..behavior };
         Self {
             user,
-            circles,
-            habits: if is_idle { never } else { habits },
+            groups,
+            behavior: if is_idle { never } else { behavior },
             random,
             logged_in_us: recorder.now_us(),
             recorder,
-            messages: Reader::messages(),
-            presences: Reader::presences(),
+            messages: ProbeReader::messages(),
+            presences: ProbeReader::presences(),
             tally: Tally::default(),
         }
     }
 
-    async fn live(mut self, end: Instant) -> Result<Tally, Error> {
+    async fn run(mut self, end: Instant) -> Result<Tally, Error> {
         let mut now = Instant::now();
-        while let Some((wait, act)) = self.habits.next(&mut self.random) {
+        while let Some((wait, action)) = self.behavior.next_action(&mut self.random) {
             // Schedule from the previous action's planned time, so that a slow server does not reduce the load.
             now += wait;
-            self.listen(now.min(end)).await?;
+            self.receive_until(now.min(end)).await?;
             if now >= end {
                 return Ok(self.tally);
             }
-            match act {
-                Act::Write => self.write(now).await?,
-                Act::ChangePresence => self.change_presence(now).await?,
-                Act::LogOutAndIn => {
-                    now += Duration::from_secs(self.habits.away_s);
+            match action {
+                Action::SendMessage => self.send_message(now).await?,
+                Action::ChangePresence => self.change_presence(now).await?,
+                Action::LogOutAndIn => {
+                    now += Duration::from_secs(self.behavior.away_s);
                     self = self.log_out_and_in(now.min(end)).await?;
                 }
             }
         }
-        self.listen(end).await?;
+        self.receive_until(end).await?;
         Ok(self.tally)
     }
 
     /// Processes incoming data until `until`.
-    async fn listen(&mut self, until: Instant) -> Result<(), Error> {
+    async fn receive_until(&mut self, until: Instant) -> Result<(), Error> {
         loop {
             let bytes = tokio::select! {
                 bytes = self.user.stream.read_raw() => bytes?,
@@ -197,38 +197,38 @@ impl Life {
             if bytes.is_empty() {
                 return Err(vesta_client::Error::Closed.into());
             }
-            self.take(&bytes);
+            self.handle_input(&bytes);
         }
     }
 
-    fn take(&mut self, bytes: &[u8]) {
+    fn handle_input(&mut self, bytes: &[u8]) {
         let Self { messages, presences, recorder, tally, logged_in_us, .. } = self;
         let (now_us, own) = (recorder.now_us(), self.user.number as u64);
         let mut count = |name, probe: Probe| {
             if probe.number != own && probe.sent_us >= *logged_in_us {
                 tally.add(name, 1);
-                recorder.take(now_us, [probe.sent_us]);
+                recorder.record(now_us, [probe.sent_us]);
             }
         };
-        messages.take(bytes, |probe| count("messages_received", probe));
-        presences.take(bytes, |probe| count("presences_received", probe));
+        messages.scan(bytes, |probe| count("messages_received", probe));
+        presences.scan(bytes, |probe| count("presences_received", probe));
     }
 
-    async fn write(&mut self, due: Instant) -> Result<(), Error> {
-        let circle = self.circles.circle(self.user.number);
+    async fn send_message(&mut self, due: Instant) -> Result<(), Error> {
+        let circle = self.groups.group_of(self.user.number);
         let others: Vec<usize> = circle.filter(|other| *other != self.user.number).collect();
-        let contact = self.circles.jid(others[self.random.below(others.len())])?;
+        let contact = self.groups.jid(others[self.random.below(others.len())])?;
         self.tally.add("messages_sent", 1);
-        self.send(&Writer::messages(contact.as_str(), MESSAGE_BYTES), due).await
+        self.send(&ProbeWriter::messages(contact.as_str(), MESSAGE_BYTES), due).await
     }
 
     async fn change_presence(&mut self, due: Instant) -> Result<(), Error> {
         self.tally.add("presences_sent", 1);
-        self.send(&Writer::presences(), due).await
+        self.send(&ProbeWriter::presences(), due).await
     }
 
     /// Sends a probe with the time at which it was `due` and its sender's number, which lets users ignore their own probes.
-    async fn send(&mut self, writer: &Writer, due: Instant) -> Result<(), Error> {
+    async fn send(&mut self, writer: &ProbeWriter, due: Instant) -> Result<(), Error> {
         let mut out = Vec::new();
         let sent_us = self.recorder.now_us().saturating_sub(due.elapsed().as_micros() as u64);
         writer.write(&mut out, Probe { number: self.user.number as u64, sent_us });
@@ -238,11 +238,11 @@ impl Life {
     async fn log_out_and_in(mut self, at: Instant) -> Result<Self, Error> {
         log_out(self.user.stream).await?;
         sleep_until(at).await;
-        self.user = self.circles.log_in(self.user.number, "mixed").await?;
+        self.user = self.groups.log_in(self.user.number, "mixed").await?;
         self.user.stream.send_raw([ROSTER_GET, "<presence/>"].concat().as_bytes()).await?;
         self.logged_in_us = self.recorder.now_us();
         self.tally.add("logins", 1);
-        (self.messages, self.presences) = (Reader::messages(), Reader::presences());
+        (self.messages, self.presences) = (ProbeReader::messages(), ProbeReader::presences());
         Ok(self)
     }
 }
@@ -253,7 +253,7 @@ mod tests {
 
     #[test]
     fn user_actions_follow_the_configured_rates() {
-        let habits = Habits {
+        let habits = Behavior {
             idle_percent: 0,
             messages_per_minute: 6.0,
             presences_per_minute: 3.0,
@@ -261,24 +261,24 @@ mod tests {
             away_s: 0,
         };
         let mut random = Random::new(1, 1);
-        let acts: Vec<_> = (0..10_000).filter_map(|_| habits.next(&mut random)).collect();
+        let acts: Vec<_> = (0..10_000).filter_map(|_| habits.next_action(&mut random)).collect();
         let minutes = acts.iter().map(|(wait, _)| wait.as_secs_f64()).sum::<f64>() / 60.0;
         assert!((950.0..1050.0).contains(&minutes), "{minutes} minutes");
-        let count = |which| acts.iter().filter(|(_, act)| *act == which).count();
-        assert!((5_800..6_200).contains(&count(Act::Write)));
-        assert!((2_800..3_200).contains(&count(Act::ChangePresence)));
-        assert!((800..1_200).contains(&count(Act::LogOutAndIn)));
+        let count = |which| acts.iter().filter(|(_, action)| *action == which).count();
+        assert!((5_800..6_200).contains(&count(Action::SendMessage)));
+        assert!((2_800..3_200).contains(&count(Action::ChangePresence)));
+        assert!((800..1_200).contains(&count(Action::LogOutAndIn)));
     }
 
     #[test]
     fn user_with_zero_rates_takes_no_action() {
-        let habits = Habits {
+        let habits = Behavior {
             idle_percent: 0,
             messages_per_minute: 0.0,
             presences_per_minute: 0.0,
             logouts_per_minute: 0.0,
             away_s: 0,
         };
-        assert_eq!(habits.next(&mut Random::new(1, 1)), None);
+        assert_eq!(habits.next_action(&mut Random::new(1, 1)), None);
     }
 }

@@ -22,9 +22,9 @@ use clap::{Args, Parser, Subcommand};
 use vesta_xmpp::sasl::Mechanism;
 
 use crate::account::{self, Account};
-use crate::circumstances::Circumstances;
+use crate::run_metadata::RunMetadata;
 use crate::compare;
-use crate::crew::{CrewArguments, Scenario};
+use crate::workers::{WorkerArguments, Scenario};
 use crate::error::Error;
 use crate::page;
 use crate::process::Processes;
@@ -43,31 +43,31 @@ pub struct Command {
 #[derive(Debug, Subcommand)]
 enum Task {
     /// Creates accounts by in-band registration (XEP-0077), and writes the file that the other scenarios read.
-    Accounts(Measured<accounts::Accounts>),
+    Accounts(ScenarioCommand<accounts::Accounts>),
     /// Holds idle sessions, and measures their memory and CPU use.
-    Idle(Measured<idle::Idle>),
+    Idle(ScenarioCommand<idle::Idle>),
     /// Sends messages between pairs: as fast as they arrive (closed loop), or at a fixed rate (open loop).
-    Chat(Measured<chat::Chat>),
+    Chat(ScenarioCommand<chat::Chat>),
     /// Sends messages between pairs whose receivers are on another server.
-    Federation(Measured<federation::Federation>),
+    Federation(ScenarioCommand<federation::Federation>),
     /// Repeatedly logs in and out.
-    Login(Measured<login::Login>),
+    Login(ScenarioCommand<login::Login>),
     /// Changes presence, and counts the updates that reach contacts.
-    Presence(Measured<presence::Presence>),
+    Presence(ScenarioCommand<presence::Presence>),
     /// Sends messages to rooms, and counts those that reach the occupants (XEP-0045).
-    Rooms(Measured<rooms::Rooms>),
+    Rooms(ScenarioCommand<rooms::Rooms>),
     /// Publishes to nodes with many subscribers, and counts the notifications (XEP-0060).
-    Pubsub(Measured<pubsub::Pubsub>),
+    Pubsub(ScenarioCommand<pubsub::Pubsub>),
     /// Logs all users in at once, and waits until each has presence from all contacts.
-    Storm(Measured<storm::Storm>),
+    Storm(ScenarioCommand<storm::Storm>),
     /// Drops the connections of all sessions, and then resumes their streams (XEP-0198).
-    Resume(Measured<resume::Resume>),
+    Resume(ScenarioCommand<resume::Resume>),
     /// Sends messages to offline accounts, which then log in and receive them (XEP-0160).
-    Offline(Measured<offline::Offline>),
+    Offline(ScenarioCommand<offline::Offline>),
     /// Reads pages at the start, middle and end of archives (XEP-0313).
-    Archive(Measured<archive::Archive>),
+    Archive(ScenarioCommand<archive::Archive>),
     /// Simulates a typical day: idle users, messages, presence changes and logins.
-    Mixed(Measured<mixed::Mixed>),
+    Mixed(ScenarioCommand<mixed::Mixed>),
     /// Runs a bare relay, the baseline for `chat --relay`.
     Relay(relay::Relay),
     /// Renders the results of runs as a page or as Markdown tables.
@@ -78,27 +78,27 @@ enum Task {
 
 /// A scenario's own arguments, plus the worker and label arguments that every scenario takes.
 #[derive(Debug, Args)]
-struct Measured<S: Args> {
+struct ScenarioCommand<S: Args> {
     #[command(flatten)]
     scenario: S,
     #[command(flatten)]
-    crew: CrewArguments,
+    crew: WorkerArguments,
     /// Name of the system under test, as shown in the results.
     #[arg(long)]
     label: Option<String>,
 }
 
-impl<S: Args + Scenario> Measured<S> {
+impl<S: Args + Scenario> ScenarioCommand<S> {
     fn run(self) -> Result<Option<Report>, Error> {
-        let circumstances = Circumstances::now(self.label);
+        let metadata = RunMetadata::now(self.label);
         let report = self.crew.run(&self.scenario)?;
-        Ok(report.map(|report| circumstances.add_to(report)))
+        Ok(report.map(|report| metadata.add_to(report)))
     }
 }
 
 /// Arguments shared by all scenarios except `accounts`.
 #[derive(Debug, Args)]
-struct Common {
+struct CommonArguments {
     #[command(flatten)]
     target: TargetArguments,
     #[command(flatten)]
@@ -107,12 +107,12 @@ struct Common {
     #[arg(long, value_name = "FILE")]
     accounts: Option<PathBuf>,
     /// SASL mechanism: the one whose keys are in the accounts file, or PLAIN.
-    #[arg(long, default_value = "SCRAM-SHA-1", value_parser = mechanism)]
+    #[arg(long, default_value = "SCRAM-SHA-1", value_parser = parse_mechanism)]
     mechanism: Mechanism,
 }
 
-impl Common {
-    fn open(&self) -> Result<(Target, Vec<Account>), Error> {
+impl CommonArguments {
+    fn load(&self) -> Result<(Target, Vec<Account>), Error> {
         let path = self.accounts.as_ref().ok_or_else(|| Error::Usage("--accounts is missing".into()))?;
         let accounts = account::read_all(path)?;
         if accounts.is_empty() {
@@ -150,7 +150,7 @@ impl Command {
 }
 
 /// Parses a mechanism without channel binding. Binding would cost the load generator more than the measurement is worth.
-fn mechanism(name: &str) -> Result<Mechanism, String> {
+fn parse_mechanism(name: &str) -> Result<Mechanism, String> {
     let known = Mechanism::from_name(name).filter(|mechanism| !mechanism.is_plus());
     known.ok_or_else(|| "one of SCRAM-SHA-1, SCRAM-SHA-256, SCRAM-SHA-512, PLAIN".into())
 }
@@ -176,7 +176,7 @@ mod tests {
         serde_json::from_str(&report.to_json()).expect("JSON")
     }
 
-    fn assert_nothing_went_wrong(report: &serde_json::Value) {
+    fn assert_clean_report(report: &serde_json::Value) {
         for name in ["lost", "doubled", "overtaken", "refused", "unsent"] {
             assert_eq!(report[name], 0, "{name}");
         }
@@ -192,7 +192,7 @@ mod tests {
     #[test]
     fn a_closed_loop_measures_as_many_messages_as_asked_for() {
         let report = run_against_relay(&["--messages", "2000", "--warm-up", "100"]);
-        assert_nothing_went_wrong(&report);
+        assert_clean_report(&report);
         assert!(report["messages"].as_u64() >= Some(2000), "{report}");
         assert_eq!(report["window"], 10);
     }
@@ -200,7 +200,7 @@ mod tests {
     #[test]
     fn open_loop_sends_every_scheduled_message() {
         let report = run_against_relay(&["--rate", "2000", "--seconds", "1"]);
-        assert_nothing_went_wrong(&report);
+        assert_clean_report(&report);
         assert_eq!(report["rate"], 2000);
     }
 

@@ -10,32 +10,32 @@ use clap::Args;
 use tokio::time::timeout;
 use vesta_client::Stream;
 
-use super::Common;
-use super::chat::couples;
+use super::CommonArguments;
+use super::chat::accounts_of_pairs;
 use crate::account::Account;
-use crate::crew::{Gate, Run, Scenario, Worker};
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
-use crate::management::{self, Counter, enable};
-use crate::order::Order;
+use crate::stream_management::{self, AckCounter, enable};
+use crate::order::SequenceTracker;
 use crate::pair::ACKNOWLEDGED;
-use crate::probe::{Probe, Reader, Writer};
+use crate::probe::{Probe, ProbeReader, ProbeWriter};
 use crate::process::Processes;
 use crate::progress::Progress;
 use crate::recorder::Recorder;
-use crate::report::{Cost, Report};
+use crate::report::{ResourceCost, Report};
 use crate::tally::Tally;
 use crate::target::Target;
 
 /// The timeout for each read from the server.
-const SILENCE_MAX: Duration = Duration::from_secs(20);
+const READ_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Arguments of the `offline` command.
 #[derive(Debug, Args)]
 pub struct Offline {
     #[command(flatten)]
-    common: Common,
+    common: CommonArguments,
     /// Number of pairs. Each needs two accounts: a sender and an offline recipient.
     #[arg(long, default_value_t = 100)]
     pairs: usize,
@@ -63,11 +63,11 @@ struct Sender<'a> {
 struct Recipient<'a> {
     account: &'a Account,
     /// The number of messages that bounced with an error.
-    refused: u64,
+    bounced: u64,
 }
 
 /// State shared by a process's tasks.
-struct Surroundings<'a> {
+struct TaskContext<'a> {
     target: Target,
     recorder: Recorder,
     progress: &'a Progress,
@@ -80,39 +80,39 @@ impl Scenario for Offline {
         &self.common.processes
     }
 
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        let (target, accounts) = self.common.open()?;
-        let (couples, progress) = (couples(&accounts, worker.share.range(self.pairs))?, worker.progress.clone());
-        let surroundings = Surroundings { target, recorder: Recorder::default(), progress: &progress };
-        progress.begin("logging in", couples.len() as u64);
-        let connect = |couple| self.connect(&surroundings.target, couple);
-        let senders = for_each(couples.chunks_exact(2), self.at_once, &progress, connect).await?;
-        worker.meet(Gate::Connected).await?;
-        surroundings.recorder.begin();
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let (target, accounts) = self.common.load()?;
+        let (pair_accounts, progress) = (accounts_of_pairs(&accounts, worker.share.range(self.pairs))?, worker.progress.clone());
+        let context = TaskContext { target, recorder: Recorder::default(), progress: &progress };
+        progress.begin_stage("logging in", pair_accounts.len() as u64);
+        let connect = |couple| self.connect(&context.target, couple);
+        let senders = for_each(pair_accounts.chunks_exact(2), self.at_once, &progress, connect).await?;
+        worker.wait_at(Barrier::Connected).await?;
+        context.recorder.begin();
         // The progress display counts messages, so `for_each` counts pairs in a hidden one.
-        let (all, messages, unseen) = (senders.len(), senders.len() as u64 * self.messages_each, Progress::default());
-        progress.begin("writing", messages);
-        let recipients = for_each(senders, all, &unseen, |sender| self.write(&surroundings, sender)).await?;
-        worker.meet(Gate::Begin).await?;
-        progress.begin("fetching", messages);
-        let fetch = |recipient| self.fetch(&surroundings, recipient);
-        let fetched = for_each(recipients, self.at_once, &unseen, fetch).await?;
-        worker.meet(Gate::End).await?;
-        let mut tally = surroundings.recorder.tally();
+        let (all, messages, hidden_progress) = (senders.len(), senders.len() as u64 * self.messages_each, Progress::default());
+        progress.begin_stage("writing", messages);
+        let recipients = for_each(senders, all, &hidden_progress, |sender| self.send_messages(&context, sender)).await?;
+        worker.wait_at(Barrier::Begin).await?;
+        progress.begin_stage("fetching", messages);
+        let fetch = |recipient| self.fetch(&context, recipient);
+        let fetched = for_each(recipients, self.at_once, &hidden_progress, fetch).await?;
+        worker.wait_at(Barrier::End).await?;
+        let mut tally = context.recorder.take_tally();
         fetched.into_iter().for_each(|one| tally.merge(one));
         Ok(tally)
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         let messages = run.tally.events();
         let report = Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
             .with("pairs", self.pairs)
             .with("messages_each", self.messages_each)
             .with("message_bytes", self.size)
-            .with_cost("messages", messages, &run.cost_between(Gate::Connected, Gate::End));
-        let report = with_stretch(report, "stored", messages, &run.cost_between(Gate::Connected, Gate::Begin));
-        let report = with_stretch(report, "fetched", messages, &run.cost())
+            .with_cost("messages", messages, &run.cost_between(Barrier::Connected, Barrier::End));
+        let report = with_phase(report, "stored", messages, &run.cost_between(Barrier::Connected, Barrier::Begin));
+        let report = with_phase(report, "fetched", messages, &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_named_latencies(ACKNOWLEDGED, &run.tally)
             .with_timeline(&run.tally);
@@ -122,7 +122,7 @@ impl Scenario for Offline {
 }
 
 /// Adds the rate and CPU cost of one phase of a run to the report.
-pub(super) fn with_stretch(report: Report, name: &str, events: u64, cost: &Cost) -> Report {
+pub(super) fn with_phase(report: Report, name: &str, events: u64, cost: &ResourceCost) -> Report {
     let (events, seconds) = (events as f64, cost.elapsed.as_secs_f64());
     report
         .with_number(&format!("{name}_per_second"), events / seconds)
@@ -130,19 +130,19 @@ pub(super) fn with_stretch(report: Report, name: &str, events: u64, cost: &Cost)
 }
 
 impl Offline {
-    async fn connect<'a>(&self, target: &Target, couple: &'a [Account]) -> Result<Sender<'a>, Error> {
-        let [romeo, juliet] = couple else { return Err(Error::Usage("a pair is two".into())) };
+    async fn connect<'a>(&self, target: &Target, pair_accounts: &'a [Account]) -> Result<Sender<'a>, Error> {
+        let [romeo, juliet] = pair_accounts else { return Err(Error::Usage("a pair is two".into())) };
         let (mut stream, _) = log_in(target, romeo, self.common.mechanism, "offline").await?;
         enable(&mut stream, false).await?;
         Ok(Sender { stream, to: juliet })
     }
 
     /// Writes all messages of a pair, and returns when they are acknowledged.
-    async fn write<'a>(&self, around: &Surroundings<'_>, sender: Sender<'a>) -> Result<Recipient<'a>, Error> {
-        let Surroundings { target, recorder, progress } = around;
+    async fn send_messages<'a>(&self, context: &TaskContext<'_>, sender: Sender<'a>) -> Result<Recipient<'a>, Error> {
+        let TaskContext { target, recorder, progress } = context;
         let Sender { mut stream, to } = sender;
-        let writer = Writer::messages(&format!("{}@{}", to.name, target.domain()), self.size);
-        let (mut counter, mut returned, mut refused) = (Counter::default(), Reader::messages(), 0);
+        let writer = ProbeWriter::messages(&format!("{}@{}", to.name, target.domain()), self.size);
+        let (mut counter, mut bounces, mut bounced) = (AckCounter::default(), ProbeReader::messages(), 0);
         let (mut sent_us, mut acknowledged) = (Vec::new(), 0);
         while acknowledged < self.messages_each {
             let due = self.messages_each.min(acknowledged + self.window);
@@ -153,42 +153,42 @@ impl Offline {
                 sent_us.push(now_us);
             }
             if !out.is_empty() {
-                out.extend_from_slice(management::REQUEST);
+                out.extend_from_slice(stream_management::ACK_REQUEST);
             }
-            out.extend(counter.answer().unwrap_or_default());
+            out.extend(counter.take_pending_ack().unwrap_or_default());
             stream.send_raw(&out).await?;
             let bytes = read(&mut stream, "an acknowledgement").await?;
-            returned.take(&bytes, |_| refused += 1);
-            let news = u64::from(counter.take(&bytes));
-            let until = acknowledged + news;
+            bounces.scan(&bytes, |_| bounced += 1);
+            let newly_acked = u64::from(counter.scan(&bytes));
+            let until = acknowledged + newly_acked;
             let Some(covered) = sent_us.get(acknowledged as usize..until as usize) else {
                 let got = format!("{until}, of {}", sent_us.len());
                 return Err(Error::Unexpected { expected: "an acknowledgement of what was sent", got });
             };
-            recorder.take_named(ACKNOWLEDGED, recorder.now_us(), covered.iter().copied());
-            progress.add(news);
+            recorder.record_named(ACKNOWLEDGED, recorder.now_us(), covered.iter().copied());
+            progress.add(newly_acked);
             acknowledged = until;
         }
-        Ok(Recipient { account: to, refused })
+        Ok(Recipient { account: to, bounced })
     }
 
     /// Logs in, receives the offline messages and logs out. It reads to the end of the stream, so it also sees duplicates.
-    async fn fetch(&self, around: &Surroundings<'_>, recipient: Recipient<'_>) -> Result<Tally, Error> {
-        let Surroundings { target, recorder, progress } = around;
-        let Recipient { account, refused } = recipient;
+    async fn fetch(&self, context: &TaskContext<'_>, recipient: Recipient<'_>) -> Result<Tally, Error> {
+        let TaskContext { target, recorder, progress } = context;
+        let Recipient { account, bounced } = recipient;
         let (mut stream, _) = log_in(target, account, self.common.mechanism, "offline").await?;
-        let (mut reader, mut order, mut came) = (Reader::messages(), Order::default(), 0);
-        let asked_us = recorder.now_us();
+        let (mut reader, mut order, mut received) = (ProbeReader::messages(), SequenceTracker::default(), 0);
+        let requested_us = recorder.now_us();
         stream.send_raw(b"<presence/>").await?;
         let mut take = |bytes: &[u8]| {
             let mut new = 0;
-            reader.take(bytes, |probe| new += u64::from(order.take(probe.number)));
-            recorder.take(recorder.now_us(), std::iter::repeat_n(asked_us, new as usize));
+            reader.scan(bytes, |probe| new += u64::from(order.record(probe.number)));
+            recorder.record(recorder.now_us(), std::iter::repeat_n(requested_us, new as usize));
             progress.add(new);
-            came += new;
-            came
+            received += new;
+            received
         };
-        let expected = self.messages_each - refused;
+        let expected = self.messages_each - bounced;
         let mut is_waiting = expected > 0;
         while is_waiting {
             match read(&mut stream, "a message").await {
@@ -203,17 +203,17 @@ impl Offline {
             take(&bytes);
         }
         let mut tally = Tally::default();
-        tally.add("lost", order.lost(self.messages_each).saturating_sub(refused));
-        tally.add("doubled", order.doubled);
-        tally.add("overtaken", order.overtaken);
-        tally.add("refused", refused);
+        tally.add("lost", order.lost(self.messages_each).saturating_sub(bounced));
+        tally.add("doubled", order.duplicates);
+        tally.add("overtaken", order.reordered);
+        tally.add("refused", bounced);
         Ok(tally)
     }
 }
 
 /// Reads the next bytes. The result is never empty: a closed connection is an error.
-async fn read(stream: &mut Stream, what: &'static str) -> Result<impl Deref<Target = [u8]>, Error> {
-    let bytes = timeout(SILENCE_MAX, stream.read_raw()).await.map_err(|_| Error::TimedOut(what))??;
+async fn read(stream: &mut Stream, expected: &'static str) -> Result<impl Deref<Target = [u8]>, Error> {
+    let bytes = timeout(READ_TIMEOUT, stream.read_raw()).await.map_err(|_| Error::TimedOut(expected))??;
     match bytes.is_empty() {
         true => Err(vesta_client::Error::Closed.into()),
         false => Ok(bytes),

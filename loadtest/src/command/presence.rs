@@ -9,12 +9,12 @@ use clap::Args;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::Common;
-use crate::contacts::{Circles, ContactArguments, User};
-use crate::crew::{Gate, Run, Scenario, Worker};
+use super::CommonArguments;
+use crate::contacts::{ContactGroups, ContactArguments, User};
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
-use crate::order::Order;
-use crate::probe::{Probe, Reader, Writer};
+use crate::order::SequenceTracker;
+use crate::probe::{Probe, ProbeReader, ProbeWriter};
 use crate::process::Processes;
 use crate::progress::Progress;
 use crate::recorder::Recorder;
@@ -22,7 +22,7 @@ use crate::report::Report;
 use crate::tally::Tally;
 
 /// Presence in flight counts as lost after this long without incoming data.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// The number of low bits of a probe's number that hold the round. The higher bits identify the sender.
 const ROUND_BITS: u32 = 24;
 
@@ -30,7 +30,7 @@ const ROUND_BITS: u32 = 24;
 #[derive(Debug, Args)]
 pub struct Presence {
     #[command(flatten)]
-    common: Common,
+    common: CommonArguments,
     #[command(flatten)]
     contacts: ContactArguments,
     /// Presence changes per user during the measurement.
@@ -48,21 +48,21 @@ impl Scenario for Presence {
         &self.common.processes
     }
 
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        let (target, accounts) = self.common.open()?;
-        let circles = Circles::new(target, accounts, self.common.mechanism, &self.contacts)?;
-        let users = circles.gather(circles.users(worker.share), "presence", &worker.progress).await?;
-        worker.meet(Gate::Connected).await?;
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let (target, accounts) = self.common.load()?;
+        let groups = ContactGroups::new(target, accounts, self.common.mechanism, &self.contacts)?;
+        let users = groups.prepare_users(groups.users(worker.share), "presence", &worker.progress).await?;
+        worker.wait_at(Barrier::Connected).await?;
         let recorder = Arc::new(Recorder::default());
-        let member = |user: User| Member::new(circles.position(user.number), circles.contacts(), user, &recorder);
+        let member = |user: User| Member::new(groups.position(user.number), groups.contacts(), user, &recorder);
         let members: Vec<_> = users.into_iter().map(member).collect();
-        let members = rounds(members, self.warm_up, "warming up", &worker.progress).await?;
-        worker.meet(Gate::Begin).await?;
+        let members = run_rounds(members, self.warm_up, "warming up", &worker.progress).await?;
+        worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
-        let members = rounds(members, self.rounds, "changing presence", &worker.progress).await?;
-        worker.meet(Gate::End).await?;
+        let members = run_rounds(members, self.rounds, "changing presence", &worker.progress).await?;
+        worker.wait_at(Barrier::End).await?;
         recorder.end();
-        let mut tally = recorder.tally();
+        let mut tally = recorder.take_tally();
         tally.add("users", members.len() as u64);
         for member in &members {
             member.add_to(&mut tally);
@@ -70,7 +70,7 @@ impl Scenario for Presence {
         Ok(tally)
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         let report = Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
             .with("users", run.tally.count("users"))
@@ -84,8 +84,8 @@ impl Scenario for Presence {
 }
 
 /// Runs `count` more rounds of presence changes.
-async fn rounds(members: Vec<Member>, count: u32, stage: &str, progress: &Arc<Progress>) -> Result<Vec<Member>, Error> {
-    progress.begin(stage, members.iter().map(|member| member.contacts * u64::from(count)).sum());
+async fn run_rounds(members: Vec<Member>, count: u32, stage: &str, progress: &Arc<Progress>) -> Result<Vec<Member>, Error> {
+    progress.begin_stage(stage, members.iter().map(|member| member.contacts * u64::from(count)).sum());
     let mut tasks = JoinSet::new();
     for member in members {
         tasks.spawn(member.run(count, progress.clone()));
@@ -106,11 +106,11 @@ struct Member {
     /// The number of this user's own presence changes.
     rounds: u64,
     /// The number of presences received or no longer expected.
-    came: u64,
+    received: u64,
     /// Tracks the presence order of each sender, by position in the contact group.
-    orders: Vec<Order>,
-    writer: Writer,
-    reader: Reader,
+    orders: Vec<SequenceTracker>,
+    writer: ProbeWriter,
+    reader: ProbeReader,
     recorder: Arc<Recorder>,
 }
 
@@ -121,10 +121,10 @@ impl Member {
             position: position as u64,
             contacts: contacts as u64,
             rounds: 0,
-            came: 0,
-            orders: vec![Order::default(); contacts + 1],
-            writer: Writer::presences(),
-            reader: Reader::presences(),
+            received: 0,
+            orders: vec![SequenceTracker::default(); contacts + 1],
+            writer: ProbeWriter::presences(),
+            reader: ProbeReader::presences(),
             recorder: recorder.clone(),
         }
     }
@@ -136,42 +136,42 @@ impl Member {
             self.writer.write(&mut out, Probe { number, sent_us: self.recorder.now_us() });
             self.user.stream.send_raw(&out).await?;
             self.rounds += 1;
-            while self.came < self.contacts * self.rounds {
-                let Ok(bytes) = timeout(SILENCE_MAX, self.user.stream.read_raw()).await else {
-                    self.came = self.contacts * self.rounds;
+            while self.received < self.contacts * self.rounds {
+                let Ok(bytes) = timeout(READ_TIMEOUT, self.user.stream.read_raw()).await else {
+                    self.received = self.contacts * self.rounds;
                     break;
                 };
-                progress.add(self.take(&bytes?)?);
+                progress.add(self.handle_input(&bytes?)?);
             }
         }
         Ok(self)
     }
 
     /// Counts the presences in the received bytes and returns their number. Echoes of the user's own presence are ignored.
-    fn take(&mut self, bytes: &[u8]) -> Result<u64, Error> {
+    fn handle_input(&mut self, bytes: &[u8]) -> Result<u64, Error> {
         if bytes.is_empty() {
             return Err(vesta_client::Error::Closed.into());
         }
         let mut sent_us = Vec::new();
         let (position, orders) = (self.position, &mut self.orders);
-        self.reader.take(bytes, |probe| {
+        self.reader.scan(bytes, |probe| {
             let (sender, round) = (probe.number >> ROUND_BITS, probe.number & ((1 << ROUND_BITS) - 1));
             let order = orders.get_mut(sender as usize).filter(|_| sender != position);
-            if order.is_some_and(|order| order.take(round)) {
+            if order.is_some_and(|order| order.record(round)) {
                 sent_us.push(probe.sent_us);
             }
         });
         let count = sent_us.len() as u64;
-        self.came += count;
-        self.recorder.take(self.recorder.now_us(), sent_us);
+        self.received += count;
+        self.recorder.record(self.recorder.now_us(), sent_us);
         Ok(count)
     }
 
     fn add_to(&self, tally: &mut Tally) {
         for (_, order) in self.orders.iter().enumerate().filter(|(sender, _)| *sender as u64 != self.position) {
             tally.add("lost", order.lost(self.rounds));
-            tally.add("doubled", order.doubled);
-            tally.add("overtaken", order.overtaken);
+            tally.add("doubled", order.duplicates);
+            tally.add("overtaken", order.reordered);
         }
     }
 }

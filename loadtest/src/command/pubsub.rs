@@ -7,25 +7,25 @@ use clap::Args;
 use vesta_client::Stream;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, PresenceType, StanzaType, ns};
 
-use super::Common;
-use super::audience::{Participant, answer, count, talk};
-use crate::crew::{Gate, Run, Scenario, Worker};
+use super::CommonArguments;
+use super::audience::{Participant, wait_for_stanza, tally_audience, exchange_messages};
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
-use crate::probe::Writer;
+use crate::probe::ProbeWriter;
 use crate::process::Processes;
 use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
 
 /// Concurrent logins.
-const AT_ONCE: usize = 8;
+const CONCURRENCY: usize = 8;
 
 #[derive(Debug, Args)]
 pub struct Pubsub {
     #[command(flatten)]
-    common: Common,
+    common: CommonArguments,
     /// Number of nodes.
     #[arg(long, default_value_t = 1)]
     nodes: usize,
@@ -52,7 +52,7 @@ pub struct Pubsub {
 async fn request(stream: &mut Stream, service: &Jid, verb: Element) -> Result<(), Error> {
     let pubsub = Element::new(ns::PUBSUB, "pubsub").with_child(verb);
     stream.send(&Envelope::iq(IqType::Set, "pubsub", Some(&pubsub)).with_to(service.clone())).await?;
-    answer(stream, "a pubsub result", |stanza| stanza.kind == StanzaType::Iq(IqType::Result)).await
+    wait_for_stanza(stream, "a pubsub result", |stanza| stanza.kind == StanzaType::Iq(IqType::Result)).await
 }
 
 impl Scenario for Pubsub {
@@ -62,24 +62,24 @@ impl Scenario for Pubsub {
         &self.common.processes
     }
 
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        let ((target, accounts), size) = (self.common.open()?, self.subscribers.get());
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let ((target, accounts), size) = (self.common.load()?, self.subscribers.get());
         if self.nodes.saturating_mul(size) > accounts.len() {
             return Err(Error::Usage(format!("{} nodes with {size} subscribers need as many accounts", self.nodes)));
         }
         let service = self.service.clone().unwrap_or_else(|| format!("pubsub.{}", target.domain()));
         let service = Jid::parse(&service).map_err(|error| Error::Usage(format!("{service}: {error}")))?;
         let (progress, recorder) = (worker.progress.clone(), Arc::new(Recorder::default()));
-        worker.meet(Gate::Start).await?;
+        worker.wait_at(Barrier::Start).await?;
         let (nodes, mut subscribers) = (worker.share.range(self.nodes), Vec::new());
-        progress.begin("subscribing", (nodes.len() * size) as u64);
+        progress.begin_stage("subscribing", (nodes.len() * size) as u64);
         for number in nodes {
             let node = format!("load{}-{number}", std::process::id());
-            let subscribe = async |place: usize| {
-                let account = &accounts[number * size + place];
+            let subscribe = async |index: usize| {
+                let account = &accounts[number * size + index];
                 let (mut stream, jid) = log_in(&target, account, self.common.mechanism, "pubsub").await?;
                 stream.send(&Envelope::new(StanzaType::Presence(PresenceType::Available))).await?;
-                if place == 0 {
+                if index == 0 {
                     request(&mut stream, &service, Element::new(ns::PUBSUB, "create").with("node", &node)).await?;
                 }
                 request(
@@ -88,25 +88,25 @@ impl Scenario for Pubsub {
                     Element::new(ns::PUBSUB, "subscribe").with("node", &node).with("jid", jid.bare_str()),
                 )
                 .await?;
-                let writer = Writer::to_node(service.as_str(), &node, self.bytes);
-                Ok::<_, Error>(Participant::new(stream, (place, 1), self.window, writer, recorder.clone()))
+                let writer = ProbeWriter::to_node(service.as_str(), &node, self.bytes);
+                Ok::<_, Error>(Participant::new(stream, (index, 1), self.window, writer, recorder.clone()))
             };
             subscribers.push(Box::pin(subscribe(0)).await?);
-            subscribers.extend(for_each(1..size, AT_ONCE, &progress, subscribe).await?);
+            subscribers.extend(for_each(1..size, CONCURRENCY, &progress, subscribe).await?);
         }
-        worker.meet(Gate::Connected).await?;
-        let subscribers = talk(subscribers, self.warm_up, "warming up", &progress).await?;
-        worker.meet(Gate::Begin).await?;
+        worker.wait_at(Barrier::Connected).await?;
+        let subscribers = exchange_messages(subscribers, self.warm_up, "warming up", &progress).await?;
+        worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
-        let subscribers = talk(subscribers, self.items, "publishing", &progress).await?;
-        worker.meet(Gate::End).await?;
+        let subscribers = exchange_messages(subscribers, self.items, "publishing", &progress).await?;
+        worker.wait_at(Barrier::End).await?;
         recorder.end();
-        let mut tally = recorder.tally();
-        subscribers.chunks(size).for_each(|node| count(node, &mut tally));
+        let mut tally = recorder.take_tally();
+        subscribers.chunks(size).for_each(|node| tally_audience(node, &mut tally));
         Ok(tally)
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         let report = Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
             .with("nodes", self.nodes)

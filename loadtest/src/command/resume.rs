@@ -12,15 +12,15 @@ use vesta_client::{Backoff, Stream};
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::{FullJid, PresenceType, StanzaType};
 
-use super::Common;
+use super::CommonArguments;
 use super::login::log_out;
 use crate::account::Account;
-use crate::crew::{Gate, Run, Scenario, Worker};
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::fast;
 use crate::for_each::for_each;
-use crate::login::{enter, log_in};
-use crate::management;
+use crate::login::{connect_and_authenticate, log_in};
+use crate::stream_management;
 use crate::process::Processes;
 use crate::random::Random;
 use crate::recorder::Recorder;
@@ -29,13 +29,13 @@ use crate::tally::Tally;
 use crate::target::Target;
 
 /// The timeout for each wait on the server while sessions are established.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Arguments of the `resume` command.
 #[derive(Debug, Args)]
 pub struct Resume {
     #[command(flatten)]
-    common: Common,
+    common: CommonArguments,
     /// Number of sessions. Accounts are used round-robin. Default: one per account.
     #[arg(long)]
     sessions: Option<usize>,
@@ -66,7 +66,7 @@ struct Session {
 }
 
 /// The accounts and endpoints that the sessions use.
-struct Place {
+struct ResumeContext {
     accounts: Vec<Account>,
     /// One for each endpoint.
     targets: Vec<Target>,
@@ -79,56 +79,56 @@ impl Scenario for Resume {
         &self.common.processes
     }
 
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        let (_, accounts) = self.common.open()?;
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let (_, accounts) = self.common.load()?;
         let numbers = worker.share.range(self.sessions.unwrap_or(accounts.len()));
-        let place = Place { accounts, targets: self.common.target.each().map(Target::new).collect::<Result<_, _>>()? };
+        let context = ResumeContext { accounts, targets: self.common.target.per_server().map(Target::new).collect::<Result<_, _>>()? };
         let (progress, recorder) = (worker.progress.clone(), Recorder::default());
-        progress.begin("logging in", numbers.len() as u64);
-        let arrive = |number| self.arrive(&place, number);
-        let arrived = for_each(numbers, self.at_once, &progress, arrive).await?;
-        let (sessions, streams): (Vec<_>, Vec<_>) = arrived.into_iter().unzip();
-        worker.meet(Gate::Begin).await?;
+        progress.begin_stage("logging in", numbers.len() as u64);
+        let open = |number| self.open_session(&context, number);
+        let opened = for_each(numbers, self.at_once, &progress, open).await?;
+        let (sessions, streams): (Vec<_>, Vec<_>) = opened.into_iter().unzip();
+        worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
         let began_us = recorder.now_us();
         drop(streams);
-        progress.begin("resuming", sessions.len() as u64);
-        let (is_told, refused) = (AtomicBool::new(false), AtomicU64::new(0));
+        progress.begin_stage("resuming", sessions.len() as u64);
+        let (is_reported, refused) = (AtomicBool::new(false), AtomicU64::new(0));
         let resume = async |session: Session| {
             for attempt in 0..self.attempts {
-                match self.resume(&place, &session).await {
+                match self.resume(&context, &session).await {
                     Ok(stream) => {
-                        recorder.take(recorder.now_us(), [began_us]);
+                        recorder.record(recorder.now_us(), [began_us]);
                         return Ok(Some(stream));
                     }
-                    Err(error) if !is_told.swap(true, Ordering::Relaxed) => {
+                    Err(error) if !is_reported.swap(true, Ordering::Relaxed) => {
                         eprintln!("the first that is not resumed: {error}")
                     }
                     Err(_) => {}
                 }
                 refused.fetch_add(1, Ordering::Relaxed);
-                let chance = Random::new(attempt.into(), session.number as u64).unit() * u64::MAX as f64;
-                sleep(Backoff::default().pause(attempt, chance as u64).unwrap_or_default()).await;
+                let jitter = Random::new(attempt.into(), session.number as u64).fraction() * u64::MAX as f64;
+                sleep(Backoff::default().pause(attempt, jitter as u64).unwrap_or_default()).await;
             }
             Ok(None)
         };
         let resumed = for_each(sessions, self.resume_at_once, &progress, resume).await?;
-        worker.meet(Gate::End).await?;
-        let mut tally = recorder.tally();
+        worker.wait_at(Barrier::End).await?;
+        let mut tally = recorder.take_tally();
         tally.add("sessions", resumed.len() as u64);
         tally.add("refused", refused.load(Ordering::Relaxed));
         tally.add("not_resumed", resumed.iter().filter(|stream| stream.is_none()).count() as u64);
-        progress.begin("logging out", tally.events());
+        progress.begin_stage("logging out", tally.events());
         for_each(resumed.into_iter().flatten(), self.at_once, &progress, log_out).await?;
         Ok(tally)
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         Ok(Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
             .with("login", if self.fast { "fast" } else { "sasl" })
             .with("sessions", run.tally.count("sessions"))
-            .with("endpoints", self.common.target.each().count())
+            .with("endpoints", self.common.target.per_server().count())
             .with("at_once", self.resume_at_once)
             .with_cost("resumptions", run.tally.events(), &run.cost())
             .with_latencies(&run.tally.latencies)
@@ -140,32 +140,32 @@ impl Scenario for Resume {
 
 impl Resume {
     /// Logs in, and makes the session available on a managed stream.
-    async fn arrive(&self, place: &Place, number: usize) -> Result<(Session, Stream), Error> {
-        let (account, resource) = (&place.accounts[number % place.accounts.len()], format!("resume{number}"));
-        let (mut stream, jid) = log_in(place.target(number), account, self.common.mechanism, &resource).await?;
-        let Some(id) = management::enable(&mut stream, true).await? else {
+    async fn open_session(&self, context: &ResumeContext, number: usize) -> Result<(Session, Stream), Error> {
+        let (account, resource) = (&context.accounts[number % context.accounts.len()], format!("resume{number}"));
+        let (mut stream, jid) = log_in(context.target(number), account, self.common.mechanism, &resource).await?;
+        let Some(id) = stream_management::enable(&mut stream, true).await? else {
             return Err(Error::Usage("the server resumes no streams".into()));
         };
         stream.send_raw(b"<presence/>").await?;
         let handled = stanzas_until_presence(&mut stream, &jid).await?;
-        let token = if self.fast { Some(fast::get_token(place.target(number), account, number).await?) } else { None };
+        let token = if self.fast { Some(fast::get_token(context.target(number), account, number).await?) } else { None };
         Ok((Session { number, id, sent: 1, handled, token }, stream))
     }
 
     /// Resumes the session at the next endpoint.
-    async fn resume(&self, place: &Place, session: &Session) -> Result<Stream, Error> {
+    async fn resume(&self, context: &ResumeContext, session: &Session) -> Result<Stream, Error> {
         let Session { number, id, sent, handled, token } = session;
-        let account = &place.accounts[number % place.accounts.len()];
+        let account = &context.accounts[number % context.accounts.len()];
         let (stream, outcome) = match token {
             Some(token) => {
                 let resume = vesta_xmpp::management::Command::Resume { previous: id.clone(), handled: *handled };
                 let resumed =
-                    timeout(SILENCE_MAX, fast::resume(place.target(number + 1), account, (*number, token), resume));
+                    timeout(READ_TIMEOUT, fast::resume(context.target(number + 1), account, (*number, token), resume));
                 resumed.await.map_err(|_| Error::TimedOut("a resumption"))??
             }
             None => {
-                let mut stream = enter(place.target(number + 1), account, self.common.mechanism).await?;
-                let outcome = management::resume(&mut stream, id, *handled).await?;
+                let mut stream = connect_and_authenticate(context.target(number + 1), account, self.common.mechanism).await?;
+                let outcome = stream_management::resume(&mut stream, id, *handled).await?;
                 (stream, outcome)
             }
         };
@@ -178,7 +178,7 @@ impl Resume {
     }
 }
 
-impl Place {
+impl ResumeContext {
     fn target(&self, number: usize) -> &Target {
         &self.targets[number % self.targets.len()]
     }
@@ -188,7 +188,7 @@ impl Place {
 async fn stanzas_until_presence(stream: &mut Stream, jid: &FullJid) -> Result<u32, Error> {
     let mut stanzas = 0;
     loop {
-        let item = timeout(SILENCE_MAX, stream.next()).await.map_err(|_| Error::TimedOut("the own presence"))??;
+        let item = timeout(READ_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut("the own presence"))??;
         match item {
             Item::Stanza(stanza) => {
                 stanzas += 1;

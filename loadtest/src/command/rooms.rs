@@ -17,15 +17,15 @@ use vesta_xmpp::payload::muc::owner::Query;
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::{BareJid, Envelope, Flags, IqType, MessageType, PresenceType, StanzaType};
 
-use super::Common;
-use super::audience::{Participant, answer, count, talk};
-use super::offline::with_stretch;
+use super::CommonArguments;
+use super::audience::{Participant, wait_for_stanza, tally_audience, exchange_messages};
+use super::offline::with_phase;
 use crate::account::Account;
-use crate::crew::{Gate, Run, Scenario, Worker};
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
-use crate::probe::Writer;
+use crate::probe::ProbeWriter;
 use crate::process::Processes;
 use crate::progress::Progress;
 use crate::recorder::Recorder;
@@ -34,13 +34,13 @@ use crate::tally::Tally;
 use crate::target::Target;
 
 /// The number of rooms that each process fills concurrently, and of occupants that join one room concurrently.
-const AT_ONCE: usize = 8;
+const CONCURRENCY: usize = 8;
 
 /// Arguments of the `rooms` command.
 #[derive(Debug, Args)]
 pub struct Rooms {
     #[command(flatten)]
-    common: Common,
+    common: CommonArguments,
     /// How many rooms.
     #[arg(long, default_value_t = 10)]
     rooms: usize,
@@ -74,34 +74,34 @@ impl Scenario for Rooms {
         &self.common.processes
     }
 
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        let (target, accounts) = self.common.open()?;
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let (target, accounts) = self.common.load()?;
         if self.rooms * self.occupants > accounts.len() || self.occupants == 0 {
             return Err(Error::Usage(format!("{} rooms of {} need as many accounts", self.rooms, self.occupants)));
         }
         let (progress, recorder) = (worker.progress.clone(), Arc::new(Recorder::default()));
-        worker.meet(Gate::Start).await?;
+        worker.wait_at(Barrier::Start).await?;
         let rooms = worker.share.range(self.rooms);
-        progress.begin("entering rooms", (rooms.len() * self.occupants) as u64);
+        progress.begin_stage("entering rooms", (rooms.len() * self.occupants) as u64);
         let fill = |room: usize| {
             let accounts = &accounts[room * self.occupants..(room + 1) * self.occupants];
-            self.fill(&target, room, accounts, &recorder, &progress)
+            self.populate_room(&target, room, accounts, &recorder, &progress)
         };
-        let uncounted = Progress::default();
-        let occupants = for_each(rooms, AT_ONCE, &uncounted, fill).await?.into_iter().flatten().collect();
-        worker.meet(Gate::Connected).await?;
-        let occupants = talk(occupants, self.warm_up, "warming up", &progress).await?;
-        worker.meet(Gate::Begin).await?;
+        let hidden_progress = Progress::default();
+        let occupants = for_each(rooms, CONCURRENCY, &hidden_progress, fill).await?.into_iter().flatten().collect();
+        worker.wait_at(Barrier::Connected).await?;
+        let occupants = exchange_messages(occupants, self.warm_up, "warming up", &progress).await?;
+        worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
-        let occupants = talk(occupants, self.messages, "talking", &progress).await?;
-        worker.meet(Gate::End).await?;
+        let occupants = exchange_messages(occupants, self.messages, "talking", &progress).await?;
+        worker.wait_at(Barrier::End).await?;
         recorder.end();
-        let mut tally = recorder.tally();
-        occupants.chunks(self.occupants).for_each(|room| count(room, &mut tally));
+        let mut tally = recorder.take_tally();
+        occupants.chunks(self.occupants).for_each(|room| tally_audience(room, &mut tally));
         Ok(tally)
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         let report = Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
             .with("rooms", self.rooms)
@@ -112,7 +112,7 @@ impl Scenario for Rooms {
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally);
         let entered = (self.rooms * self.occupants) as u64;
-        let report = with_stretch(report, "entered", entered, &run.cost_between(Gate::Start, Gate::Connected));
+        let report = with_phase(report, "entered", entered, &run.cost_between(Barrier::Start, Barrier::Connected));
         // Omit `speakers` unless it is set, so that reports stay comparable with those that lack the field.
         let report = match self.speakers {
             Some(_) => report.with("speakers", self.speakers()),
@@ -130,7 +130,7 @@ impl Rooms {
     }
 
     /// Creates a room and joins its occupants.
-    async fn fill(
+    async fn populate_room(
         &self,
         target: &Target,
         room: usize,
@@ -141,45 +141,45 @@ impl Rooms {
         let service = self.service.clone().unwrap_or_else(|| format!("rooms.{}", target.domain()));
         let address = format!("load{}-{room}@{service}", std::process::id());
         let address = BareJid::parse(&address).map_err(|error| Error::Usage(format!("{address}: {error}")))?;
-        let (all_are_in, _) = watch::channel(false);
+        let (all_joined, _) = watch::channel(false);
         let listening = Mutex::new(JoinSet::new());
-        let come = async |place: usize| {
-            let (mut stream, _) = log_in(target, &accounts[place], self.common.mechanism, "room").await?;
-            enter(&mut stream, &address, &format!("occupant{place}")).await?;
-            if place == 0 {
-                open(&mut stream, &address).await?;
+        let join_occupant = async |index: usize| {
+            let (mut stream, _) = log_in(target, &accounts[index], self.common.mechanism, "room").await?;
+            join_room(&mut stream, &address, &format!("occupant{index}")).await?;
+            if index == 0 {
+                unlock_room(&mut stream, &address).await?;
             }
             progress.add(1);
-            let listener = listen(place, stream, all_are_in.subscribe());
+            let listener = drain_until_all_joined(index, stream, all_joined.subscribe());
             listening.lock().unwrap_or_else(PoisonError::into_inner).spawn(listener);
             Ok::<_, Error>(())
         };
-        Box::pin(come(0)).await?;
-        for_each(1..accounts.len(), AT_ONCE, &Progress::default(), come).await?;
-        all_are_in.send_replace(true);
+        Box::pin(join_occupant(0)).await?;
+        for_each(1..accounts.len(), CONCURRENCY, &Progress::default(), join_occupant).await?;
+        all_joined.send_replace(true);
         let mut listening = listening.into_inner().unwrap_or_else(PoisonError::into_inner);
         let mut streams = Vec::with_capacity(accounts.len());
         while let Some(ended) = listening.join_next().await {
             streams.push(ended.map_err(Error::task)??);
         }
-        streams.sort_by_key(|(place, _)| *place);
-        let occupant = |(place, stream)| {
-            let writer = Writer::to_room(address.as_str(), self.bytes);
-            Participant::new(stream, (place, self.speakers()), self.window, writer, recorder.clone())
+        streams.sort_by_key(|(index, _)| *index);
+        let occupant = |(index, stream)| {
+            let writer = ProbeWriter::to_room(address.as_str(), self.bytes);
+            Participant::new(stream, (index, self.speakers()), self.window, writer, recorder.clone())
         };
         Ok(streams.into_iter().map(occupant).collect())
     }
 }
 
 /// Reads an occupant's stream while the others join, because the server disconnects a client that stops reading.
-async fn listen(
-    place: usize,
+async fn drain_until_all_joined(
+    index: usize,
     mut stream: Stream,
-    mut all_are_in: watch::Receiver<bool>,
+    mut all_joined: watch::Receiver<bool>,
 ) -> Result<(usize, Stream), Error> {
     loop {
         tokio::select! {
-            _ = all_are_in.wait_for(|all| *all) => return Ok((place, stream)),
+            _ = all_joined.wait_for(|all| *all) => return Ok((index, stream)),
             item = stream.next() => {
                 if matches!(item?, Item::Close) {
                     return Err(vesta_client::Error::Closed.into());
@@ -190,20 +190,20 @@ async fn listen(
 }
 
 /// Joins a room without history, and waits for the subject, which the room sends last (XEP-0045 §7.2.15).
-async fn enter(stream: &mut Stream, room: &BareJid, nick: &str) -> Result<(), Error> {
+async fn join_room(stream: &mut Stream, room: &BareJid, nick: &str) -> Result<(), Error> {
     let address = room.with_resource(nick).map_err(|error| Error::Usage(error.to_string()))?;
     let mut presence = Envelope::new(StanzaType::Presence(PresenceType::Available)).with_to(address);
     presence.append(&Join { history: HistoryRequest::NONE, ..Join::default() }.to_element());
     stream.send(&presence).await?;
-    answer(stream, "the subject of a room", |stanza| {
+    wait_for_stanza(stream, "the subject of a room", |stanza| {
         stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.flags.has(Flags::SUBJECT)
     })
     .await
 }
 
 /// Unlocks a newly created room (XEP-0045 §10.1.2).
-async fn open(stream: &mut Stream, room: &BareJid) -> Result<(), Error> {
+async fn unlock_room(stream: &mut Stream, room: &BareJid) -> Result<(), Error> {
     let query = Query::Configure(Some(Form::new(FormKind::Submit))).to_element();
     stream.send(&Envelope::iq(IqType::Set, "open", Some(&query)).with_to(room.clone())).await?;
-    answer(stream, "an open room", |stanza| stanza.kind == StanzaType::Iq(IqType::Result)).await
+    wait_for_stanza(stream, "an open room", |stanza| stanza.kind == StanzaType::Iq(IqType::Result)).await
 }

@@ -12,10 +12,10 @@ use tokio::time::timeout;
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::{BareJid, Envelope, IqType, PresenceType, StanzaType};
 
-use super::Common;
+use super::CommonArguments;
 use super::login::log_out;
-use crate::contacts::{Circles, ContactArguments, ROSTER_GET, User};
-use crate::crew::{Gate, Run, Scenario, Worker};
+use crate::contacts::{ContactGroups, ContactArguments, ROSTER_GET, User};
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::process::Processes;
@@ -24,7 +24,7 @@ use crate::report::Report;
 use crate::tally::Tally;
 
 /// How long a user waits for contacts' presence without receiving anything.
-const SILENCE_MAX: Duration = Duration::from_secs(20);
+const READ_TIMEOUT: Duration = Duration::from_secs(20);
 /// The resource of all users in the storm: presence of other sessions does not count.
 const RESOURCE: &str = "storm";
 
@@ -32,7 +32,7 @@ const RESOURCE: &str = "storm";
 #[derive(Debug, Args)]
 pub struct Storm {
     #[command(flatten)]
-    common: Common,
+    common: CommonArguments,
     #[command(flatten)]
     contacts: ContactArguments,
     /// Concurrent logins per process during the storm.
@@ -47,40 +47,40 @@ impl Scenario for Storm {
         &self.common.processes
     }
 
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        let (target, accounts) = self.common.open()?;
-        let circles = Arc::new(Circles::new(target, accounts, self.common.mechanism, &self.contacts)?);
-        let (numbers, progress) = (circles.users(worker.share), worker.progress.clone());
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let (target, accounts) = self.common.load()?;
+        let groups = Arc::new(ContactGroups::new(target, accounts, self.common.mechanism, &self.contacts)?);
+        let (numbers, progress) = (groups.users(worker.share), worker.progress.clone());
         // Build the rosters first. This costs one login even for a user whose roster exists.
-        let users = circles.gather(numbers.clone(), "before-storm", &progress).await?;
-        progress.begin("logging out", users.len() as u64);
+        let users = groups.prepare_users(numbers.clone(), "before-storm", &progress).await?;
+        progress.begin_stage("logging out", users.len() as u64);
         for_each(users, self.contacts.at_once, &progress, |user| log_out(user.stream)).await?;
-        let (recorder, gate) = (Arc::new(Recorder::default()), Arc::new(Semaphore::new(self.storm_at_once.max(1))));
-        worker.meet(Gate::Begin).await?;
+        let (recorder, permits) = (Arc::new(Recorder::default()), Arc::new(Semaphore::new(self.storm_at_once.max(1))));
+        worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
         let began_us = recorder.now_us();
-        progress.begin("storming", numbers.len() as u64);
+        progress.begin_stage("storming", numbers.len() as u64);
         let mut tasks = JoinSet::new();
         for number in numbers {
-            tasks.spawn(arrive(circles.clone(), number, gate.clone()));
+            tasks.spawn(log_in_and_await_contacts(groups.clone(), number, permits.clone()));
         }
-        let (mut arrived, mut unseen) = (Vec::new(), 0);
+        let (mut online_users, mut unseen) = (Vec::new(), 0);
         while let Some(ended) = tasks.join_next().await {
             let (user, missing) = ended.map_err(Error::task)??;
-            recorder.take(recorder.now_us(), [began_us]);
+            recorder.record(recorder.now_us(), [began_us]);
             progress.add(1);
             unseen += missing as u64;
             // Keep the connection open, because other users are still waiting for this user's presence.
-            arrived.push(user);
+            online_users.push(user);
         }
-        worker.meet(Gate::End).await?;
-        let mut tally = recorder.tally();
-        tally.add("users", arrived.len() as u64);
+        worker.wait_at(Barrier::End).await?;
+        let mut tally = recorder.take_tally();
+        tally.add("users", online_users.len() as u64);
         tally.add("unseen", unseen);
         Ok(tally)
     }
 
-    fn report(&self, run: &Run) -> Result<Report, Error> {
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
         Ok(Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
             .with("users", run.tally.count("users"))
@@ -94,20 +94,20 @@ impl Scenario for Storm {
 }
 
 /// Logs in and waits for the contacts' presence. Also returns the number of contacts that were not seen.
-async fn arrive(circles: Arc<Circles>, number: usize, gate: Arc<Semaphore>) -> Result<(User, usize), Error> {
-    let others = circles.circle(number).filter(|other| *other != number);
-    let mut missing = others.map(|other| circles.jid(other)).collect::<Result<HashSet<_>, _>>()?;
-    let permit = gate.acquire().await;
-    let mut user = circles.log_in(number, RESOURCE).await?;
+async fn log_in_and_await_contacts(groups: Arc<ContactGroups>, number: usize, permits: Arc<Semaphore>) -> Result<(User, usize), Error> {
+    let others = groups.group_of(number).filter(|other| *other != number);
+    let mut missing = others.map(|other| groups.jid(other)).collect::<Result<HashSet<_>, _>>()?;
+    let permit = permits.acquire().await;
+    let mut user = groups.log_in(number, RESOURCE).await?;
     user.stream.send_raw([ROSTER_GET, "<presence/>"].concat().as_bytes()).await?;
     drop(permit);
     let mut has_roster = false;
     while !has_roster || !missing.is_empty() {
-        let Ok(item) = timeout(SILENCE_MAX, user.stream.next()).await else { break };
+        let Ok(item) = timeout(READ_TIMEOUT, user.stream.next()).await else { break };
         match item? {
             Item::Stanza(stanza) => {
-                has_roster |= is_roster(&stanza);
-                if let Some(contact) = arrived_contact(&stanza) {
+                has_roster |= is_roster_result(&stanza);
+                if let Some(contact) = available_contact(&stanza) {
                     missing.remove(&contact);
                 }
             }
@@ -118,12 +118,12 @@ async fn arrive(circles: Arc<Circles>, number: usize, gate: Arc<Semaphore>) -> R
     Ok((user, missing.len()))
 }
 
-fn is_roster(stanza: &Envelope) -> bool {
+fn is_roster_result(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Iq(IqType::Result) && stanza.id.as_deref() == Some("roster")
 }
 
 /// The sender of an available presence, if it comes from a session in the storm.
-fn arrived_contact(stanza: &Envelope) -> Option<BareJid> {
+fn available_contact(stanza: &Envelope) -> Option<BareJid> {
     let from = stanza.from.as_ref().filter(|from| from.resource() == Some(RESOURCE))?;
     (stanza.kind == StanzaType::Presence(PresenceType::Available)).then(|| from.to_bare())
 }

@@ -2,18 +2,18 @@
 
 use std::fmt::{self, Display};
 
-use super::chart::{WIDTH, class};
+use super::chart::{WIDTH, colour_class};
 use super::html::Escaped;
 use super::scale::Scale;
 use crate::runs::{Spread, figure};
 
 /// Height of a bar with its label above.
-const ROW: f64 = 46.0;
+const ROW_HEIGHT: f64 = 46.0;
 /// The horizontal range of the bars. Each value is printed to the right of its bar.
-const PLACE: (f64, f64) = (2.0, 332.0);
+const X_RANGE: (f64, f64) = (2.0, 332.0);
 
 /// A bar chart.
-pub struct Bars {
+pub struct BarChart {
     /// The chart's subject and unit.
     pub caption: String,
     /// The bars, from top to bottom.
@@ -30,17 +30,17 @@ pub struct Bar {
     pub value: Spread,
 }
 
-impl Display for Bars {
+impl Display for BarChart {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let greatest = self.bars.iter().map(|bar| bar.value.max).fold(0.0, f64::max);
-        let scale = Scale::to_exactly(greatest, PLACE);
-        let height = ROW * self.bars.len() as f64;
+        let scale = Scale::from_zero_exact(greatest, X_RANGE);
+        let height = ROW_HEIGHT * self.bars.len() as f64;
         let values = self.bars.iter().map(|bar| format!("{}: {}", bar.label, figure::format(bar.value.median)));
         let description = format!("{}. {}", self.caption, values.collect::<Vec<_>>().join(", "));
         writeln!(out, "<figure><figcaption>{}</figcaption>", Escaped(&self.caption))?;
         writeln!(out, "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\"><title>{}</title>", Escaped(description))?;
         for (row, bar) in self.bars.iter().enumerate() {
-            bar.write(out, &scale, row as f64 * ROW)?;
+            bar.write(out, &scale, row as f64 * ROW_HEIGHT)?;
         }
         writeln!(out, "</svg></figure>")
     }
@@ -48,12 +48,12 @@ impl Display for Bars {
 
 impl Bar {
     fn write(&self, out: &mut fmt::Formatter<'_>, scale: &Scale, top: f64) -> fmt::Result {
-        let [begin, end, min, max] = [0.0, self.value.median, self.value.min, self.value.max].map(|it| scale.at(it));
+        let [begin, end, min, max] = [0.0, self.value.median, self.value.min, self.value.max].map(|it| scale.coordinate(it));
         let (text, bar, middle) = (top + 14.0, top + 20.0, top + 29.0);
         // A zero-length bar stays visible.
         let width = (end - begin).max(1.0);
         writeln!(out, "<text x=\"{begin}\" y=\"{text}\">{}</text>", Escaped(&self.label))?;
-        let class = class(self.colour);
+        let class = colour_class(self.colour);
         writeln!(
             out,
             "<rect class=\"{class}\" x=\"{begin}\" y=\"{bar}\" width=\"{width:.1}\" height=\"18\" rx=\"2\"/>"
@@ -77,7 +77,7 @@ mod tests {
             Bar { label: label.into(), colour: 0, value }
         };
         let bars = vec![bar("vesta", &[1.0]), bar("R&D", &[3.0, 4.0, 5.0])];
-        let svg = Bars { caption: "CPU".into(), bars }.to_string();
+        let svg = BarChart { caption: "CPU".into(), bars }.to_string();
         // The value 5 corresponds to the full length of 330.
         assert!(svg.contains(r#"width="66.0""#) && svg.contains(r#"width="264.0""#), "{svg}");
         assert_eq!(svg.matches("whisker").count(), 1, "one run has no spread: {svg}");

@@ -9,9 +9,9 @@ use super::scale::Scale;
 pub const WIDTH: f64 = 400.0;
 const HEIGHT: f64 = 230.0;
 /// The range of the horizontal axis. It leaves space for tick labels on the left, and for half of the last label on the right.
-pub const ACROSS: (f64, f64) = (44.0, 376.0);
+pub const X_RANGE: (f64, f64) = (44.0, 376.0);
 /// The range of the vertical axis. Values grow upwards, while SVG coordinates grow downwards.
-pub const UPWARDS: (f64, f64) = (204.0, 10.0);
+pub const Y_RANGE: (f64, f64) = (204.0, 10.0);
 /// The number of colours in the style sheet.
 const COLOURS: usize = 8;
 
@@ -34,7 +34,7 @@ pub struct Axis {
     /// Maps values to coordinates.
     pub scale: Scale,
     /// The ticks: values with their labels.
-    pub marks: Vec<(f64, String)>,
+    pub ticks: Vec<(f64, String)>,
 }
 
 /// One data series of a line chart.
@@ -48,7 +48,7 @@ pub struct Line {
 }
 
 /// The CSS class that sets a colour and, for lines, a dash pattern.
-pub fn class(colour: usize) -> String {
+pub fn colour_class(colour: usize) -> String {
     format!("c{}", colour % COLOURS)
 }
 
@@ -57,8 +57,8 @@ impl Display for Chart {
         writeln!(out, "<figure><figcaption>{}</figcaption>", Escaped(&self.caption))?;
         writeln!(out, "<svg viewBox=\"0 0 {WIDTH} {HEIGHT}\" role=\"img\">")?;
         writeln!(out, "<title>{}</title>", Escaped(format_args!("{}. {}", self.caption, self.description)))?;
-        self.write_x(out)?;
-        self.write_y(out)?;
+        self.write_x_axis(out)?;
+        self.write_y_axis(out)?;
         for line in &self.lines {
             self.write_line(out, line)?;
         }
@@ -69,10 +69,10 @@ impl Display for Chart {
 }
 
 impl Chart {
-    fn write_x(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (bottom, top) = self.y.scale.place();
-        for (value, text) in &self.x.marks {
-            let x = self.x.scale.at(*value);
+    fn write_x_axis(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (bottom, top) = self.y.scale.range();
+        for (value, text) in &self.x.ticks {
+            let x = self.x.scale.coordinate(*value);
             writeln!(out, "<line class=\"grid\" x1=\"{x:.1}\" y1=\"{bottom}\" x2=\"{x:.1}\" y2=\"{top}\"/>")?;
             let y = bottom + 18.0;
             writeln!(out, "<text x=\"{x:.1}\" y=\"{y}\" text-anchor=\"middle\">{}</text>", Escaped(text))?;
@@ -80,10 +80,10 @@ impl Chart {
         Ok(())
     }
 
-    fn write_y(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (left, right) = self.x.scale.place();
-        for (value, text) in &self.y.marks {
-            let y = self.y.scale.at(*value);
+    fn write_y_axis(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (left, right) = self.x.scale.range();
+        for (value, text) in &self.y.ticks {
+            let y = self.y.scale.coordinate(*value);
             writeln!(out, "<line class=\"grid\" x1=\"{left}\" y1=\"{y:.1}\" x2=\"{right}\" y2=\"{y:.1}\"/>")?;
             let (x, baseline) = (left - 6.0, y + 4.0);
             writeln!(out, "<text x=\"{x}\" y=\"{baseline:.1}\" text-anchor=\"end\">{}</text>", Escaped(text))?;
@@ -92,9 +92,9 @@ impl Chart {
     }
 
     fn write_line(&self, out: &mut fmt::Formatter<'_>, line: &Line) -> fmt::Result {
-        write!(out, "<polyline class=\"line {}\" points=\"", class(line.colour))?;
+        write!(out, "<polyline class=\"line {}\" points=\"", colour_class(line.colour))?;
         for (x, y) in &line.points {
-            write!(out, "{:.1},{:.1} ", self.x.scale.at(*x), self.y.scale.at(*y))?;
+            write!(out, "{:.1},{:.1} ", self.x.scale.coordinate(*x), self.y.scale.coordinate(*y))?;
         }
         writeln!(out, "\"/>")
     }
@@ -104,7 +104,7 @@ impl Chart {
         write!(out, "<ul class=\"legend\">")?;
         for line in self.lines.iter().filter(|line| last.replace(line.colour) != Some(line.colour)) {
             let swatch = "<line class=\"line\" x1=\"0\" y1=\"4\" x2=\"28\" y2=\"4\"/>";
-            let class = class(line.colour);
+            let class = colour_class(line.colour);
             write!(out, "<li><svg class=\"swatch {class}\" viewBox=\"0 0 28 8\" aria-hidden=\"true\">{swatch}</svg>")?;
             write!(out, "{}</li>", Escaped(&line.label))?;
         }
@@ -118,10 +118,10 @@ mod tests {
 
     #[test]
     fn lines_go_through_their_points_and_the_legend_names_each_label_once() {
-        let axis = |place| Axis { scale: Scale::from_zero(10.0, place), marks: vec![(0.0, "0 <s>".into())] };
+        let axis = |range| Axis { scale: Scale::from_zero(10.0, range), ticks: vec![(0.0, "0 <s>".into())] };
         let line = |points| Line { label: "<vesta>".into(), colour: 9, points };
         let lines = vec![line(vec![(0.0, 0.0), (10.0, 10.0)]), line(vec![(5.0, 5.0)])];
-        let (x, y) = (axis(ACROSS), axis(UPWARDS));
+        let (x, y) = (axis(X_RANGE), axis(Y_RANGE));
         let svg = Chart { caption: "a & b".into(), description: "c".into(), x, y, lines }.to_string();
         assert!(svg.contains(r#"<polyline class="line c1" points="44.0,204.0 376.0,10.0 "/>"#), "{svg}");
         assert!(svg.contains("<title>a &amp; b. c</title>") && svg.contains(">0 &lt;s&gt;</text>"), "{svg}");

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 
 use super::html::Escaped;
 use super::{plots, tables};
-use crate::runs::{Group, Run, gather};
+use crate::runs::{Group, Run, group_runs};
 
 const STYLE: &str = include_str!("style.css");
 
@@ -12,13 +12,13 @@ const STYLE: &str = include_str!("style.css");
 pub struct Document<'a> {
     title: &'a str,
     groups: Vec<Group<'a>>,
-    count: usize,
+    run_count: usize,
 }
 
 impl<'a> Document<'a> {
     /// Creates the page for `runs`.
     pub fn new(title: &'a str, runs: &'a [Run]) -> Self {
-        Self { title, groups: gather(runs), count: runs.len() }
+        Self { title, groups: group_runs(runs), run_count: runs.len() }
     }
 }
 
@@ -31,8 +31,8 @@ impl Display for Document<'_> {
             out,
             "<meta name=\"color-scheme\" content=\"light dark\">\n<style>\n{STYLE}</style></head>\n<body><main>"
         )?;
-        writeln!(out, "<h1>{title}</h1>\n<p>{} runs of {} scenarios.</p>", self.count, self.groups.len())?;
-        writeln!(out, "{}", tables::circumstances(&self.groups))?;
+        writeln!(out, "<h1>{title}</h1>\n<p>{} runs of {} scenarios.</p>", self.run_count, self.groups.len())?;
+        writeln!(out, "{}", tables::environments(&self.groups))?;
         if let Some(overview) = tables::overview(&self.groups) {
             writeln!(out, "{overview}")?;
         }
@@ -47,8 +47,8 @@ impl Display for Document<'_> {
 fn write_group(out: &mut fmt::Formatter<'_>, group: &Group, labels: &[&str]) -> fmt::Result {
     let (scenario, parameters) = (Escaped(group.scenario), Escaped(&group.parameters));
     writeln!(out, "<section><h2>{scenario} <small>{parameters}</small></h2>")?;
-    writeln!(out, "{}<div class=\"plots\">", tables::headlines(group))?;
-    if let Some(bars) = plots::costs(group, labels) {
+    writeln!(out, "{}<div class=\"plots\">", tables::headline_figures(group))?;
+    if let Some(bars) = plots::cost_chart(group, labels) {
         write!(out, "{bars}")?;
     }
     for plot in [plots::latencies, plots::acknowledgements, plots::timeline] {
@@ -58,7 +58,7 @@ fn write_group(out: &mut fmt::Formatter<'_>, group: &Group, labels: &[&str]) -> 
     }
     writeln!(out, "</div><details><summary>All figures and commands</summary>\n{}", tables::all_figures(group))?;
     for series in &group.series {
-        for command in series.texts("command") {
+        for command in series.distinct_values("command") {
             writeln!(out, "<p>{}</p><pre tabindex=\"0\">{}</pre>", Escaped(series.label), Escaped(command))?;
         }
     }
@@ -82,8 +82,8 @@ mod tests {
             assert!(!html.contains(text) && html.contains(&escaped), "{text} in {html}");
         }
         assert_eq!(html.matches("role=\"img\"").count(), 3);
-        for elsewhere in ["http:", "https:", "src=", "href=", "<script", "@import", "url("] {
-            assert!(!html.contains(elsewhere), "{elsewhere}");
+        for external_reference in ["http:", "https:", "src=", "href=", "<script", "@import", "url("] {
+            assert!(!html.contains(external_reference), "{external_reference}");
         }
     }
 }

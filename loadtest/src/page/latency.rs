@@ -9,7 +9,7 @@ pub const PERCENTILES: [(f64, &str); 5] =
     [(0.301, "50 %"), (1.0, "90 %"), (2.0, "99 %"), (3.0, "99.9 %"), (4.0, "99.99 %")];
 
 /// Points closer than this along the axis are merged.
-const NEAR: f64 = 0.01;
+const MERGE_DISTANCE: f64 = 0.01;
 
 /// The combined curve of several histograms. Each consists of pairs of a bucket's upper bound and its count, in any order.
 pub fn curve(histograms: impl IntoIterator<Item = Vec<(f64, f64)>>) -> Vec<Point> {
@@ -21,13 +21,13 @@ pub fn curve(histograms: impl IntoIterator<Item = Vec<(f64, f64)>>) -> Vec<Point
     let mut points: Vec<Point> = Vec::new();
     let mut counted = 0.0;
     for (upper, count) in buckets {
-        let place = powers_of_ten(counted, total);
+        let start = percentile_position(counted, total);
         counted += count;
-        let next = powers_of_ten(counted, total).min(end);
+        let next = percentile_position(counted, total).min(end);
         // A bucket spans from the cumulative fraction before it to the cumulative fraction that includes it.
-        for x in [place, next] {
+        for x in [start, next] {
             match points.last_mut() {
-                Some(last) if x - last.0 < NEAR => *last = (last.0, upper.max(last.1)),
+                Some(last) if x - last.0 < MERGE_DISTANCE => *last = (last.0, upper.max(last.1)),
                 _ => points.push((x, upper)),
             }
         }
@@ -35,7 +35,7 @@ pub fn curve(histograms: impl IntoIterator<Item = Vec<(f64, f64)>>) -> Vec<Point
     points
 }
 
-fn powers_of_ten(counted: f64, total: f64) -> f64 {
+fn percentile_position(counted: f64, total: f64) -> f64 {
     let above = (total - counted) / total;
     if above > 0.0 { -above.log10() } else { f64::INFINITY }
 }

@@ -4,7 +4,7 @@ use std::fmt::{self, Display, Write as _};
 
 use super::html::{Cell, Table};
 use super::tables;
-use crate::runs::{Group, Run, gather};
+use crate::runs::{Group, Run, group_runs};
 
 /// The result tables and commands of load test runs, displayed as Markdown.
 pub struct Markdown<'a> {
@@ -14,19 +14,19 @@ pub struct Markdown<'a> {
 impl<'a> Markdown<'a> {
     /// Creates the tables for `runs`.
     pub fn new(runs: &'a [Run]) -> Self {
-        Self { groups: gather(runs) }
+        Self { groups: group_runs(runs) }
     }
 }
 
 impl Display for Markdown<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_table(out, &tables::circumstances(&self.groups))?;
+        write_table(out, &tables::environments(&self.groups))?;
         if let Some(overview) = tables::overview(&self.groups) {
             write_table(out, &overview)?;
         }
         for group in &self.groups {
-            writeln!(out, "## {}\n", Inline(&group.title()))?;
-            write_table(out, &tables::headlines(group))?;
+            writeln!(out, "## {}\n", EscapedMarkdown(&group.title()))?;
+            write_table(out, &tables::headline_figures(group))?;
             write_commands(out, group)?;
         }
         Ok(())
@@ -34,12 +34,12 @@ impl Display for Markdown<'_> {
 }
 
 fn write_table(out: &mut fmt::Formatter<'_>, table: &Table) -> fmt::Result {
-    writeln!(out, "{}\n", Inline(&table.caption))?;
+    writeln!(out, "{}\n", EscapedMarkdown(&table.caption))?;
     write_row(out, table.columns.iter().map(String::as_str))?;
     let rule = if table.is_numeric { "---:" } else { "---" };
     write_row(out, std::iter::once("---").chain(std::iter::repeat_n(rule, table.columns.len().saturating_sub(1))))?;
     for (header, cells) in &table.rows {
-        let cells: Vec<String> = std::iter::once(header).chain(cells).map(whole).collect();
+        let cells: Vec<String> = std::iter::once(header).chain(cells).map(text_with_note).collect();
         write_row(out, cells.iter().map(String::as_str))?;
     }
     out.write_char('\n')
@@ -48,12 +48,12 @@ fn write_table(out: &mut fmt::Formatter<'_>, table: &Table) -> fmt::Result {
 fn write_row<'a>(out: &mut fmt::Formatter<'_>, cells: impl Iterator<Item = &'a str>) -> fmt::Result {
     out.write_char('|')?;
     for cell in cells {
-        write!(out, " {} |", Inline(cell))?;
+        write!(out, " {} |", EscapedMarkdown(cell))?;
     }
     out.write_char('\n')
 }
 
-fn whole(cell: &Cell) -> String {
+fn text_with_note(cell: &Cell) -> String {
     match &cell.note {
         Some(note) => format!("{} {note}", cell.text),
         None => cell.text.clone(),
@@ -62,7 +62,7 @@ fn whole(cell: &Cell) -> String {
 
 /// Writes the first command of each label. The other runs' commands differ in ports and process ids.
 fn write_commands(out: &mut fmt::Formatter<'_>, group: &Group) -> fmt::Result {
-    let commands = group.series.iter().filter_map(|series| series.texts("command").into_iter().next());
+    let commands = group.series.iter().filter_map(|series| series.distinct_values("command").into_iter().next());
     let commands: Vec<String> = commands.map(|command| command.replace(['\n', '\r'], " ")).collect();
     for command in &commands {
         writeln!(out, "    {command}")?;
@@ -74,9 +74,9 @@ fn write_commands(out: &mut fmt::Formatter<'_>, group: &Group) -> fmt::Result {
 }
 
 /// Text escaped for use within a Markdown line or table cell.
-struct Inline<'a>(&'a str);
+struct EscapedMarkdown<'a>(&'a str);
 
-impl Display for Inline<'_> {
+impl Display for EscapedMarkdown<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         for letter in self.0.chars() {
             match letter {

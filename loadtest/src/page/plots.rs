@@ -1,60 +1,60 @@
 //! Builds the charts of one scenario: cost, latency percentiles and throughput.
 
-use super::bars::{Bar, Bars};
-use super::chart::{ACROSS, Axis, Chart, Line, UPWARDS};
+use super::bars::{Bar, BarChart};
+use super::chart::{X_RANGE, Axis, Chart, Line, Y_RANGE};
 use super::latency::{self, PERCENTILES};
 use super::scale::Scale;
 use crate::runs::{Group, Series, figure};
 
 /// Rates that differ by more than this factor are drawn on a logarithmic axis.
-const FAR_APART: f64 = 20.0;
+const LOG_SCALE_RATIO: f64 = 20.0;
 
 /// A bar chart of the server's cost per event or session, by label. Returns `None` if no run measured it.
-pub fn costs(group: &Group, labels: &[&str]) -> Option<Bars> {
+pub fn cost_chart(group: &Group, labels: &[&str]) -> Option<BarChart> {
     const COSTS: [(&str, &str); 2] = [
         (figure::CPU, "CPU seconds of the server per 100,000 events"),
         ("bytes_per_session", "Memory of the server per session, in bytes"),
     ];
-    let of = |(figure, caption)| bars(group, labels, figure, caption);
-    COSTS.into_iter().find_map(of)
+    let chart_for = |(figure, caption)| bar_chart(group, labels, figure, caption);
+    COSTS.into_iter().find_map(chart_for)
 }
 
-fn bars(group: &Group, labels: &[&str], figure: &str, caption: &str) -> Option<Bars> {
+fn bar_chart(group: &Group, labels: &[&str], figure: &str, caption: &str) -> Option<BarChart> {
     let bar = |series: &Series| {
         let value = series.spread(figure)?;
         Some(Bar { label: series.label.to_owned(), colour: colour(series, labels), value })
     };
     let bars: Vec<Bar> = group.series.iter().filter_map(bar).collect();
-    (!bars.is_empty()).then(|| Bars { caption: caption.to_owned(), bars })
+    (!bars.is_empty()).then(|| BarChart { caption: caption.to_owned(), bars })
 }
 
 /// A chart of latency by percentile, which combines all runs of each label.
 pub fn latencies(group: &Group, labels: &[&str]) -> Option<Chart> {
-    by_percentile(group, labels, "", "Latency")
+    percentile_chart(group, labels, "", "Latency")
 }
 
 /// A chart of acknowledgement latency by percentile.
 pub fn acknowledgements(group: &Group, labels: &[&str]) -> Option<Chart> {
-    by_percentile(group, labels, "acknowledged_", "Time to the acknowledgement")
+    percentile_chart(group, labels, "acknowledged_", "Time to the acknowledgement")
 }
 
 /// A percentile chart of the latencies whose figure names begin with `prefix`.
-fn by_percentile(group: &Group, labels: &[&str], prefix: &str, what: &str) -> Option<Chart> {
+fn percentile_chart(group: &Group, labels: &[&str], prefix: &str, subject: &str) -> Option<Chart> {
     let histogram = format!("{prefix}latency_histogram");
     let line = |series: &Series| {
         let points = latency::curve(series.runs.iter().map(|run| run.pairs(&histogram)));
         Line { label: series.label.to_owned(), colour: colour(series, labels), points }
     };
     let lines: Vec<Line> = group.series.iter().map(line).filter(|line| !line.points.is_empty()).collect();
-    let (greatest_x, _) = greatest(&lines)?;
+    let (greatest_x, _) = max_coordinates(&lines)?;
     let values = || lines.iter().flat_map(|line| &line.points).map(|(_, ms)| *ms);
-    let scale = Scale::decades(values().fold(f64::INFINITY, f64::min), values().fold(0.0, f64::max), UPWARDS);
-    let y = Axis { scale, marks: marks(scale) };
-    let x = Scale::to_exactly(greatest_x.clamp(1.0, 4.5), ACROSS);
-    let shown = PERCENTILES.iter().filter(|(place, _)| *place <= greatest_x.max(1.0));
-    let x = Axis { scale: x, marks: shown.map(|(place, text)| (*place, (*text).to_owned())).collect() };
+    let scale = Scale::logarithmic(values().fold(f64::INFINITY, f64::min), values().fold(0.0, f64::max), Y_RANGE);
+    let y = Axis { scale, ticks: labelled_ticks(scale) };
+    let x = Scale::from_zero_exact(greatest_x.clamp(1.0, 4.5), X_RANGE);
+    let shown = PERCENTILES.iter().filter(|(position, _)| *position <= greatest_x.max(1.0));
+    let x = Axis { scale: x, ticks: shown.map(|(position, text)| (*position, (*text).to_owned())).collect() };
     Some(Chart {
-        caption: format!("{what} in ms by percentile, logarithmic"),
+        caption: format!("{subject} in ms by percentile, logarithmic"),
         description: describe(group, &format!("{prefix}p99_ms"), "99 % within", "ms"),
         x,
         y,
@@ -64,35 +64,35 @@ fn by_percentile(group: &Group, labels: &[&str], prefix: &str, what: &str) -> Op
 
 /// A chart of events per second over time, with one line per run.
 pub fn timeline(group: &Group, labels: &[&str]) -> Option<Chart> {
-    let of = |series: &Series| {
+    let lines_for = |series: &Series| {
         let (label, colour) = (series.label.to_owned(), colour(series, labels));
-        let timelines = series.runs.iter().map(|run| whole_seconds(run.pairs("timeline")));
+        let timelines = series.runs.iter().map(|run| without_last_second(run.pairs("timeline")));
         timelines
             .filter(|points| points.len() > 1)
             .map(|points| Line { label: label.clone(), colour, points })
             .collect::<Vec<_>>()
     };
-    let lines: Vec<Line> = group.series.iter().flat_map(of).collect();
-    let (seconds, rate) = greatest(&lines)?;
-    let peaks = lines.iter().filter_map(|line| greatest(std::slice::from_ref(line)));
+    let lines: Vec<Line> = group.series.iter().flat_map(lines_for).collect();
+    let (seconds, rate) = max_coordinates(&lines)?;
+    let peaks = lines.iter().filter_map(|line| max_coordinates(std::slice::from_ref(line)));
     let lowest_peak = peaks.map(|(_, peak)| peak).fold(rate, f64::min);
     // On a linear axis, much lower rates would be flat lines near zero.
-    let y = match lowest_peak * FAR_APART < rate {
-        true => Scale::decades(lowest_peak, rate, UPWARDS),
-        false => Scale::from_zero(rate, UPWARDS),
+    let y = match lowest_peak * LOG_SCALE_RATIO < rate {
+        true => Scale::logarithmic(lowest_peak, rate, Y_RANGE),
+        false => Scale::from_zero(rate, Y_RANGE),
     };
-    let x = Scale::from_zero(seconds, ACROSS);
+    let x = Scale::from_zero(seconds, X_RANGE);
     Some(Chart {
         caption: "Events per second, over the seconds of each run".into(),
         description: format!("{} runs, at most {} a second.", lines.len(), figure::format(rate)),
-        x: Axis { scale: x, marks: marks(x) },
-        y: Axis { scale: y, marks: marks(y) },
+        x: Axis { scale: x, ticks: labelled_ticks(x) },
+        y: Axis { scale: y, ticks: labelled_ticks(y) },
         lines,
     })
 }
 
 /// Drops the last second, which is incomplete because the run ended in it.
-fn whole_seconds(mut timeline: Vec<(f64, f64)>) -> Vec<(f64, f64)> {
+fn without_last_second(mut timeline: Vec<(f64, f64)>) -> Vec<(f64, f64)> {
     timeline.pop();
     timeline
 }
@@ -101,35 +101,35 @@ fn colour(series: &Series, labels: &[&str]) -> usize {
     labels.iter().position(|label| *label == series.label).unwrap_or_default()
 }
 
-fn marks(scale: Scale) -> Vec<(f64, String)> {
-    scale.marks().into_iter().map(|value| (value, figure::short(value))).collect()
+fn labelled_ticks(scale: Scale) -> Vec<(f64, String)> {
+    scale.ticks().into_iter().map(|value| (value, figure::format_compact(value))).collect()
 }
 
 /// The maximum of each coordinate, or `None` if there are no points.
-fn greatest(lines: &[Line]) -> Option<(f64, f64)> {
+fn max_coordinates(lines: &[Line]) -> Option<(f64, f64)> {
     let points = lines.iter().flat_map(|line| line.points.iter().copied());
     points.reduce(|(x, y), (other_x, other_y)| (x.max(other_x), y.max(other_y)))
 }
 
 /// Describes each label's median in words.
 fn describe(group: &Group, name: &str, before: &str, unit: &str) -> String {
-    let say = |series: &Series| {
+    let describe_series = |series: &Series| {
         let median = figure::format(series.spread(name)?.median);
         Some(format!("{}: {before} {median} {unit}", series.label))
     };
-    group.series.iter().filter_map(say).collect::<Vec<_>>().join(", ")
+    group.series.iter().filter_map(describe_series).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::runs::{gather, tests::runs};
+    use crate::runs::{group_runs, tests::runs};
 
     #[test]
     fn plots_without_data_are_omitted() {
         let runs = runs(&[r#"{"scenario":"idle","label":"vesta","latency_histogram":[],"timeline":[[0,1],[1,9]]}"#]);
-        let groups = gather(&runs);
-        assert!(costs(&groups[0], &["vesta"]).is_none());
+        let groups = group_runs(&runs);
+        assert!(cost_chart(&groups[0], &["vesta"]).is_none());
         assert!(latencies(&groups[0], &["vesta"]).is_none());
         assert!(acknowledgements(&groups[0], &["vesta"]).is_none());
         assert!(timeline(&groups[0], &["vesta"]).is_none());
@@ -142,12 +142,12 @@ mod tests {
             r#""timeline":[[0,1],[1,7],[2,99]]}"#
         );
         let runs = runs(&[r#"{"scenario":"chat","label":"a"}"#, line, line]);
-        let groups = gather(&runs);
+        let groups = group_runs(&runs);
         let chart = latencies(&groups[0], &["a", "b"]).expect("a histogram");
         assert_eq!((chart.lines.len(), chart.lines[0].colour), (1, 1));
         assert_eq!(chart.description, "b: 99 % within 2.5 ms");
         let timeline = timeline(&groups[0], &["a", "b"]).expect("two timelines");
         assert_eq!(timeline.lines.len(), 2);
-        assert_eq!(timeline.y.marks.last(), Some(&(8.0, "8".to_owned())));
+        assert_eq!(timeline.y.ticks.last(), Some(&(8.0, "8".to_owned())));
     }
 }

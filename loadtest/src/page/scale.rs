@@ -8,7 +8,7 @@ pub struct Scale {
     /// The value at the end of the axis, in the same form as `low`.
     high: f64,
     /// The start and end coordinates of the axis.
-    place: (f64, f64),
+    range: (f64, f64),
     kind: Kind,
 }
 
@@ -19,45 +19,45 @@ enum Kind {
 }
 
 /// The approximate number of ticks on a linear axis.
-const MARKS: f64 = 5.0;
+const TICK_COUNT: f64 = 5.0;
 
 impl Scale {
     /// A linear scale from 0 to `max`, rounded up to a round number.
-    pub fn from_zero(max: f64, place: (f64, f64)) -> Self {
+    pub fn from_zero(max: f64, range: (f64, f64)) -> Self {
         let max = if max.is_finite() && max > 0.0 { max } else { 1.0 };
-        let step = round_step(max / MARKS);
-        Self { low: 0.0, high: (max / step).ceil() * step, place, kind: Kind::Linear }
+        let step = round_step(max / TICK_COUNT);
+        Self { low: 0.0, high: (max / step).ceil() * step, range, kind: Kind::Linear }
     }
 
     /// A linear scale from 0 to exactly `max`.
-    pub fn to_exactly(max: f64, place: (f64, f64)) -> Self {
-        Self { low: 0.0, high: max.max(f64::MIN_POSITIVE), place, kind: Kind::Linear }
+    pub fn from_zero_exact(max: f64, range: (f64, f64)) -> Self {
+        Self { low: 0.0, high: max.max(f64::MIN_POSITIVE), range, kind: Kind::Linear }
     }
 
     /// A logarithmic scale over the whole decades that contain `min` and `max`. Non-positive values map to the start.
-    pub fn decades(min: f64, max: f64, place: (f64, f64)) -> Self {
+    pub fn logarithmic(min: f64, max: f64, range: (f64, f64)) -> Self {
         let low = if min > 0.0 { min.log10().floor() } else { 0.0 };
         let high = if max > 0.0 { max.log10().ceil() } else { 0.0 };
-        Self { low, high: high.max(low + 1.0), place, kind: Kind::Logarithmic }
+        Self { low, high: high.max(low + 1.0), range, kind: Kind::Logarithmic }
     }
 
     /// The coordinate of a value, clamped to the ends of the axis.
-    pub fn at(&self, value: f64) -> f64 {
+    pub fn coordinate(&self, value: f64) -> f64 {
         let value = match self.kind {
             Kind::Linear => value,
             Kind::Logarithmic if value > 0.0 => value.log10(),
             Kind::Logarithmic => self.low,
         };
-        let share = ((value - self.low) / (self.high - self.low)).clamp(0.0, 1.0);
-        let (begin, end) = self.place;
-        begin + share * (end - begin)
+        let fraction = ((value - self.low) / (self.high - self.low)).clamp(0.0, 1.0);
+        let (begin, end) = self.range;
+        begin + fraction * (end - begin)
     }
 
     /// The tick values of the axis.
-    pub fn marks(&self) -> Vec<f64> {
+    pub fn ticks(&self) -> Vec<f64> {
         match self.kind {
             Kind::Linear => {
-                let step = round_step(self.high / MARKS);
+                let step = round_step(self.high / TICK_COUNT);
                 (0..=(self.high / step + 1e-9) as usize).map(|at| at as f64 * step).collect()
             }
             Kind::Logarithmic => (self.low as i32..=self.high as i32).map(|exponent| 10f64.powi(exponent)).collect(),
@@ -65,8 +65,8 @@ impl Scale {
     }
 
     /// The start and end coordinates of the axis.
-    pub fn place(&self) -> (f64, f64) {
-        self.place
+    pub fn range(&self) -> (f64, f64) {
+        self.range
     }
 }
 
@@ -85,33 +85,33 @@ mod tests {
     #[test]
     fn a_linear_axis_ends_at_a_round_number() {
         let scale = Scale::from_zero(8.5, (0.0, 100.0));
-        assert_eq!(scale.marks(), [0.0, 2.0, 4.0, 6.0, 8.0, 10.0]);
-        assert_eq!([scale.at(0.0), scale.at(5.0), scale.at(10.0)], [0.0, 50.0, 100.0]);
-        assert_eq!(Scale::from_zero(19_700.0, (0.0, 1.0)).marks(), [0.0, 5000.0, 10_000.0, 15_000.0, 20_000.0]);
-        assert_eq!(Scale::from_zero(5.0, (0.0, 1.0)).marks(), [0.0, 1.0, 2.0, 3.0, 4.0, 5.0]);
+        assert_eq!(scale.ticks(), [0.0, 2.0, 4.0, 6.0, 8.0, 10.0]);
+        assert_eq!([scale.coordinate(0.0), scale.coordinate(5.0), scale.coordinate(10.0)], [0.0, 50.0, 100.0]);
+        assert_eq!(Scale::from_zero(19_700.0, (0.0, 1.0)).ticks(), [0.0, 5000.0, 10_000.0, 15_000.0, 20_000.0]);
+        assert_eq!(Scale::from_zero(5.0, (0.0, 1.0)).ticks(), [0.0, 1.0, 2.0, 3.0, 4.0, 5.0]);
     }
 
     #[test]
     fn axis_can_map_to_decreasing_coordinates() {
         let scale = Scale::from_zero(10.0, (200.0, 0.0));
-        assert_eq!([scale.at(0.0), scale.at(10.0)], [200.0, 0.0]);
+        assert_eq!([scale.coordinate(0.0), scale.coordinate(10.0)], [200.0, 0.0]);
     }
 
     #[test]
     fn a_logarithmic_axis_has_whole_decades() {
-        let scale = Scale::decades(0.2, 168.0, (0.0, 400.0));
-        assert_eq!(scale.marks(), [0.1, 1.0, 10.0, 100.0, 1000.0]);
-        assert_eq!([scale.at(0.1), scale.at(10.0), scale.at(1000.0)], [0.0, 200.0, 400.0]);
-        assert_eq!(Scale::decades(1.0, 1.0, (0.0, 1.0)).marks(), [1.0, 10.0]);
+        let scale = Scale::logarithmic(0.2, 168.0, (0.0, 400.0));
+        assert_eq!(scale.ticks(), [0.1, 1.0, 10.0, 100.0, 1000.0]);
+        assert_eq!([scale.coordinate(0.1), scale.coordinate(10.0), scale.coordinate(1000.0)], [0.0, 200.0, 400.0]);
+        assert_eq!(Scale::logarithmic(1.0, 1.0, (0.0, 1.0)).ticks(), [1.0, 10.0]);
     }
 
     #[test]
-    fn nothing_stands_outside() {
+    fn out_of_range_values_are_clamped() {
         let scale = Scale::from_zero(10.0, (0.0, 100.0));
-        assert_eq!([scale.at(-3.0), scale.at(99.0)], [0.0, 100.0]);
-        let scale = Scale::decades(1.0, 10.0, (0.0, 100.0));
-        assert_eq!([scale.at(0.0), scale.at(-1.0), scale.at(1e9)], [0.0, 0.0, 100.0]);
-        assert_eq!(Scale::from_zero(f64::NAN, (0.0, 1.0)).at(0.5), 0.5);
-        assert_eq!(Scale::to_exactly(0.0, (0.0, 1.0)).at(0.0), 0.0);
+        assert_eq!([scale.coordinate(-3.0), scale.coordinate(99.0)], [0.0, 100.0]);
+        let scale = Scale::logarithmic(1.0, 10.0, (0.0, 100.0));
+        assert_eq!([scale.coordinate(0.0), scale.coordinate(-1.0), scale.coordinate(1e9)], [0.0, 0.0, 100.0]);
+        assert_eq!(Scale::from_zero(f64::NAN, (0.0, 1.0)).coordinate(0.5), 0.5);
+        assert_eq!(Scale::from_zero_exact(0.0, (0.0, 1.0)).coordinate(0.0), 0.0);
     }
 }

@@ -4,13 +4,13 @@ use super::html::{Cell, Table};
 use crate::runs::{Group, Series, Spread, figure};
 
 /// The machines and software versions of the runs, by label.
-pub fn circumstances(groups: &[Group]) -> Table {
+pub fn environments(groups: &[Group]) -> Table {
     const FIELDS: [&str; 3] = ["server", "version", "machine"];
     const TITLES: [&str; 5] = ["label", "server", "load generator", "machine", "started"];
     let rows = labels(groups).into_iter().map(|label| {
         let series: Vec<&Series> = all_series(groups).filter(|series| series.label == label).collect();
-        let mut cells: Vec<Cell> = FIELDS.iter().map(|name| Cell::new(texts(&series, name).join("; "))).collect();
-        cells.push(Cell::new(first_and_last(texts(&series, "started"))));
+        let mut cells: Vec<Cell> = FIELDS.iter().map(|name| Cell::new(distinct_values(&series, name).join("; "))).collect();
+        cells.push(Cell::new(time_range(distinct_values(&series, "started"))));
         (Cell::new(label), cells)
     });
     Table {
@@ -41,9 +41,9 @@ pub fn overview(groups: &[Group]) -> Option<Table> {
 }
 
 /// The headline figures of one scenario: a row for each label.
-pub fn headlines(group: &Group) -> Table {
+pub fn headline_figures(group: &Group) -> Table {
     let has_any = |name: &str| group.series.iter().filter_map(|it| it.spread(name)).any(|spread| spread.max > 0.0);
-    let is_shown = |name: &&str| figure::is_headline(name) || (figure::is_told_if_any(name) && has_any(name));
+    let is_shown = |name: &&str| figure::is_headline(name) || (figure::is_shown_if_nonzero(name) && has_any(name));
     let figures: Vec<&str> = group.figures().into_iter().filter(is_shown).collect();
     let row = |series: &Series| {
         let runs = Cell::new(series.runs.len().to_string());
@@ -90,15 +90,15 @@ fn all_series<'a>(groups: &'a [Group<'a>]) -> impl Iterator<Item = &'a Series<'a
 }
 
 /// The distinct values of the field `name` across the series.
-fn texts(series: &[&Series], name: &str) -> Vec<String> {
-    let mut texts: Vec<String> = series.iter().flat_map(|series| series.texts(name)).collect();
+fn distinct_values(series: &[&Series], name: &str) -> Vec<String> {
+    let mut texts: Vec<String> = series.iter().flat_map(|series| series.distinct_values(name)).collect();
     let mut seen = std::collections::BTreeSet::new();
     texts.retain(|text| seen.insert(text.clone()));
     texts
 }
 
 /// The range from the earliest to the latest of timestamps that sort lexicographically.
-fn first_and_last(mut times: Vec<String>) -> String {
+fn time_range(mut times: Vec<String>) -> String {
     times.sort();
     match &times[..] {
         [] => String::new(),
@@ -117,7 +117,7 @@ fn cell(spread: Option<Spread>) -> Cell {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::runs::{gather, tests::runs};
+    use crate::runs::{group_runs, tests::runs};
 
     #[test]
     fn figures_are_shown_as_median_and_spread() {
@@ -126,8 +126,8 @@ mod tests {
             r#"{"scenario":"chat","label":"vesta","server_cpu_seconds_per_100_000":1.25,"started":"2026-01-01"}"#,
             r#"{"scenario":"chat","label":"relay","messages_per_second":866000,"doubled":0,"refused":3}"#,
         ]);
-        let groups = gather(&runs);
-        let table = headlines(&groups[0]);
+        let groups = group_runs(&runs);
+        let table = headline_figures(&groups[0]);
         assert_eq!(table.columns, ["server", "runs", "CPU s per 100,000", "messages per second", "refused"]);
         let cpu = Cell { text: "1.38".into(), note: Some("(1.25–1.5)".into()) };
         assert_eq!(
@@ -136,7 +136,7 @@ mod tests {
         );
         assert_eq!(table.rows[1].1, ["1", "–", "866,000", "3"].map(Cell::new));
         assert_eq!(overview(&groups).map(|it| it.rows), Some(vec![(Cell::new("chat"), vec![cpu, Cell::new("–")])]));
-        assert_eq!(circumstances(&groups).rows[0].1[3].text, "2026-01-01 to 2026-01-02");
+        assert_eq!(environments(&groups).rows[0].1[3].text, "2026-01-01 to 2026-01-02");
         assert_eq!(all_figures(&groups[0]).rows.len(), 5);
     }
 }

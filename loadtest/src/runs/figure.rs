@@ -6,7 +6,7 @@ use serde_json::Value;
 pub const CPU: &str = "server_cpu_seconds_per_100_000";
 
 /// The headline figures, each with its short title for a narrow table.
-const HEADLINES: [(&str, &str); 14] = [
+const HEADLINE_FIGURES: [(&str, &str); 14] = [
     (CPU, "CPU s per 100,000"),
     ("own_cpu_seconds_per_100_000", "of the load"),
     ("server_context_switches_per_event", "switches each"),
@@ -24,7 +24,7 @@ const HEADLINES: [(&str, &str); 14] = [
 ];
 
 /// The figures that are shown only if non-zero: failures and bytes written.
-const IF_ANY: [&str; 10] = [
+const SHOWN_IF_NONZERO: [&str; 10] = [
     "disk_written_bytes_per_event",
     "doubled",
     "overtaken",
@@ -40,16 +40,16 @@ const IF_ANY: [&str; 10] = [
 /// Whether a figure belongs in a scenario's first table. The other figures are details.
 pub fn is_headline(name: &str) -> bool {
     let is_other_rate = ["own_", "server_", "idle_"].iter().any(|other| name.starts_with(other));
-    HEADLINES.iter().any(|(known, _)| *known == name) || (name.ends_with("_per_second") && !is_other_rate)
+    HEADLINE_FIGURES.iter().any(|(known, _)| *known == name) || (name.ends_with("_per_second") && !is_other_rate)
 }
 
 /// Whether a figure also belongs in the first table when it is non-zero.
-pub fn is_told_if_any(name: &str) -> bool {
-    IF_ANY.contains(&name)
+pub fn is_shown_if_nonzero(name: &str) -> bool {
+    SHOWN_IF_NONZERO.contains(&name)
 }
 
 /// Formats a figure's title and value. Memory is shown in GiB.
-pub fn with_value(name: &str, value: &Value) -> String {
+pub fn format_with_title(name: &str, value: &Value) -> String {
     const GIB: f64 = (1 << 30) as f64;
     match (name, value) {
         (_, Value::String(text)) => format!("{} {text}", title(name)),
@@ -60,7 +60,7 @@ pub fn with_value(name: &str, value: &Value) -> String {
 
 /// The human-readable title of a figure.
 pub fn title(name: &str) -> String {
-    let known = HEADLINES.iter().find(|(known, _)| *known == name);
+    let known = HEADLINE_FIGURES.iter().find(|(known, _)| *known == name);
     known.map_or_else(|| name.replace("100_000", "100,000").replace('_', " "), |(_, title)| (*title).to_owned())
 }
 
@@ -83,7 +83,7 @@ pub fn format(value: f64) -> String {
 }
 
 /// Formats a value compactly for a chart's axis: `20 k`, `1.5 M`.
-pub fn short(value: f64) -> String {
+pub fn format_compact(value: f64) -> String {
     match value.abs() {
         1e6.. => format!("{} M", format(value / 1e6)),
         1e4.. => format!("{} k", format(value / 1e3)),
@@ -112,7 +112,7 @@ mod tests {
         let values = [0.0, 0.0704, 8.5, 14.38, 168.4, 19_700.0, 1_234_567.8, -13.84, -1234.0, 100_000.0];
         let texts = ["0", "0.07", "8.5", "14.4", "168", "19,700", "1,234,568", "-13.8", "-1,234", "100,000"];
         assert_eq!(values.map(format), texts);
-        assert_eq!([0.5, 5000.0, 20_000.0, 1.5e6].map(short), ["0.5", "5,000", "20 k", "1.5 M"]);
+        assert_eq!([0.5, 5000.0, 20_000.0, 1.5e6].map(format_compact), ["0.5", "5,000", "20 k", "1.5 M"]);
     }
 
     #[test]
@@ -120,6 +120,6 @@ mod tests {
         assert_eq!(title(CPU), "CPU s per 100,000");
         assert_eq!(title("disk_bytes_per_100_000"), "disk bytes per 100,000");
         assert!(is_headline("messages_per_second") && is_headline("lost") && !is_headline("seconds"));
-        assert_eq!(with_value("memory_bytes", &(3_u64 << 29).into()), "memory 1.5 GiB");
+        assert_eq!(format_with_title("memory_bytes", &(3_u64 << 29).into()), "memory 1.5 GiB");
     }
 }

@@ -17,11 +17,11 @@ use serde_json::{Map, Value};
 
 use crate::error::Error;
 
-pub use series::{Group, Series, gather};
+pub use series::{Group, Series, group_runs};
 pub use spread::Spread;
 
 /// The metadata fields of a run, which are neither parameters nor figures.
-const CIRCUMSTANCES: [&str; 7] = ["scenario", "label", "server", "started", "command", "machine", "version"];
+const METADATA_FIELDS: [&str; 7] = ["scenario", "label", "server", "started", "command", "machine", "version"];
 
 /// The numeric fields that are a scenario's inputs rather than its results. Text fields (`security`, `mechanism`) are always inputs.
 const PARAMETERS: [&str; 17] = [
@@ -97,7 +97,7 @@ impl Run {
             Value::Null => None,
             Value::String(text) => Some(text.clone()),
             Value::Object(parts) => {
-                let parts = parts.iter().map(|(name, value)| figure::with_value(name, value));
+                let parts = parts.iter().map(|(name, value)| figure::format_with_title(name, value));
                 Some(parts.collect::<Vec<_>>().join(", "))
             }
             other => Some(other.to_string()),
@@ -111,7 +111,7 @@ impl Run {
 
     /// The names of the measured figures, in the order in which they were reported.
     pub fn figures(&self) -> impl Iterator<Item = &str> {
-        let found = self.fields.iter().filter(|(name, value)| value.is_number() && !is_given(name));
+        let found = self.fields.iter().filter(|(name, value)| value.is_number() && !is_parameter(name));
         found.map(|(name, _)| name.as_str())
     }
 
@@ -119,9 +119,9 @@ impl Run {
     pub fn parameters(&self) -> String {
         let given = self.fields.iter().filter(|(name, value)| {
             let is_text = value.is_string() || value.is_boolean();
-            !CIRCUMSTANCES.contains(&name.as_str()) && (is_text || (value.is_number() && is_given(name)))
+            !METADATA_FIELDS.contains(&name.as_str()) && (is_text || (value.is_number() && is_parameter(name)))
         });
-        given.map(|(name, value)| figure::with_value(name, value)).collect::<Vec<_>>().join(", ")
+        given.map(|(name, value)| figure::format_with_title(name, value)).collect::<Vec<_>>().join(", ")
     }
 
     /// A field that is a list of number pairs. Other elements are skipped.
@@ -131,7 +131,7 @@ impl Run {
     }
 }
 
-fn is_given(name: &str) -> bool {
+fn is_parameter(name: &str) -> bool {
     PARAMETERS.contains(&name)
 }
 

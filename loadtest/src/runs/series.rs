@@ -23,12 +23,12 @@ pub struct Series<'a> {
 }
 
 /// Groups runs by scenario, parameters and label, in order of first appearance.
-pub fn gather(runs: &[Run]) -> Vec<Group<'_>> {
+pub fn group_runs(runs: &[Run]) -> Vec<Group<'_>> {
     let mut groups: Vec<Group> = Vec::new();
     for run in runs {
         let parameters = run.parameters();
-        let known = groups.iter().position(|it| it.scenario == run.scenario() && it.parameters == parameters);
-        let at = known.unwrap_or_else(|| {
+        let existing = groups.iter().position(|it| it.scenario == run.scenario() && it.parameters == parameters);
+        let at = existing.unwrap_or_else(|| {
             groups.push(Group { scenario: run.scenario(), parameters, series: Vec::new() });
             groups.len() - 1
         });
@@ -72,7 +72,7 @@ impl Series<'_> {
     }
 
     /// The distinct values of the runs' text field `name`, in order of first appearance.
-    pub fn texts(&self, name: &str) -> Vec<String> {
+    pub fn distinct_values(&self, name: &str) -> Vec<String> {
         let mut texts = Vec::new();
         for text in self.runs.iter().filter_map(|run| run.text(name)) {
             if !texts.contains(&text) {
@@ -89,21 +89,21 @@ mod tests {
     use crate::runs::tests::runs;
 
     #[test]
-    fn runs_are_gathered_by_scenario_parameters_and_label() {
+    fn runs_are_grouped_by_scenario_parameters_and_label() {
         let runs = runs(&[
             r#"{"scenario":"chat","label":"vesta","pairs":100,"p99_ms":1.0,"version":"1"}"#,
             r#"{"scenario":"chat","label":"ejabberd","pairs":100,"p99_ms":9.0}"#,
             r#"{"scenario":"chat","label":"vesta","pairs":5,"p99_ms":2.0}"#,
             r#"{"scenario":"chat","label":"vesta","pairs":100,"p99_ms":3.0,"lost":0,"version":"1"}"#,
         ]);
-        let groups = gather(&runs);
+        let groups = group_runs(&runs);
         let titles: Vec<_> = groups.iter().map(Group::title).collect();
         assert_eq!(titles, ["chat: pairs 100", "chat: pairs 5"]);
         let [vesta, ejabberd] = &groups[0].series[..] else { panic!("two labels") };
         assert_eq!((vesta.label, vesta.runs.len()), ("vesta", 2));
         assert_eq!(vesta.spread("p99_ms").map(|it| it.median), Some(2.0));
         assert_eq!(ejabberd.spread("lost"), None);
-        assert_eq!(vesta.texts("version"), ["1"]);
+        assert_eq!(vesta.distinct_values("version"), ["1"]);
         assert_eq!(groups[0].figures(), ["p99_ms", "lost"]);
     }
 }

@@ -34,8 +34,8 @@ impl Spread {
 
     /// Whether the medians differ by more than the range of either side. `None` if a side has only one run, which gives no range.
     pub fn differs_from(&self, other: &Spread) -> Option<bool> {
-        let known = self.count.min(other.count) > 1;
-        known.then(|| (self.median - other.median).abs() > self.width().max(other.width()))
+        let has_ranges = self.count.min(other.count) > 1;
+        has_ranges.then(|| (self.median - other.median).abs() > self.width().max(other.width()))
     }
 }
 
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_median_is_in_the_middle() {
+    fn median_min_and_max_are_computed() {
         assert_eq!(Spread::of([3.0, 1.0, 2.0]), Some(Spread { median: 2.0, min: 1.0, max: 3.0, count: 3 }));
         assert_eq!(Spread::of([4.0, 1.0, 3.0, 2.0]).map(|spread| spread.median), Some(2.5));
         assert_eq!(Spread::of([7.0]), Some(Spread { median: 7.0, min: 7.0, max: 7.0, count: 1 }));

@@ -13,8 +13,8 @@
 //! | `protocol` | the protocol between coordinator and workers |
 
 mod coordinator;
-mod gate;
-mod line;
+mod barrier;
+mod protocol;
 mod share;
 mod worker;
 
@@ -22,7 +22,7 @@ use std::num::NonZeroUsize;
 
 use clap::Args;
 
-pub use gate::{Gate, Run};
+pub use barrier::{Barrier, RunResults};
 pub use share::Share;
 pub use worker::Worker;
 
@@ -43,18 +43,18 @@ pub trait Scenario {
     ///
     /// # Errors
     /// The run failed and produces no results.
-    async fn work(&self, worker: &mut Worker) -> Result<Tally, Error>;
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error>;
 
     /// Builds the report from the combined results of all workers.
     ///
     /// # Errors
     /// A result can't be written.
-    fn report(&self, run: &Run) -> Result<Report, Error>;
+    fn report(&self, run: &RunResults) -> Result<Report, Error>;
 }
 
 /// The number of processes that run a scenario.
 #[derive(Clone, Debug, Args)]
-pub struct CrewArguments {
+pub struct WorkerArguments {
     /// The number of processes that share the load.
     #[arg(long, value_name = "N", default_value = "1")]
     processes: NonZeroUsize,
@@ -63,7 +63,7 @@ pub struct CrewArguments {
     worker: Option<Share>,
 }
 
-impl CrewArguments {
+impl WorkerArguments {
     /// Runs a scenario. Returns `None` in a worker process, because the coordinator reports.
     ///
     /// # Errors
@@ -71,7 +71,7 @@ impl CrewArguments {
     pub fn run<S: Scenario>(&self, scenario: &S) -> Result<Option<Report>, Error> {
         let run = match (self.worker, self.processes.get()) {
             (Some(share), _) => return worker::run_coordinated(scenario, share).map(|()| None),
-            (None, 1) => worker::run_alone(scenario)?,
+            (None, 1) => worker::run_standalone(scenario)?,
             (None, count) => coordinator::run(count, scenario.processes())?,
         };
         scenario.report(&run).map(Some)

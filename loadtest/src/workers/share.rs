@@ -7,17 +7,17 @@ use std::str::FromStr;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Share {
     index: usize,
-    of: usize,
+    share_count: usize,
 }
 
 impl Share {
     /// The whole load.
-    pub const WHOLE: Share = Share { index: 0, of: 1 };
+    pub const WHOLE: Share = Share { index: 0, share_count: 1 };
 
     /// This share's range of `total` items numbered from 0. The ranges of all shares are adjacent, and their sizes differ by at most one.
     pub fn range(self, total: usize) -> Range<usize> {
-        let until = |index: usize| (total as u128 * index as u128 / self.of as u128) as usize;
-        until(self.index)..until(self.index + 1)
+        let boundary = |index: usize| (total as u128 * index as u128 / self.share_count as u128) as usize;
+        boundary(self.index)..boundary(self.index + 1)
     }
 
     /// The number of items in this share, out of `total`.
@@ -30,9 +30,9 @@ impl FromStr for Share {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let numbers = text.split_once('/').and_then(|(index, of)| Some((index.parse().ok()?, of.parse().ok()?)));
+        let numbers = text.split_once('/').and_then(|(index, share_count)| Some((index.parse().ok()?, share_count.parse().ok()?)));
         match numbers {
-            Some((index, of)) if index < of => Ok(Self { index, of }),
+            Some((index, share_count)) if index < share_count => Ok(Self { index, share_count }),
             _ => Err("a part is written INDEX/OF"),
         }
     }
@@ -44,14 +44,14 @@ mod tests {
 
     #[test]
     fn shares_partition_the_range_evenly() {
-        for of in 1..9 {
-            let parts: Vec<Share> = (0..of).map(|index| format!("{index}/{of}").parse().expect("a part")).collect();
+        for share_count in 1..9 {
+            let parts: Vec<Share> = (0..share_count).map(|index| format!("{index}/{share_count}").parse().expect("a part")).collect();
             for total in [0, 1, 7, 8, 100_000] {
                 let mut next = 0;
                 for part in &parts {
                     let range = part.range(total);
                     assert_eq!(range.start, next);
-                    assert!((total / of..=total / of + 1).contains(&range.len()));
+                    assert!((total / share_count..=total / share_count + 1).contains(&range.len()));
                     next = range.end;
                 }
                 assert_eq!(next, total);

@@ -6,12 +6,12 @@ use tokio::time::Instant;
 use crate::disks;
 use crate::error::Error;
 use crate::process::{Processes, Usage};
-use crate::report::Cost;
+use crate::report::ResourceCost;
 use crate::tally::Tally;
 
 /// A barrier in a run. A scenario passes the barriers that it needs, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Gate {
+pub enum Barrier {
     /// Before the scenario starts. Memory is read.
     Start,
     /// All sessions are connected.
@@ -26,61 +26,61 @@ pub enum Gate {
 
 /// The cumulative resource usage of the server and of all load generator processes at a barrier, and the bytes written to disks.
 #[derive(Clone, Copy, Debug)]
-pub struct Reading {
-    at: Instant,
+pub struct UsageReading {
+    taken_at: Instant,
     server: Usage,
-    own: Usage,
+    generator: Usage,
     memory_bytes: u64,
     disk_written_bytes: u64,
 }
 
-impl Reading {
+impl UsageReading {
     /// Takes a reading. Memory is read only at the barriers that need it, because reading it briefly stalls a large process.
     ///
     /// # Errors
     /// A measured process has exited.
-    pub fn take(gate: Gate, processes: &Processes) -> Result<Self, Error> {
-        let memory_bytes = match gate {
-            Gate::Start | Gate::Settled => processes.memory_bytes()?,
-            Gate::Connected | Gate::Begin | Gate::End => 0,
+    pub fn take(barrier: Barrier, processes: &Processes) -> Result<Self, Error> {
+        let memory_bytes = match barrier {
+            Barrier::Start | Barrier::Settled => processes.memory_bytes()?,
+            Barrier::Connected | Barrier::Begin | Barrier::End => 0,
         };
-        let (server, own) = (processes.usage()?, Processes::own().usage()?);
-        Ok(Self { at: Instant::now(), server, own, memory_bytes, disk_written_bytes: disks::written_bytes() })
+        let (server, generator) = (processes.usage()?, Processes::current().usage()?);
+        Ok(Self { taken_at: Instant::now(), server, generator, memory_bytes, disk_written_bytes: disks::written_bytes() })
     }
 }
 
 /// A whole run: the readings at the barriers, and the combined tally.
 #[derive(Debug, Default)]
-pub struct Run {
-    pub(super) readings: Vec<(Gate, Reading)>,
+pub struct RunResults {
+    pub(super) readings: Vec<(Barrier, UsageReading)>,
     /// The counts and timings of all processes.
     pub tally: Tally,
 }
 
-impl Run {
+impl RunResults {
     /// The resources used during the measurement.
-    pub fn cost(&self) -> Cost {
-        self.cost_between(Gate::Begin, Gate::End)
+    pub fn cost(&self) -> ResourceCost {
+        self.cost_between(Barrier::Begin, Barrier::End)
     }
 
     /// The resources used between two barriers.
-    pub fn cost_between(&self, from: Gate, to: Gate) -> Cost {
-        let (from, to) = (self.at(from), self.at(to));
-        Cost {
-            elapsed: to.at - from.at,
+    pub fn cost_between(&self, from: Barrier, to: Barrier) -> ResourceCost {
+        let (from, to) = (self.reading_at(from), self.reading_at(to));
+        ResourceCost {
+            elapsed: to.taken_at - from.taken_at,
             server: to.server.since(&from.server),
-            own: to.own.since(&from.own),
+            generator: to.generator.since(&from.generator),
             disk_written_bytes: to.disk_written_bytes.saturating_sub(from.disk_written_bytes),
         }
     }
 
     /// The server's memory at a barrier where it is read.
-    pub fn memory_bytes(&self, gate: Gate) -> u64 {
-        self.at(gate).memory_bytes
+    pub fn memory_bytes(&self, barrier: Barrier) -> u64 {
+        self.reading_at(barrier).memory_bytes
     }
 
-    fn at(&self, gate: Gate) -> &Reading {
-        let reading = self.readings.iter().find(|(passed, _)| *passed == gate);
+    fn reading_at(&self, barrier: Barrier) -> &UsageReading {
+        let reading = self.readings.iter().find(|(passed, _)| *passed == barrier);
         &reading.expect("a scenario asks for gates that it passes").1
     }
 }

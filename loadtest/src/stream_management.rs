@@ -12,17 +12,17 @@ use vesta_xmpp::scan::Item;
 use crate::error::Error;
 
 /// An ack request.
-pub const REQUEST: &[u8] = b"<r xmlns='urn:xmpp:sm:3'/>";
+pub const ACK_REQUEST: &[u8] = b"<r xmlns='urn:xmpp:sm:3'/>";
 
 /// Timeout for the server's answer to `<enable/>` or `<resume/>`.
-const ANSWER_MAX: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Enables stream management. Returns the resumption id, or `None` if resumption was not requested or not granted.
 ///
 /// # Errors
 /// The server refused, or the connection broke.
 pub async fn enable(stream: &mut Stream, resume: bool) -> Result<Option<String>, Error> {
-    match ask(stream, &Command::Enable { resume, max: None }).await? {
+    match send_command(stream, &Command::Enable { resume, max: None }).await? {
         Notice::Enabled { id, .. } => Ok(id),
         other => Err(Error::Unexpected { expected: "a managed stream", got: format!("{other:?}") }),
     }
@@ -34,7 +34,7 @@ pub async fn enable(stream: &mut Stream, resume: bool) -> Result<Option<String>,
 /// # Errors
 /// The server sent another response, or the connection broke.
 pub async fn resume(stream: &mut Stream, id: &str, handled: u32) -> Result<Result<u32, Failed>, Error> {
-    match ask(stream, &Command::Resume { previous: id.to_owned(), handled }).await? {
+    match send_command(stream, &Command::Resume { previous: id.to_owned(), handled }).await? {
         Notice::Resumed { handled } => Ok(Ok(handled)),
         Notice::Failed(failed) => Ok(Err(failed)),
         other => Err(Error::Unexpected { expected: "a resumed stream", got: format!("{other:?}") }),
@@ -42,8 +42,8 @@ pub async fn resume(stream: &mut Stream, id: &str, handled: u32) -> Result<Resul
 }
 
 /// Sends a command and waits for the server's response. Stanzas that arrive before it are not counted.
-async fn ask(stream: &mut Stream, command: &Command) -> Result<Notice, Error> {
-    let asking = async {
+async fn send_command(stream: &mut Stream, command: &Command) -> Result<Notice, Error> {
+    let exchange = async {
         stream.send_element(&command.to_element()).await?;
         loop {
             let item = stream.next().await?;
@@ -57,88 +57,88 @@ async fn ask(stream: &mut Stream, command: &Command) -> Result<Notice, Error> {
             }
         }
     };
-    timeout(ANSWER_MAX, asking).await.map_err(|_| Error::TimedOut("an answer of stream management"))?
+    timeout(RESPONSE_TIMEOUT, exchange).await.map_err(|_| Error::TimedOut("an answer of stream management"))?
 }
 
 /// Tracks both sides' counts on a managed stream from its raw bytes, starting at `<enabled/>`. It counts only messages, so the stream must
 /// carry no other stanzas and no nested messages.
 #[derive(Debug, Default)]
-pub struct Counter {
+pub struct AckCounter {
     handled: u32,
     acknowledged: u32,
-    is_asked: bool,
+    is_ack_requested: bool,
     /// The end of the previous chunk, if it may be the start of a match.
-    rest: Vec<u8>,
+    partial_match: Vec<u8>,
 }
 
 /// The result of matching at a `<`.
-enum Found {
+enum TagMatch {
     /// The end tag of a message.
     Message,
     /// An ack request, `<r/>`.
-    Request,
+    AckRequest,
     /// An ack, `<a/>`, with its count.
-    Answer(Option<u32>),
+    Ack(Option<u32>),
     /// A possible match that needs more bytes.
     Incomplete,
     /// No match.
     Other,
 }
 
-impl Counter {
+impl AckCounter {
     /// Scans a chunk. Returns the number of our stanzas that it newly acknowledges, modulo 2³².
-    pub fn take(&mut self, piece: &[u8]) -> u32 {
+    pub fn scan(&mut self, chunk: &[u8]) -> u32 {
         let joined;
-        let bytes = match self.rest.is_empty() {
-            true => piece,
+        let bytes = match self.partial_match.is_empty() {
+            true => chunk,
             false => {
-                joined = [&std::mem::take(&mut self.rest)[..], piece].concat();
+                joined = [&std::mem::take(&mut self.partial_match)[..], chunk].concat();
                 &joined
             }
         };
         let before = self.acknowledged;
         for at in memchr_iter(b'<', bytes) {
-            match look(&bytes[at..]) {
-                Found::Message => self.handled = self.handled.wrapping_add(1),
-                Found::Request => self.is_asked = true,
-                Found::Answer(handled) => self.acknowledged = handled.unwrap_or(self.acknowledged),
-                Found::Incomplete => {
-                    self.rest.extend_from_slice(&bytes[at..]);
+            match classify_tag(&bytes[at..]) {
+                TagMatch::Message => self.handled = self.handled.wrapping_add(1),
+                TagMatch::AckRequest => self.is_ack_requested = true,
+                TagMatch::Ack(handled) => self.acknowledged = handled.unwrap_or(self.acknowledged),
+                TagMatch::Incomplete => {
+                    self.partial_match.extend_from_slice(&bytes[at..]);
                     break;
                 }
-                Found::Other => {}
+                TagMatch::Other => {}
             }
         }
         self.acknowledged.wrapping_sub(before)
     }
 
     /// The ack to send, if the server has requested one since the last call.
-    pub fn answer(&mut self) -> Option<Vec<u8>> {
-        let is_asked = std::mem::take(&mut self.is_asked);
-        is_asked.then(|| format!("<a xmlns='urn:xmpp:sm:3' h='{}'/>", self.handled).into_bytes())
+    pub fn take_pending_ack(&mut self) -> Option<Vec<u8>> {
+        let is_ack_requested = std::mem::take(&mut self.is_ack_requested);
+        is_ack_requested.then(|| format!("<a xmlns='urn:xmpp:sm:3' h='{}'/>", self.handled).into_bytes())
     }
 }
 
 /// Classifies `bytes`, which start with `<`.
-fn look(bytes: &[u8]) -> Found {
+fn classify_tag(bytes: &[u8]) -> TagMatch {
     const MESSAGE_END: &[u8] = b"</message>";
-    const QUESTION: &[u8] = b"<r ";
-    const ANSWER: &[u8] = b"<a ";
+    const REQUEST_START: &[u8] = b"<r ";
+    const ACK_START: &[u8] = b"<a ";
     if bytes.starts_with(MESSAGE_END) {
-        return Found::Message;
+        return TagMatch::Message;
     }
-    if bytes.starts_with(QUESTION) {
-        return Found::Request;
+    if bytes.starts_with(REQUEST_START) {
+        return TagMatch::AckRequest;
     }
-    if bytes.starts_with(ANSWER) {
-        return memchr(b'>', bytes).map_or(Found::Incomplete, |end| Found::Answer(handled(&bytes[..end])));
+    if bytes.starts_with(ACK_START) {
+        return memchr(b'>', bytes).map_or(TagMatch::Incomplete, |end| TagMatch::Ack(parse_handled_count(&bytes[..end])));
     }
-    let is_beginning = [MESSAGE_END, QUESTION, ANSWER].iter().any(|whole| whole.starts_with(bytes));
-    if is_beginning { Found::Incomplete } else { Found::Other }
+    let is_prefix = [MESSAGE_END, REQUEST_START, ACK_START].iter().any(|whole| whole.starts_with(bytes));
+    if is_prefix { TagMatch::Incomplete } else { TagMatch::Other }
 }
 
 /// Parses the `h` attribute of an ack's tag.
-fn handled(tag: &[u8]) -> Option<u32> {
+fn parse_handled_count(tag: &[u8]) -> Option<u32> {
     let digits = tag.get(memmem::find(tag, b" h=")? + 4..)?;
     let end = digits.iter().position(|digit| !digit.is_ascii_digit()).unwrap_or(digits.len());
     std::str::from_utf8(&digits[..end]).ok()?.parse().ok()
@@ -151,38 +151,38 @@ mod tests {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     /// Runs `operation` on an established stream whose server sends `server_reply`. Returns its result and the text that it sent.
-    async fn told<T>(says: &str, ask: impl AsyncFnOnce(&mut Stream) -> Result<T, Error>) -> (Result<T, Error>, String) {
+    async fn run_with_server_reply<T>(server_reply: &str, operation: impl AsyncFnOnce(&mut Stream) -> Result<T, Error>) -> (Result<T, Error>, String) {
         let config = vesta_client::Config::new("juliet@localhost", "").expect("a JID");
         let (client, mut server) = tokio::io::duplex(4096);
         let mut stream = Stream::from_transport(client, &config);
         let header =
             "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>";
-        server.write_all([header, says].concat().as_bytes()).await.expect("there is room");
+        server.write_all([header, server_reply].concat().as_bytes()).await.expect("there is room");
         assert!(matches!(stream.next().await, Ok(Item::Open(_))));
-        let told = ask(&mut stream).await;
+        let result = operation(&mut stream).await;
         drop(stream);
-        let mut asked = String::new();
-        server.read_to_string(&mut asked).await.expect("text");
-        (told, asked)
+        let mut request = String::new();
+        server.read_to_string(&mut request).await.expect("text");
+        (result, request)
     }
 
     #[tokio::test]
     async fn enabling_stream_management_skips_earlier_stanzas() {
-        let says = "<message/><enabled xmlns='urn:xmpp:sm:3' resume='true' id='x'/>";
-        let (id, asked) = told(says, async |stream| enable(stream, true).await).await;
-        assert_eq!(asked, "<enable xmlns='urn:xmpp:sm:3' resume='true'/>");
+        let server_reply = "<message/><enabled xmlns='urn:xmpp:sm:3' resume='true' id='x'/>";
+        let (id, request) = run_with_server_reply(server_reply, async |stream| enable(stream, true).await).await;
+        assert_eq!(request, "<enable xmlns='urn:xmpp:sm:3' resume='true'/>");
         assert_eq!(id.expect("it is managed").as_deref(), Some("x"));
         let failed = "<failed xmlns='urn:xmpp:sm:3'/>";
-        assert!(told(failed, async |stream| enable(stream, true).await).await.0.is_err());
+        assert!(run_with_server_reply(failed, async |stream| enable(stream, true).await).await.0.is_err());
     }
 
     #[tokio::test]
     async fn resume_returns_the_handled_count_or_a_refusal() {
         let resume = async |stream: &mut Stream| resume(stream, "x", 7).await;
-        let (resumed, asked) = told("<resumed xmlns='urn:xmpp:sm:3' previd='x' h='3'/>", resume).await;
-        assert_eq!(asked, "<resume xmlns='urn:xmpp:sm:3' h='7' previd='x'/>");
+        let (resumed, request) = run_with_server_reply("<resumed xmlns='urn:xmpp:sm:3' previd='x' h='3'/>", resume).await;
+        assert_eq!(request, "<resume xmlns='urn:xmpp:sm:3' h='7' previd='x'/>");
         assert_eq!(resumed.expect("an answer"), Ok(3));
-        let (refused, _) = told("<failed xmlns='urn:xmpp:sm:3'/>", resume).await;
+        let (refused, _) = run_with_server_reply("<failed xmlns='urn:xmpp:sm:3'/>", resume).await;
         assert!(refused.expect("an answer").is_err());
     }
 
@@ -193,23 +193,23 @@ mod tests {
     #[test]
     fn stanzas_ack_requests_and_acks_are_found_at_any_chunk_size() {
         for size in 1..=TRAFFIC.len() {
-            let mut counter = Counter::default();
-            let news: u32 = TRAFFIC.chunks(size).map(|piece| counter.take(piece)).sum();
-            assert_eq!((news, counter.handled), (9, 2), "in pieces of {size} bytes");
-            assert_eq!(counter.answer().as_deref(), Some(&b"<a xmlns='urn:xmpp:sm:3' h='2'/>"[..]));
-            assert_eq!(counter.answer(), None);
+            let mut counter = AckCounter::default();
+            let newly_acked: u32 = TRAFFIC.chunks(size).map(|chunk| counter.scan(chunk)).sum();
+            assert_eq!((newly_acked, counter.handled), (9, 2), "in pieces of {size} bytes");
+            assert_eq!(counter.take_pending_ack().as_deref(), Some(&b"<a xmlns='urn:xmpp:sm:3' h='2'/>"[..]));
+            assert_eq!(counter.take_pending_ack(), None);
         }
     }
 
     #[test]
     fn ack_without_a_count_is_ignored() {
-        let mut counter = Counter::default();
-        assert_eq!(counter.take(b"<a h=><a h=''/><a xmlns='urn:xmpp:sm:3'/>"), 0);
+        let mut counter = AckCounter::default();
+        assert_eq!(counter.scan(b"<a h=><a h=''/><a xmlns='urn:xmpp:sm:3'/>"), 0);
     }
 
     #[test]
     fn ack_count_wraps_around_at_u32_max() {
-        let mut counter = Counter { acknowledged: u32::MAX - 1, ..Counter::default() };
-        assert_eq!(counter.take(b"<a xmlns='urn:xmpp:sm:3' h='3'/>"), 5);
+        let mut counter = AckCounter { acknowledged: u32::MAX - 1, ..AckCounter::default() };
+        assert_eq!(counter.scan(b"<a xmlns='urn:xmpp:sm:3' h='3'/>"), 5);
     }
 }

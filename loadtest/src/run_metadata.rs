@@ -5,17 +5,17 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde_json::json;
 use vesta_xmpp::payload::date_time::DateTime;
 
-use crate::process::value;
+use crate::process::field_value;
 use crate::report::Report;
 
 /// The metadata that is known before a run.
 #[derive(Clone, Debug)]
-pub struct Circumstances {
+pub struct RunMetadata {
     started: String,
     label: Option<String>,
 }
 
-impl Circumstances {
+impl RunMetadata {
     /// Records a run that starts now against the server named `label`.
     pub fn now(label: Option<String>) -> Self {
         // The wall clock is only reported. No logic depends on it.
@@ -31,7 +31,7 @@ impl Circumstances {
             .with("started", self.started)
             .with("version", env!("CARGO_PKG_VERSION"))
             .with("command", arguments.join(" "))
-            .with("machine", machine());
+            .with("machine", describe_machine());
         match self.label {
             Some(label) => report.with("label", label),
             None => report,
@@ -40,14 +40,14 @@ impl Circumstances {
 }
 
 /// Describes the machine. Unavailable details are left empty, because the figures are still useful without them.
-fn machine() -> serde_json::Value {
+fn describe_machine() -> serde_json::Value {
     let read = |path| std::fs::read_to_string(path).unwrap_or_default();
     let processors = read("/proc/cpuinfo");
     let model = processors.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
     json!({
         "processor": model.map(|(_, model)| model.trim()),
         "cores": std::thread::available_parallelism().map_or(0, usize::from),
-        "memory_bytes": value(&read("/proc/meminfo"), "MemTotal:") * 1024,
+        "memory_bytes": field_value(&read("/proc/meminfo"), "MemTotal:") * 1024,
         "kernel": read("/proc/sys/kernel/osrelease").trim_end(),
     })
 }
@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn report_includes_machine_and_start_time() {
-        let report = Circumstances::now(Some("vesta".into())).add_to(Report::new("idle")).to_json();
+        let report = RunMetadata::now(Some("vesta".into())).add_to(Report::new("idle")).to_json();
         for part in ["\"label\":\"vesta\"", "\"cores\":", "\"kernel\":\"", "Z\"", "\"version\":\""] {
             assert!(report.contains(part), "{report}");
         }

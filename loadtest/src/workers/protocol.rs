@@ -3,23 +3,23 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Gate;
+use super::Barrier;
 use crate::progress::Snapshot;
 use crate::tally::Tally;
 
 /// One message from a worker.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Line {
+pub enum WorkerMessage {
     /// The worker's progress.
     Progress(Snapshot),
     /// The worker waits at a barrier.
-    Gate(Gate),
+    Gate(Barrier),
     /// The worker has finished with this tally.
     Tally(Tally),
 }
 
-impl Line {
+impl WorkerMessage {
     /// Serializes the line, without a trailing newline.
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("numbers and texts can be written")
@@ -41,11 +41,11 @@ mod tests {
         tally.add("lost", 2);
         tally.latencies.record(1234);
         let snapshot = Snapshot { stage: "logging in".into(), done: 3, of: 9 };
-        for line in [Line::Progress(snapshot), Line::Gate(Gate::Begin), Line::Tally(tally)] {
+        for line in [WorkerMessage::Progress(snapshot), WorkerMessage::Gate(Barrier::Begin), WorkerMessage::Tally(tally)] {
             let text = line.to_json();
             assert!(!text.contains('\n'));
-            assert_eq!(Line::parse(&text), Some(line));
+            assert_eq!(WorkerMessage::parse(&text), Some(line));
         }
-        assert_eq!(Line::parse("lost 3"), None);
+        assert_eq!(WorkerMessage::parse("lost 3"), None);
     }
 }

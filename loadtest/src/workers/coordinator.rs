@@ -5,9 +5,9 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::mpsc;
 use std::thread;
 
-use super::gate::Reading;
-use super::line::Line;
-use super::{Gate, Run};
+use super::barrier::UsageReading;
+use super::protocol::WorkerMessage;
+use super::{Barrier, RunResults};
 use crate::error::Error;
 use crate::process::Processes;
 use crate::progress::{self, Snapshot};
@@ -17,75 +17,75 @@ use crate::tally::Tally;
 const LINES_MAX: usize = 64;
 
 /// Runs this process's command in `count` worker processes, and measures `processes`.
-pub(super) fn run(count: usize, processes: &Processes) -> Result<Run, Error> {
-    let mut crew = Crew::start(count)?;
-    let mut state = State::new(count);
-    let mut line = progress::Line::default();
+pub(super) fn run(count: usize, processes: &Processes) -> Result<RunResults, Error> {
+    let mut pool = WorkerPool::start(count)?;
+    let mut state = CoordinatorState::new(count);
+    let mut status_line = progress::StatusLine::default();
     loop {
         // A worker's exit always shows as the end of its output, so this cannot block forever.
-        let (worker, said) = crew.lines.recv().map_err(|_| Error::WorkerFailed)?;
-        match state.take(worker, said.ok_or(Error::WorkerFailed)?)? {
-            Step::Wait => line.show(Snapshot::sum(&state.snapshots)),
-            Step::Open(gate) => {
-                state.run.readings.push((gate, Reading::take(gate, processes)?));
-                crew.open_gate()?;
+        let (worker, output_line) = pool.lines.recv().map_err(|_| Error::WorkerFailed)?;
+        match state.handle_line(worker, output_line.ok_or(Error::WorkerFailed)?)? {
+            Action::Wait => status_line.show(Snapshot::sum(&state.snapshots)),
+            Action::Release(barrier) => {
+                state.run.readings.push((barrier, UsageReading::take(barrier, processes)?));
+                pool.release_barrier()?;
             }
-            Step::Finish => return Ok(state.finish()),
+            Action::Finish => return Ok(state.finish()),
         }
     }
 }
 
 /// The progress of all workers.
-struct State {
+struct CoordinatorState {
     snapshots: Vec<Snapshot>,
     /// The barrier that each worker waits at, if any.
-    waiting: Vec<Option<Gate>>,
+    waiting_at: Vec<Option<Barrier>>,
     tallies: Vec<Option<Tally>>,
-    run: Run,
+    run: RunResults,
 }
 
 /// The coordinator's action after a line from a worker.
 #[derive(Debug, PartialEq, Eq)]
-enum Step {
+enum Action {
     /// Keep waiting.
     Wait,
     /// All workers are at this barrier.
-    Open(Gate),
+    Release(Barrier),
     /// All workers are done.
     Finish,
 }
 
-impl State {
+impl CoordinatorState {
     fn new(count: usize) -> Self {
         Self {
             snapshots: vec![Snapshot::default(); count],
-            waiting: vec![None; count],
+            waiting_at: vec![None; count],
             tallies: vec![None; count],
-            run: Run::default(),
+            run: RunResults::default(),
         }
     }
 
-    fn take(&mut self, worker: usize, line: Line) -> Result<Step, Error> {
+    fn handle_line(&mut self, worker: usize, line: WorkerMessage) -> Result<Action, Error> {
         match line {
-            Line::Progress(snapshot) => self.snapshots[worker] = snapshot,
-            Line::Tally(tally) => self.tallies[worker] = Some(tally),
-            Line::Gate(gate) => {
-                self.waiting[worker] = Some(gate);
-                if self.waiting.iter().all(|it| *it == Some(gate)) {
-                    self.waiting.fill(None);
-                    return Ok(Step::Open(gate));
+            WorkerMessage::Progress(snapshot) => self.snapshots[worker] = snapshot,
+            WorkerMessage::Tally(tally) => self.tallies[worker] = Some(tally),
+            WorkerMessage::Gate(barrier) => {
+                self.waiting_at[worker] = Some(barrier);
+                if self.waiting_at.iter().all(|it| *it == Some(barrier)) {
+                    self.waiting_at.fill(None);
+                    return Ok(Action::Release(barrier));
                 }
-                if self.waiting.iter().all(Option::is_some) {
+                if self.waiting_at.iter().all(Option::is_some) {
                     return Err(Error::Usage("the workers wait at different gates".into()));
                 }
             }
         }
         let is_done = self.tallies.iter().all(Option::is_some);
-        Ok(if is_done { Step::Finish } else { Step::Wait })
+        Ok(if is_done { Action::Finish } else { Action::Wait })
     }
 
     /// Sums the tallies in the order of the workers' shares.
-    fn finish(mut self) -> Run {
+    fn finish(mut self) -> RunResults {
         for tally in self.tallies.into_iter().flatten() {
             self.run.tally.merge(tally);
         }
@@ -94,29 +94,29 @@ impl State {
 }
 
 /// The worker processes. They are killed when this is dropped.
-struct Crew {
+struct WorkerPool {
     workers: Vec<(Child, ChildStdin)>,
     /// Output lines with their worker's index. `None` marks the end of a worker's output.
-    lines: mpsc::Receiver<(usize, Option<Line>)>,
+    lines: mpsc::Receiver<(usize, Option<WorkerMessage>)>,
 }
 
-impl Crew {
+impl WorkerPool {
     fn start(count: usize) -> Result<Self, Error> {
         let (sender, lines) = mpsc::sync_channel(LINES_MAX);
-        let mut crew = Self { workers: Vec::new(), lines };
+        let mut pool = Self { workers: Vec::new(), lines };
         for index in 0..count {
-            let mut child = start(index, count)?;
+            let mut child = spawn_worker(index, count)?;
             let (input, output) = (child.stdin.take(), child.stdout.take());
             let (input, output) = (input.expect("it is a pipe"), output.expect("it is a pipe"));
             let sender = sender.clone();
             // The thread ends with the worker's output, or when the receiver is dropped.
-            thread::spawn(move || read(index, output, &sender));
-            crew.workers.push((child, input));
+            thread::spawn(move || forward_lines(index, output, &sender));
+            pool.workers.push((child, input));
         }
-        Ok(crew)
+        Ok(pool)
     }
 
-    fn open_gate(&mut self) -> Result<(), Error> {
+    fn release_barrier(&mut self) -> Result<(), Error> {
         for (_, input) in &mut self.workers {
             input.write_all(b"\n").map_err(Error::system("a worker's input"))?;
         }
@@ -124,7 +124,7 @@ impl Crew {
     }
 }
 
-impl Drop for Crew {
+impl Drop for WorkerPool {
     fn drop(&mut self) {
         for (child, _) in &mut self.workers {
             // Errors are ignored, because the child may have exited already.
@@ -135,7 +135,7 @@ impl Drop for Crew {
 }
 
 /// Spawns this program with the same arguments, as worker `index` of `count`.
-fn start(index: usize, count: usize) -> Result<Child, Error> {
+fn spawn_worker(index: usize, count: usize) -> Result<Child, Error> {
     let program = std::env::current_exe().map_err(Error::system("this program's own file"))?;
     let mut command = Command::new(program);
     command.args(std::env::args_os().skip(1)).arg("--worker").arg(format!("{index}/{count}"));
@@ -143,10 +143,10 @@ fn start(index: usize, count: usize) -> Result<Child, Error> {
     command.spawn().map_err(Error::system("a worker process"))
 }
 
-fn read(worker: usize, output: ChildStdout, sender: &mpsc::SyncSender<(usize, Option<Line>)>) {
+fn forward_lines(worker: usize, output: ChildStdout, sender: &mpsc::SyncSender<(usize, Option<WorkerMessage>)>) {
     let lines = BufReader::new(output).lines().map_while(Result::ok);
-    for line in lines.map_while(|line| Line::parse(&line)) {
-        let is_last = matches!(line, Line::Tally(_));
+    for line in lines.map_while(|line| WorkerMessage::parse(&line)) {
+        let is_last = matches!(line, WorkerMessage::Tally(_));
         if sender.send((worker, Some(line))).is_err() || is_last {
             return;
         }
@@ -159,34 +159,34 @@ fn read(worker: usize, output: ChildStdout, sender: &mpsc::SyncSender<(usize, Op
 mod tests {
     use super::*;
 
-    fn tally(lost: u64) -> Line {
+    fn tally(lost: u64) -> WorkerMessage {
         let mut tally = Tally::default();
         tally.add("lost", lost);
-        Line::Tally(tally)
+        WorkerMessage::Tally(tally)
     }
 
     #[test]
     fn barrier_and_end_of_run_wait_for_all_workers() {
-        let mut state = State::new(2);
-        let begin = || Line::Gate(Gate::Begin);
+        let mut state = CoordinatorState::new(2);
+        let begin = || WorkerMessage::Gate(Barrier::Begin);
         let script = [
-            (0, begin(), Step::Wait),
-            (1, begin(), Step::Open(Gate::Begin)),
-            (1, Line::Gate(Gate::End), Step::Wait),
-            (0, Line::Gate(Gate::End), Step::Open(Gate::End)),
-            (0, tally(3), Step::Wait),
-            (1, tally(4), Step::Finish),
+            (0, begin(), Action::Wait),
+            (1, begin(), Action::Release(Barrier::Begin)),
+            (1, WorkerMessage::Gate(Barrier::End), Action::Wait),
+            (0, WorkerMessage::Gate(Barrier::End), Action::Release(Barrier::End)),
+            (0, tally(3), Action::Wait),
+            (1, tally(4), Action::Finish),
         ];
         for (worker, line, step) in script {
-            assert_eq!(state.take(worker, line).expect("the message is valid"), step);
+            assert_eq!(state.handle_line(worker, line).expect("the message is valid"), step);
         }
         assert_eq!(state.finish().tally.count("lost"), 7);
     }
 
     #[test]
     fn workers_at_different_barriers_are_an_error() {
-        let mut state = State::new(2);
-        assert!(state.take(0, Line::Gate(Gate::Begin)).is_ok());
-        assert!(state.take(1, Line::Gate(Gate::End)).is_err());
+        let mut state = CoordinatorState::new(2);
+        assert!(state.handle_line(0, WorkerMessage::Gate(Barrier::Begin)).is_ok());
+        assert!(state.handle_line(1, WorkerMessage::Gate(Barrier::End)).is_err());
     }
 }
