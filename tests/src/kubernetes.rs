@@ -58,12 +58,12 @@ impl Release {
         }
     }
 
-    async fn fail(&self, what: &str) -> ! {
+    async fn fail(&self, description: &str) -> ! {
         let describe = format!(
             "kubectl -n {0} get pods -o wide; kubectl -n {0} logs -l app.kubernetes.io/name=vesta --prefix --tail 15",
             self.0
         );
-        panic!("{what}\n{}", shell(&describe).await.unwrap_or_else(|error| error))
+        panic!("{description}\n{}", shell(&describe).await.unwrap_or_else(|error| error))
     }
 
     /// Runs `kubectl` in the namespace. `arguments` are shell syntax.
@@ -85,23 +85,23 @@ impl Release {
     /// Changes values, and waits until the workloads are rolled out.
     pub async fn upgrade(&self, values: &str) {
         self.helm(&format!("upgrade vesta {CHART} --reuse-values --set {values}")).await;
-        self.rolled_out().await;
+        self.wait_for_rollout().await;
     }
 
     /// Waits until all pods run the current revision.
-    pub async fn rolled_out(&self) {
+    pub async fn wait_for_rollout(&self) {
         self.kubectl("rollout status statefulset,deployment --timeout 5m").await;
     }
 
     /// Polls `condition` until it is true, and fails the test on timeout.
-    pub async fn until(&self, what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    pub async fn wait_until(&self, description: &str, mut condition: impl AsyncFnMut() -> bool) {
         let wait = async {
-            while !holds().await {
+            while !condition().await {
                 tokio::time::sleep(Duration::from_secs(2)).await;
             }
         };
         if tokio::time::timeout(TIMEOUT, wait).await.is_err() {
-            self.fail(&format!("timed out waiting for {what}")).await;
+            self.fail(&format!("timed out waiting for {description}")).await;
         }
     }
 
@@ -122,11 +122,11 @@ impl Release {
     }
 
     /// Waits until exactly these pods exist, all are ready, and no shard is moving.
-    pub async fn settle(&self, routers: usize, managers: usize) {
+    pub async fn wait_until_settled(&self, routers: usize, managers: usize) {
         let is_ready = |pod: &Value| {
             pod["status"]["containerStatuses"][0]["ready"] == true && pod["metadata"]["deletionTimestamp"].is_null()
         };
-        self.until(&format!("{routers} routers and {managers} connection managers"), async || {
+        self.wait_until(&format!("{routers} routers and {managers} connection managers"), async || {
             for (component, count) in [("router", routers), ("manager", managers)] {
                 let pods = self.pods(component).await;
                 if pods.len() != count || !pods.iter().all(is_ready) {
@@ -161,7 +161,7 @@ impl Release {
             starttls: vec![SocketAddr::new(ip, 5222)],
             direct_tls: vec![SocketAddr::new(ip, 5223)],
             certificate: certificate.clone(),
-            administered: PathBuf::from(path).join("vesta-data"),
+            admin_data_directory: PathBuf::from(path).join("vesta-data"),
         }
     }
 }

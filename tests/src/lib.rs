@@ -44,16 +44,16 @@ use std::time::Duration;
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The polling interval.
-const BETWEEN_QUESTIONS: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Waits for `event`, which is described by `description` ("the answer to a ping").
 ///
 /// # Panics
 /// The event does not occur within [`WAIT_TIMEOUT`].
-pub async fn within<T>(what: &str, event: impl Future<Output = T>) -> T {
+pub async fn within<T>(description: &str, event: impl Future<Output = T>) -> T {
     match tokio::time::timeout(WAIT_TIMEOUT, event).await {
         Ok(outcome) => outcome,
-        Err(_) => panic!("timed out waiting for {what}"),
+        Err(_) => panic!("timed out waiting for {description}"),
     }
 }
 
@@ -61,13 +61,13 @@ pub async fn within<T>(what: &str, event: impl Future<Output = T>) -> T {
 ///
 /// # Panics
 /// There is no value within [`WAIT_TIMEOUT`].
-pub async fn until<T>(what: &str, mut question: impl AsyncFnMut() -> Option<T>) -> T {
-    within(what, async {
+pub async fn until<T>(description: &str, mut condition: impl AsyncFnMut() -> Option<T>) -> T {
+    within(description, async {
         loop {
-            if let Some(answer) = question().await {
+            if let Some(answer) = condition().await {
                 return answer;
             }
-            tokio::time::sleep(BETWEEN_QUESTIONS).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     })
     .await

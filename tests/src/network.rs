@@ -29,11 +29,11 @@ pub enum Loss {
     /// This percentage of packets, at random.
     Percent(u8),
     /// Packets larger than this many bytes, as on a path whose smaller MTU is not reported.
-    Above(u16),
+    LargerThan(u16),
 }
 
 /// The script that creates the bridge. It also gives the test a private copy of `/etc/hosts`.
-const SWITCH: &str = "
+const BRIDGE_SCRIPT: &str = "
 ip link add switch type bridge
 ip addr add \"$1\"/24 dev switch
 ip link set switch up
@@ -42,7 +42,7 @@ cat /etc/hosts > \"$names\"
 mount --bind \"$names\" /etc/hosts
 rm \"$names\"";
 
-const HOST: &str = "
+const HOST_SCRIPT: &str = "
 ip netns add \"$1\"
 ip link add \"$1\" type veth peer name wire netns \"$1\"
 ip link set \"$1\" master switch up
@@ -69,14 +69,14 @@ table inet faults {
 
 impl Network {
     /// The test's own address.
-    pub const TEST: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 254);
+    pub const TEST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 254);
 
     /// Creates a network without hosts.
     ///
     /// # Panics
     /// The test is not in a sandbox, or already has a network.
     pub fn build() -> Self {
-        run(Command::new("sh").args(["-ec", SWITCH, "sh", &Self::TEST.to_string()]), "");
+        run(Command::new("sh").args(["-ec", BRIDGE_SCRIPT, "sh", &Self::TEST_ADDRESS.to_string()]), "");
         Self { hosts: Vec::new() }
     }
 
@@ -84,10 +84,10 @@ impl Network {
     ///
     /// # Panics
     /// A host with that name exists.
-    pub fn host(&mut self, name: &str) -> Host {
+    pub fn add_host(&mut self, name: &str) -> Host {
         let number = u8::try_from(self.hosts.len() + 1).expect("a small network");
         let host = Host { name: name.to_owned(), address: Ipv4Addr::new(10, 0, 0, number) };
-        run(Command::new("sh").args(["-ec", HOST, "sh", name, &host.address.to_string()]), "");
+        run(Command::new("sh").args(["-ec", HOST_SCRIPT, "sh", name, &host.address.to_string()]), "");
         host.nft(RULES);
         self.hosts.push(host.clone());
         host
@@ -97,9 +97,9 @@ impl Network {
     ///
     /// # Panics
     /// The test is not in a sandbox.
-    pub fn name(&self, name: &str, host: &Host) {
+    pub fn add_host_name(&self, add_host_name: &str, host: &Host) {
         let mut names = File::options().append(true).open("/etc/hosts").expect("a file of the test's own");
-        writeln!(names, "{} {name}", host.address).expect("it can be written");
+        writeln!(names, "{} {add_host_name}", host.address).expect("it can be written");
     }
 
     /// Every host.
@@ -109,60 +109,60 @@ impl Network {
 
     /// Cuts the link between two hosts in both directions.
     pub fn cut(&self, one: &Host, other: &Host) {
-        self.silence(one, other);
-        self.silence(other, one);
+        self.block_one_way(one, other);
+        self.block_one_way(other, one);
     }
 
     /// Partitions some hosts from all others. The test still reaches every host.
-    pub fn cut_off(&self, some: &[&Host]) {
-        for other in self.hosts.iter().filter(|host| !some.contains(host)) {
-            some.iter().for_each(|one| self.cut(one, other));
+    pub fn isolate(&self, isolated: &[&Host]) {
+        for other in self.hosts.iter().filter(|host| !isolated.contains(host)) {
+            isolated.iter().for_each(|one| self.cut(one, other));
         }
     }
 
     /// Drops all packets from `sender` to `receiver`. The other direction still works.
-    pub fn silence(&self, speaker: &Host, listener: &Host) {
-        listener.nft(&format!("add element inet faults silenced {{ {} }}", speaker.address));
+    pub fn block_one_way(&self, sender: &Host, receiver: &Host) {
+        receiver.nft(&format!("add element inet faults silenced {{ {} }}", sender.address));
     }
 
     /// Injects packet loss at every host.
-    pub fn lose(&self, loss: Loss) {
-        let which = match loss {
+    pub fn inject_loss(&self, loss: Loss) {
+        let condition = match loss {
             Loss::Percent(percent) => format!("numgen random mod 100 < {percent}"),
-            Loss::Above(bytes) => format!("meta length > {bytes}"),
+            Loss::LargerThan(bytes) => format!("meta length > {bytes}"),
         };
-        self.hosts.iter().for_each(|host| host.nft(&format!("add rule inet faults weather {which} counter drop")));
+        self.hosts.iter().for_each(|host| host.nft(&format!("add rule inet faults weather {condition} counter drop")));
     }
 
     /// Limits every link to 1 Mbit/s. Excess packets are queued for up to 0.4 seconds.
-    pub fn narrow(&self) {
-        const NARROW: [&str; 8] = ["root", "tbf", "rate", "1mbit", "burst", "4kb", "latency", "400ms"];
-        self.hosts.iter().for_each(|host| drop(host.queue("add", &NARROW)));
+    pub fn limit_bandwidth(&self) {
+        const TOKEN_BUCKET: [&str; 8] = ["root", "tbf", "rate", "1mbit", "burst", "4kb", "latency", "400ms"];
+        self.hosts.iter().for_each(|host| drop(host.qdisc("add", &TOKEN_BUCKET)));
     }
 
     /// The number of packets that the bandwidth limit has delayed.
-    pub fn waited(&self) -> u64 {
-        let waited = |host: &Host| {
-            let told = host.queue("show", &[]);
-            let (_, rest) = told.split_once("overlimits ")?;
+    pub fn delayed_packets(&self) -> u64 {
+        let delayed = |host: &Host| {
+            let output = host.qdisc("show", &[]);
+            let (_, rest) = output.split_once("overlimits ")?;
             rest.split_whitespace().next()?.parse::<u64>().ok()
         };
-        self.hosts.iter().filter_map(waited).sum()
+        self.hosts.iter().filter_map(delayed).sum()
     }
 
     /// Removes all faults and resets [`Network::dropped_packets`].
     pub fn heal(&self) {
         for host in &self.hosts {
-            if host.queue("show", &[]).contains("tbf") {
-                host.queue("del", &["root"]);
+            if host.qdisc("show", &[]).contains("tbf") {
+                host.qdisc("del", &["root"]);
             }
             host.nft(&format!("delete table inet faults\n{RULES}"));
         }
     }
 
     /// The number of packets that the current faults have dropped, which proves that they took effect.
-    pub fn lost(&self) -> u64 {
-        self.hosts.iter().map(Host::lost).sum()
+    pub fn dropped_packets(&self) -> u64 {
+        self.hosts.iter().map(Host::dropped_packets).sum()
     }
 }
 
@@ -179,11 +179,11 @@ impl Host {
     }
 
     /// Runs a `tc qdisc` command on the host's interface and returns its output.
-    fn queue(&self, what: &str, how: &[&str]) -> String {
-        run(self.command("tc").args(["-s", "qdisc", what, "dev", "wire"]).args(how), "")
+    fn qdisc(&self, action: &str, arguments: &[&str]) -> String {
+        run(self.command("tc").args(["-s", "qdisc", action, "dev", "wire"]).args(arguments), "")
     }
 
-    fn lost(&self) -> u64 {
+    fn dropped_packets(&self) -> u64 {
         let rules = run(self.command("nft").args(["list", "table", "inet", "faults"]), "");
         let words: Vec<_> = rules.split_whitespace().collect();
         let counts = words.windows(2).filter(|pair| pair[0] == "packets");
@@ -207,7 +207,7 @@ mod tests {
     use tokio::net::TcpStream;
 
     use super::*;
-    use crate::ledger::prove;
+    use crate::ledger::wait_for_evidence;
     use crate::{sandbox, until};
 
     /// An echo server process on a host.
@@ -224,7 +224,7 @@ while True:
 ";
 
     impl Echo {
-        fn at(host: &Host) -> Self {
+        fn start_on(host: &Host) -> Self {
             let child = host.command("python3").args(["-c", ECHO, &host.address.to_string()]).spawn();
             Self(child.expect("python3 is installed"))
         }
@@ -238,7 +238,7 @@ while True:
     }
 
     /// Whether `from` can open a connection to `to` within a second.
-    fn reaches(from: &Host, to: &Host) -> bool {
+    fn can_connect(from: &Host, to: &Host) -> bool {
         let connect = "import socket, sys; socket.create_connection((sys.argv[1], 7), 1)";
         let output = from.command("python3").args(["-c", connect, &to.address.to_string()]).output();
         output.expect("python3 is installed").status.success()
@@ -248,24 +248,24 @@ while True:
     fn hosts_reach_each_other_unless_partitioned() {
         sandbox::run(async {
             let mut network = Network::build();
-            let hosts = ["one", "two", "three"].map(|name| network.host(name));
+            let hosts = ["one", "two", "three"].map(|name| network.add_host(name));
             let [one, two, three] = &hosts;
-            let _echoes = hosts.each_ref().map(Echo::at);
+            let _echoes = hosts.each_ref().map(Echo::start_on);
             for host in &hosts {
-                until("everybody to listen", async || reaches(one, host).then_some(())).await;
+                until("everybody to listen", async || can_connect(one, host).then_some(())).await;
             }
-            assert_eq!(network.lost(), 0);
+            assert_eq!(network.dropped_packets(), 0);
 
             network.cut(one, two);
-            assert!(!reaches(one, two) && !reaches(two, one));
-            assert!(reaches(one, three) && reaches(three, two));
-            assert!(network.lost() > 0);
+            assert!(!can_connect(one, two) && !can_connect(two, one));
+            assert!(can_connect(one, three) && can_connect(three, two));
+            assert!(network.dropped_packets() > 0);
 
             network.heal();
-            assert!(reaches(one, two) && reaches(two, one));
+            assert!(can_connect(one, two) && can_connect(two, one));
 
-            network.cut_off(&[three]);
-            assert!(!reaches(three, one) && !reaches(two, three) && reaches(one, two));
+            network.isolate(&[three]);
+            assert!(!can_connect(three, one) && !can_connect(two, three) && can_connect(one, two));
         });
     }
 
@@ -273,8 +273,8 @@ while True:
     fn a_connection_outlives_the_loss_of_large_packets() {
         sandbox::run(async {
             let mut network = Network::build();
-            let host = network.host("one");
-            let _echo = Echo::at(&host);
+            let host = network.add_host("one");
+            let _echo = Echo::start_on(&host);
             let address = (host.address, 7);
             let mut connection = until("it to listen", async || TcpStream::connect(address).await.ok()).await;
             let mut echo = async |length: usize| {
@@ -282,11 +282,11 @@ while True:
                 connection.read_exact(&mut vec![0; length]).await.expect("it is open");
             };
             echo(1000).await;
-            network.lose(Loss::Above(600));
+            network.inject_loss(Loss::LargerThan(600));
             echo(100).await;
-            assert_eq!(network.lost(), 0, "small ones pass");
+            assert_eq!(network.dropped_packets(), 0, "small ones pass");
             let heal = async {
-                prove("a large packet is lost", async || (network.lost() > 0).then_some(())).await;
+                wait_for_evidence("a large packet is lost", async || (network.dropped_packets() > 0).then_some(())).await;
                 network.heal();
             };
             tokio::join!(echo(1000), heal);

@@ -12,7 +12,7 @@ pub struct Ca {
 }
 
 /// A certificate with its key.
-pub struct Issued {
+pub struct IssuedCertificate {
     /// The certificate.
     pub certificate: rcgen::Certificate,
     /// The key.
@@ -32,11 +32,11 @@ impl Ca {
     }
 
     /// Issues a certificate.
-    pub fn issue(&self, common_name: &str, names: Vec<SanType>) -> Issued {
+    pub fn issue(&self, common_name: &str, names: Vec<SanType>) -> IssuedCertificate {
         let (mut params, key) = (CertificateParams::default(), KeyPair::generate().expect("a key"));
         params.distinguished_name.push(DnType::CommonName, common_name);
         params.subject_alt_names = names;
-        Issued { certificate: params.signed_by(&key, &self.issuer).expect("a certificate"), key }
+        IssuedCertificate { certificate: params.signed_by(&key, &self.issuer).expect("a certificate"), key }
     }
 
     /// Writes `server.pem` and `server.key` for 127.0.0.1 and localhost.

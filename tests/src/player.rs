@@ -14,7 +14,7 @@ pub struct Player {
     pub config: Config,
     stream: Option<Stream>,
     /// The bound full JID.
-    bound: Option<String>,
+    bound_jid: Option<String>,
     /// The counter for unique stanza ids.
     next_id: u32,
 }
@@ -40,7 +40,7 @@ pub enum Incoming {
 impl Player {
     /// A client that is not connected.
     pub fn new(name: &str, config: Config) -> Self {
-        Self { name: name.to_owned(), config, stream: None, bound: None, next_id: 0 }
+        Self { name: name.to_owned(), config, stream: None, bound_jid: None, next_id: 0 }
     }
 
     /// A client that is logged in.
@@ -65,7 +65,7 @@ impl Player {
 
     /// Whether a resource is bound.
     pub fn is_bound(&self) -> bool {
-        self.bound.is_some()
+        self.bound_jid.is_some()
     }
 
     /// The bound full JID.
@@ -73,7 +73,7 @@ impl Player {
     /// # Panics
     /// No resource is bound.
     pub fn address(&self) -> &str {
-        self.bound.as_deref().unwrap_or_else(|| panic!("{} has not logged in", self.name))
+        self.bound_jid.as_deref().unwrap_or_else(|| panic!("{} has not logged in", self.name))
     }
 
     /// Opens a TCP connection.
@@ -89,8 +89,8 @@ impl Player {
     ///
     /// # Panics
     /// The server sends something else.
-    pub async fn open(&mut self) {
-        let header = header(self.config.account.domain());
+    pub async fn open_stream(&mut self) {
+        let header = stream_header(self.config.account.domain());
         self.send(&header).await;
         match self.receive().await {
             Incoming::Header { .. } => {}
@@ -102,8 +102,8 @@ impl Player {
     ///
     /// # Panics
     /// The server refuses.
-    pub async fn secure(&mut self) {
-        self.open().await;
+    pub async fn start_tls(&mut self) {
+        self.open_stream().await;
         self.receive_element().await;
         self.send(&format!("<starttls xmlns='{}'/>", ns::TLS)).await;
         let proceed = self.receive_element().await;
@@ -131,7 +131,7 @@ impl Player {
             None => Stream::dial(&self.config).await?,
         };
         let established = stream.negotiate(&self.config).await?;
-        self.bound = Some(established.jid.to_string());
+        self.bound_jid = Some(established.jid.to_string());
         self.stream = Some(stream);
         Ok(())
     }
@@ -153,14 +153,14 @@ impl Player {
     ///
     /// # Panics
     /// The stream ends first.
-    pub async fn wait_for(&mut self, what: &str, wanted: impl Fn(&Element) -> bool) -> Element {
+    pub async fn wait_for(&mut self, description: &str, predicate: impl Fn(&Element) -> bool) -> Element {
         let name = self.name.clone();
-        within(&format!("{name} to receive {what}"), async {
+        within(&format!("{name} to receive {description}"), async {
             loop {
                 match self.receive().await {
-                    Incoming::Element(element) if wanted(&element) => return element,
+                    Incoming::Element(element) if predicate(&element) => return element,
                     Incoming::Element(_) | Incoming::Header { .. } => {}
-                    end => panic!("{name} wanted {what}, but {end:?}"),
+                    end => panic!("{name} wanted {description}, but {end:?}"),
                 }
             }
         })
@@ -212,7 +212,7 @@ impl Player {
     }
 
     /// Reads until the connection closes, and returns the elements received.
-    pub async fn receive_the_rest(&mut self) -> Vec<Element> {
+    pub async fn receive_until_closed(&mut self) -> Vec<Element> {
         let mut elements = Vec::new();
         loop {
             match self.receive().await {
@@ -227,7 +227,7 @@ impl Player {
     ///
     /// # Panics
     /// The stream ends first.
-    pub async fn ask(&mut self, attributes: &str, payload: &str) -> Element {
+    pub async fn send_iq(&mut self, attributes: &str, payload: &str) -> Element {
         let id = self.fresh_id();
         self.send(&format!("<iq {attributes} id='{id}'>{payload}</iq>")).await;
         self.wait_for("an answer", |it| it.name() == "iq" && it.attribute("id") == Some(&id)).await
@@ -238,7 +238,7 @@ impl Player {
     /// # Panics
     /// The answer is not a result.
     pub async fn ping(&mut self) {
-        let answer = self.ask("type='get'", &format!("<ping xmlns='{}'/>", ns::PING)).await;
+        let answer = self.send_iq("type='get'", &format!("<ping xmlns='{}'/>", ns::PING)).await;
         assert_eq!(answer.attribute("type"), Some("result"), "{answer:?}");
     }
 
@@ -252,16 +252,16 @@ impl Player {
     ///
     /// # Panics
     /// The server does not close it.
-    pub async fn leave(&mut self) {
+    pub async fn close_stream(&mut self) {
         self.send("</stream:stream>").await;
-        self.receive_the_rest().await;
-        self.vanish();
+        self.receive_until_closed().await;
+        self.drop_connection();
     }
 
     /// Drops the connection without closing the stream.
-    pub fn vanish(&mut self) {
+    pub fn drop_connection(&mut self) {
         self.stream = None;
-        self.bound = None;
+        self.bound_jid = None;
     }
 
     /// The underlying stream, for operations that this type does not offer.
@@ -274,7 +274,7 @@ impl Player {
 }
 
 /// A client's stream header.
-pub fn header(domain: &str) -> String {
+pub fn stream_header(domain: &str) -> String {
     format!(
         "<?xml version='1.0'?><stream:stream to='{domain}' version='1.0' xmlns='{}' xmlns:stream='{}'>",
         ns::CLIENT,
@@ -293,30 +293,30 @@ pub async fn subscribe(subscriber: &Config, contact: &Config, mutual: bool) {
         player.log_in().await;
     }
     let [one, two] = &mut pair;
-    one_way(one, two).await;
+    subscribe_one_way(one, two).await;
     if mutual {
-        one_way(two, one).await;
+        subscribe_one_way(two, one).await;
     }
-    one.leave().await;
-    two.leave().await;
+    one.close_stream().await;
+    two.close_stream().await;
 }
 
-async fn one_way(subscriber: &mut Player, contact: &mut Player) {
-    let (from, to) = (bare(subscriber), bare(contact));
+async fn subscribe_one_way(subscriber: &mut Player, contact: &mut Player) {
+    let (from, to) = (bare_jid(subscriber), bare_jid(contact));
     subscriber.send(&format!("<presence type='subscribe' to='{to}'/>")).await;
-    follow(subscriber, contact).await;
+    sync_with_marker(subscriber, contact).await;
     contact.send(&format!("<presence type='subscribed' to='{from}'/>")).await;
-    follow(contact, subscriber).await;
+    sync_with_marker(contact, subscriber).await;
 }
 
 /// Waits until all of `sender`'s stanzas have reached `recipient`'s account, by sending a marker after them.
-async fn follow(sender: &mut Player, recipient: &mut Player) {
+async fn sync_with_marker(sender: &mut Player, recipient: &mut Player) {
     let id = sender.fresh_id();
     let to = recipient.address().to_owned();
     sender.send(&format!("<message to='{to}' type='headline' id='{id}'><body>marker</body></message>")).await;
     recipient.wait_for("a marker", |it| it.attribute("id") == Some(&id)).await;
 }
 
-fn bare(player: &Player) -> String {
+fn bare_jid(player: &Player) -> String {
     player.config.account.to_string()
 }

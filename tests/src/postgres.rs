@@ -18,11 +18,11 @@ static SERVER: OnceCell<String> = OnceCell::const_new();
 ///
 /// # Panics
 /// PostgreSQL is not available.
-pub async fn database() -> String {
+pub async fn create_database() -> String {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let server = SERVER.get_or_init(async || match std::env::var("VESTA_TEST_POSTGRES") {
         Ok(url) if !url.is_empty() => url,
-        _ => script(&["start"], None).await,
+        _ => run_script(&["start"], None).await,
     });
     let name = format!("e2e_{}_{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
     create(server.await, &name).await
@@ -30,19 +30,19 @@ pub async fn database() -> String {
 
 async fn create(server: &str, name: &str) -> String {
     let (base, _) = server.rsplit_once('/').expect("a URL with a database");
-    let made = Command::new("psql")
+    let output = Command::new("psql")
         // A server that outlives a run may still have this database from an earlier process with the same id.
         .args(["--quiet", "--no-psqlrc", "-c", &format!("DROP DATABASE IF EXISTS {name}")])
         .args(["-c", &format!("CREATE DATABASE {name}"), server])
         .output()
         .await
         .expect("psql is installed (Debian: postgresql-client)");
-    assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     format!("{base}/{name}")
 }
 
 /// Calls the script `tests/postgres`.
-async fn script(arguments: &[&str], server: Option<&Server>) -> String {
+async fn run_script(arguments: &[&str], server: Option<&Server>) -> String {
     let mut command = script_command(server);
     let output = command.args(arguments).output().await.expect("tests/postgres runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -70,7 +70,7 @@ fn script_command(server: Option<&Server>) -> Command {
 /// A dedicated PostgreSQL server for one test, which can be stopped and restarted.
 pub struct Server {
     /// The parent of the server's directory. The user that PostgreSQL runs as can read it.
-    place: TempDir,
+    temp_dir: TempDir,
     /// The network host that the server runs on, or `None` for the test's own.
     pub host: Option<Host>,
     /// Whether the server syncs commits to disk.
@@ -85,7 +85,7 @@ impl Server {
     /// # Panics
     /// PostgreSQL is not available.
     pub async fn start() -> (Self, String) {
-        Self::prepare(None, false).begin().await
+        Self::prepare(None, false).launch().await
     }
 
     /// Like [`Server::start`], on a host of a virtual network.
@@ -93,7 +93,7 @@ impl Server {
     /// # Panics
     /// PostgreSQL is not available.
     pub async fn start_on(host: Host) -> (Self, String) {
-        Self::prepare(Some(host), false).begin().await
+        Self::prepare(Some(host), false).launch().await
     }
 
     /// Like [`Server::start`], but sets environment variables and syncs each commit to disk.
@@ -103,35 +103,35 @@ impl Server {
     pub async fn start_durable(environment: Vec<(String, String)>) -> (Self, String) {
         let mut server = Self::prepare(None, true);
         server.environment = environment;
-        server.begin().await
+        server.launch().await
     }
 
     /// Starts a primary with production durability and a synchronous standby. Also returns the URL of an empty database on the primary.
     ///
     /// # Panics
     /// PostgreSQL is not available.
-    pub async fn start_pair() -> (Self, Self, String) {
-        let (primary, url) = Self::prepare(None, true).begin().await;
+    pub async fn start_with_standby() -> (Self, Self, String) {
+        let (primary, url) = Self::prepare(None, true).launch().await;
         let standby = Self::prepare(None, true);
-        script(&["follow", &script(&["url"], Some(&primary)).await], Some(&standby)).await;
+        run_script(&["follow", &run_script(&["url"], Some(&primary)).await], Some(&standby)).await;
         (primary, standby, url)
     }
 
     fn prepare(host: Option<Host>, durable: bool) -> Self {
         use std::os::unix::fs::PermissionsExt;
-        let place = tempfile::Builder::new().prefix("vesta-pg").tempdir().expect("a directory");
+        let temp_dir = tempfile::Builder::new().prefix("vesta-pg").tempdir().expect("a directory");
         let open = std::fs::Permissions::from_mode(0o755);
-        std::fs::set_permissions(place.path(), open).expect("the directory is ours");
-        Self { place, host, durable, environment: Vec::new() }
+        std::fs::set_permissions(temp_dir.path(), open).expect("the directory is ours");
+        Self { temp_dir, host, durable, environment: Vec::new() }
     }
 
-    async fn begin(self) -> (Self, String) {
-        let url = create(&script(&["start"], Some(&self)).await, "vesta_e2e").await;
+    async fn launch(self) -> (Self, String) {
+        let url = create(&run_script(&["start"], Some(&self)).await, "vesta_e2e").await;
         (self, url)
     }
 
     fn directory(&self) -> PathBuf {
-        self.place.path().join("server")
+        self.temp_dir.path().join("server")
     }
 
     /// The server's listening address.
@@ -139,17 +139,17 @@ impl Server {
     /// # Panics
     /// The server was never started.
     pub async fn address(&self) -> SocketAddr {
-        let url = script(&["url"], Some(self)).await;
+        let url = run_script(&["url"], Some(self)).await;
         url.split(['@', '/']).nth(3).and_then(|address| address.parse().ok()).expect("user@address:port")
     }
 
     /// The postmaster's process id.
-    fn process(&self) -> String {
-        let file = std::fs::read_to_string(self.process_file()).expect("it runs");
+    fn postmaster_pid(&self) -> String {
+        let file = std::fs::read_to_string(self.pid_file()).expect("it runs");
         file.lines().next().expect("its first line is the process id").to_owned()
     }
 
-    fn process_file(&self) -> PathBuf {
+    fn pid_file(&self) -> PathBuf {
         self.directory().join("data/postmaster.pid")
     }
 
@@ -158,11 +158,11 @@ impl Server {
     /// # Panics
     /// The server is not running.
     pub async fn kill(&self) {
-        let first = self.process();
-        let line = format!("kill -KILL {first} $(cat /proc/{first}/task/{first}/children)");
+        let pid = self.postmaster_pid();
+        let line = format!("kill -KILL {pid} $(cat /proc/{pid}/task/{pid}/children)");
         let status = Command::new("sh").args(["-c", &line]).status().await.expect("sh runs");
         assert!(status.success(), "PostgreSQL can't be killed");
-        let process = PathBuf::from(format!("/proc/{first}"));
+        let process = PathBuf::from(format!("/proc/{pid}"));
         crate::until("the end of PostgreSQL", async || (!process.exists()).then_some(())).await;
     }
 
@@ -171,7 +171,7 @@ impl Server {
     /// # Panics
     /// The server is not a standby.
     pub async fn promote(&self) {
-        script(&["promote"], Some(self)).await;
+        run_script(&["promote"], Some(self)).await;
     }
 
     /// Stops the server immediately, as a crash would, and waits until it has exited. Its data is kept.
@@ -179,7 +179,7 @@ impl Server {
     /// # Panics
     /// The server does not exit.
     pub async fn crash(&self) {
-        let (file, line) = (self.process_file(), format!("kill -QUIT {}", self.process()));
+        let (file, line) = (self.pid_file(), format!("kill -QUIT {}", self.postmaster_pid()));
         let status = Command::new("sh").args(["-c", &line]).status().await.expect("sh runs");
         assert!(status.success(), "PostgreSQL can't be stopped");
         crate::until("the end of PostgreSQL", async || (!file.exists()).then_some(())).await;
@@ -189,8 +189,8 @@ impl Server {
     ///
     /// # Panics
     /// The write is acknowledged.
-    pub async fn acknowledges_nothing(&self) {
-        let url = script(&["url"], Some(self)).await;
+    pub async fn assert_commit_blocks(&self) {
+        let url = run_script(&["url"], Some(self)).await;
         let mut write = psql(&url, "CREATE TABLE lost ()");
         crate::until("a commit to wait for a standby", async || {
             assert!(matches!(write.try_wait(), Ok(None)), "a server without its standby has acknowledged a commit");
@@ -205,7 +205,7 @@ impl Server {
     ///
     /// # Panics
     /// The database rejects the statement.
-    pub async fn wait_for_no_standby(url: &str) {
+    pub async fn disable_synchronous_standby(url: &str) {
         let (_, name) = url.rsplit_once('/').expect("a URL with a database");
         let sql = format!("ALTER DATABASE {name} SET synchronous_commit = local");
         let status = psql(url, &sql).wait().await.expect("it can be waited for");
@@ -216,7 +216,7 @@ impl Server {
     ///
     /// # Panics
     /// `psql` cannot be started.
-    pub fn slow_down(url: &str) -> Child {
+    pub fn block_writes(url: &str) -> Child {
         psql(url, "BEGIN; LOCK TABLE log_entries IN EXCLUSIVE MODE; SELECT pg_sleep(4)")
     }
 
@@ -225,18 +225,18 @@ impl Server {
     ///
     /// # Panics
     /// No router writes.
-    pub async fn stop_writer(url: &str) -> Stopped {
+    pub async fn suspend_writer(url: &str) -> SuspendedProcess {
         // A backend that waits for a table lock holds none of the short-lived locks that every backend needs. Suspending any other backend
         // might stall all of PostgreSQL.
         let _lock = psql(url, "BEGIN; LOCK TABLE fences IN EXCLUSIVE MODE; SELECT pg_sleep(2)");
-        let waits =
+        let blocked_backend_query =
             "SELECT pid FROM pg_stat_activity WHERE application_name = 'vesta' AND wait_event_type = 'Lock' LIMIT 1";
         let process = crate::until("a router to write to the database", async || {
-            let output = Command::new("psql").args(["--no-psqlrc", "-Atc", waits, url]).output().await;
+            let output = Command::new("psql").args(["--no-psqlrc", "-Atc", blocked_backend_query, url]).output().await;
             let process = String::from_utf8(output.expect("psql has run before").stdout).expect("a number");
             (!process.is_empty()).then(|| process.trim().to_owned())
         });
-        let stopped = Stopped(process.await);
+        let stopped = SuspendedProcess(process.await);
         assert!(stopped.signal("STOP"), "a process of PostgreSQL can't be stopped");
         stopped
     }
@@ -246,21 +246,21 @@ impl Server {
     /// # Panics
     /// The server does not start.
     pub async fn restart(&self) {
-        script(&["start"], Some(self)).await;
+        run_script(&["start"], Some(self)).await;
     }
 }
 
 /// A suspended PostgreSQL process. Dropping this value resumes it.
-pub struct Stopped(String);
+pub struct SuspendedProcess(String);
 
-impl Stopped {
+impl SuspendedProcess {
     fn signal(&self, signal: &str) -> bool {
         let line = format!("kill -{signal} {}", self.0);
         std::process::Command::new("sh").args(["-c", &line]).status().is_ok_and(|status| status.success())
     }
 }
 
-impl Drop for Stopped {
+impl Drop for SuspendedProcess {
     fn drop(&mut self) {
         // The process may have exited.
         self.signal("CONT");
@@ -273,13 +273,13 @@ impl Drop for Stopped {
 /// # Panics
 /// The database rejects the statements.
 pub async fn copy_account(url: &str, name: &str, domain: &str, count: usize) {
-    let (model, copies) = (format!("{name}-0@{domain}"), format!("generate_series(1, {count}) n"));
+    let (template, copies) = (format!("{name}-0@{domain}"), format!("generate_series(1, {count}) n"));
     let copy = format!("'{name}-' || n || '@{domain}'");
     let sql = format!(
         "INSERT INTO accounts (account, domain, created_at) \
-         SELECT {copy}, domain, created_at FROM accounts, {copies} WHERE account = '{model}'; \
+         SELECT {copy}, domain, created_at FROM accounts, {copies} WHERE account = '{template}'; \
          INSERT INTO credentials (account, hash, salt, iterations, stored_key, server_key) \
-         SELECT {copy}, hash, salt, iterations, stored_key, server_key FROM credentials, {copies} WHERE account = '{model}'"
+         SELECT {copy}, hash, salt, iterations, stored_key, server_key FROM credentials, {copies} WHERE account = '{template}'"
     );
     execute(url, &sql).await;
 }

@@ -13,7 +13,7 @@ use crate::within;
 
 /// The host, environment variables and binary that a process starts with.
 #[derive(Clone, Debug, Default)]
-pub struct Place {
+pub struct ProcessOptions {
     /// A host of a virtual network, or `None` for the test's own.
     pub host: Option<Host>,
     /// The process's environment variables.
@@ -30,7 +30,7 @@ pub struct Process {
 }
 
 /// How long `drop` waits for the killed process to exit.
-const GONE_WITHIN: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The number of log lines that a failed test prints.
 const TAIL_LINES: usize = 60;
@@ -44,8 +44,8 @@ pub fn binary() -> PathBuf {
         return path.into();
     }
     // target/PROFILE/deps/e2e-HASH → target/PROFILE/vesta
-    let own = std::env::current_exe().expect("a test runs from a file");
-    let path = own.ancestors().nth(2).expect("cargo keeps tests in target/PROFILE/deps").join("vesta");
+    let test_binary = std::env::current_exe().expect("a test runs from a file");
+    let path = test_binary.ancestors().nth(2).expect("cargo keeps tests in target/PROFILE/deps").join("vesta");
     assert!(
         path.exists(),
         "there is no {}: build it with `cargo build -p vesta-server`, or run tests/run",
@@ -60,7 +60,7 @@ pub fn system_program(name: &str) -> PathBuf {
 }
 
 /// A command that inherits none of the server's settings from the environment.
-fn command(program: &Path, arguments: &[&str], place: &Place) -> Command {
+fn command(program: &Path, arguments: &[&str], place: &ProcessOptions) -> Command {
     let mut command = match &place.host {
         Some(host) => Command::from(host.command(program.to_str().expect("a plain path"))),
         None => Command::new(program),
@@ -79,7 +79,7 @@ impl Process {
     ///
     /// # Panics
     /// The process cannot be started.
-    pub fn start(name: &str, arguments: &[&str], log: &Path, place: &Place) -> Self {
+    pub fn start(name: &str, arguments: &[&str], log: &Path, place: &ProcessOptions) -> Self {
         let program = place.program.clone().unwrap_or_else(binary);
         Self::start_program(name, &program, arguments, log, place)
     }
@@ -88,11 +88,11 @@ impl Process {
     ///
     /// # Panics
     /// The process cannot be started.
-    pub fn start_program(name: &str, program: &Path, arguments: &[&str], log: &Path, place: &Place) -> Self {
+    pub fn start_program(name: &str, program: &Path, arguments: &[&str], log: &Path, place: &ProcessOptions) -> Self {
         let file = File::options().create(true).append(true).open(log).expect("a log file");
-        let errors = file.try_clone().expect("a second handle");
+        let stderr_file = file.try_clone().expect("a second handle");
         let mut command = command(program, arguments, place);
-        let child = command.stdin(Stdio::null()).stdout(file).stderr(errors).spawn();
+        let child = command.stdin(Stdio::null()).stdout(file).stderr(stderr_file).spawn();
         let child = child.unwrap_or_else(|error| panic!("{name} can't be started: {error}"));
         Self { name: name.to_owned(), child, log: log.to_owned() }
     }
@@ -130,19 +130,19 @@ impl Process {
     /// The process does not exit.
     pub async fn terminate(&mut self) -> ExitStatus {
         self.signal("TERM").await;
-        self.ended().await
+        self.wait_for_exit().await
     }
 
     /// Waits for the process to exit.
     ///
     /// # Panics
     /// The process does not exit.
-    pub async fn ended(&mut self) -> ExitStatus {
+    pub async fn wait_for_exit(&mut self) -> ExitStatus {
         within(&format!("the end of {}", self.name), self.child.wait()).await.expect("it can be waited for")
     }
 
     /// Whether the process is still running.
-    pub fn runs(&mut self) -> bool {
+    pub fn is_running(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
     }
 
@@ -155,10 +155,10 @@ impl Process {
     ///
     /// # Panics
     /// The process exits first.
-    pub async fn logs(&mut self, text: &str) {
+    pub async fn wait_for_log(&mut self, text: &str) {
         crate::until(&format!("{} to log {text:?}", self.name), async || {
-            let (runs, has_logged) = (self.runs(), self.log().contains(text));
-            assert!(runs || has_logged, "{} has ended:\n{}", self.name, self.log());
+            let (is_running, has_logged) = (self.is_running(), self.log().contains(text));
+            assert!(is_running || has_logged, "{} has ended:\n{}", self.name, self.log());
             has_logged.then_some(())
         })
         .await;
@@ -169,18 +169,18 @@ impl Process {
     /// # Panics
     /// There is no `/proc`, or the process has ended.
     pub fn resident_bytes(&self) -> u64 {
-        self.memory("VmRSS")
+        self.memory_field("VmRSS")
     }
 
     /// Anonymous resident memory in bytes, which excludes file-backed pages.
     ///
     /// # Panics
     /// There is no `/proc`, or the process has ended.
-    pub fn own_bytes(&self) -> u64 {
-        self.memory("RssAnon")
+    pub fn anonymous_bytes(&self) -> u64 {
+        self.memory_field("RssAnon")
     }
 
-    fn memory(&self, kind: &str) -> u64 {
+    fn memory_field(&self, kind: &str) -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.id())).expect("it runs");
         let line = status.lines().find_map(|line| line.strip_prefix(kind)?.strip_prefix(':'));
         let kibibytes: u64 = line.and_then(|line| line.trim().trim_end_matches(" kB").parse().ok()).expect("a number");
@@ -198,8 +198,8 @@ impl Drop for Process {
         }
         // Wait for the process to exit: its directory is removed next, and it may still write there.
         let _ = self.child.start_kill();
-        for _ in 0..GONE_WITHIN.as_millis() {
-            if !self.runs() {
+        for _ in 0..EXIT_TIMEOUT.as_millis() {
+            if !self.is_running() {
                 return;
             }
             std::thread::sleep(Duration::from_millis(1));
@@ -213,9 +213,9 @@ pub struct Output {
     /// The exit code, or `None` if a signal ended the process.
     pub code: Option<i32>,
     /// Standard output.
-    pub out: String,
+    pub stdout: String,
     /// Standard error.
-    pub errors: String,
+    pub stderr: String,
 }
 
 impl Output {
@@ -223,9 +223,9 @@ impl Output {
     ///
     /// # Panics
     /// The command failed.
-    pub fn success(self) -> String {
+    pub fn expect_success(self) -> String {
         assert_eq!(self.code, Some(0), "{self:?}");
-        self.out
+        self.stdout
     }
 }
 
@@ -242,7 +242,7 @@ pub async fn vesta(arguments: &[&str], input: &str) -> Output {
 /// # Panics
 /// The process cannot be started or does not exit.
 pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &str) -> Output {
-    let mut command = command(&binary(), arguments, &Place::default());
+    let mut command = command(&binary(), arguments, &ProcessOptions::default());
     command.envs(variables.iter().copied());
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("vesta starts");
@@ -254,8 +254,8 @@ pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &
     let output = output.expect("it can be waited for");
     Output {
         code: output.status.code(),
-        out: String::from_utf8_lossy(&output.stdout).into_owned(),
-        errors: String::from_utf8_lossy(&output.stderr).into_owned(),
+        stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
+        stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
     }
 }
 
@@ -264,7 +264,7 @@ pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &
 /// # Panics
 /// The program cannot be started or exits with an error.
 pub async fn run_program(program: impl AsRef<Path>, arguments: &[&str]) -> String {
-    let output = command(program.as_ref(), arguments, &Place::default()).stdin(Stdio::null()).output().await;
+    let output = command(program.as_ref(), arguments, &ProcessOptions::default()).stdin(Stdio::null()).output().await;
     let output = output.unwrap_or_else(|error| panic!("cannot start {}: {error}", program.as_ref().display()));
     assert!(
         output.status.success(),
@@ -275,7 +275,7 @@ pub async fn run_program(program: impl AsRef<Path>, arguments: &[&str]) -> Strin
 }
 
 /// Starts a Node.js script from `tests/node`.
-pub async fn start_node(script: &str, arguments: &[&str], log: &Path, place: &Place) -> Process {
+pub async fn start_node_script(script: &str, arguments: &[&str], log: &Path, place: &ProcessOptions) -> Process {
     let directory = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/node/install"), &[]).await;
     let path = format!("{}/{script}", directory.trim());
     Process::start_program(script, Path::new("node"), &[&[path.as_str()], arguments].concat(), log, place)

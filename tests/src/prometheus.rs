@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::deployment::free_address;
-use crate::process::{Place, Process};
+use crate::process::{ProcessOptions, Process};
 use crate::{http, until};
 
 /// A running Prometheus.
@@ -18,18 +18,18 @@ pub struct Prometheus {
 }
 
 /// A file or directory in `deploy/monitoring`.
-pub fn deployed(name: &str) -> PathBuf {
+pub fn monitoring_path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/monitoring").join(name)
 }
 
 impl Prometheus {
     /// Starts Prometheus with these scrape targets, and waits until it is ready.
-    pub async fn scraping(targets: impl IntoIterator<Item = SocketAddr>) -> Self {
+    pub async fn start_scraping(targets: impl IntoIterator<Item = SocketAddr>) -> Self {
         let (directory, address) = (tempfile::tempdir().expect("a directory"), free_address(None));
         let targets: Vec<_> = targets.into_iter().collect();
         let config = json!({
             "global": {"scrape_interval": "1s"},
-            "rule_files": [deployed("alerts.yaml")],
+            "rule_files": [monitoring_path("alerts.yaml")],
             "scrape_configs": [{"job_name": "vesta", "honor_labels": true, "static_configs": [{"targets": targets}]}],
         });
         let (file, log) = (directory.path().join("prometheus.yaml"), directory.path().join("log"));
@@ -41,7 +41,7 @@ impl Prometheus {
             "--enable-feature=exemplar-storage",
         ];
         let process =
-            Process::start_program("prometheus", Path::new("prometheus"), &arguments, &log, &Place::default());
+            Process::start_program("prometheus", Path::new("prometheus"), &arguments, &log, &ProcessOptions::default());
         until("Prometheus to start", async || {
             http::get(address, "/-/ready").await.filter(|(status, _)| *status == 200)
         })

@@ -14,9 +14,9 @@ use crate::deployment::{Certificate, DOMAIN};
 use crate::within;
 
 /// A plaintext or TLS connection to a server.
-pub struct Raw<T>(pub T);
+pub struct RawConnection<T>(pub T);
 
-impl Raw<TcpStream> {
+impl RawConnection<TcpStream> {
     /// Opens a plaintext connection.
     ///
     /// # Panics
@@ -26,7 +26,7 @@ impl Raw<TcpStream> {
     }
 }
 
-impl<T: AsyncRead + AsyncWrite + Unpin> Raw<T> {
+impl<T: AsyncRead + AsyncWrite + Unpin> RawConnection<T> {
     /// Sends bytes and ignores write errors. Read from the connection to see whether the server has closed it.
     pub async fn send(&mut self, bytes: impl AsRef<[u8]>) {
         let _ = self.0.write_all(bytes.as_ref()).await;
@@ -34,14 +34,14 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Raw<T> {
     }
 
     /// Reads until `end` has arrived or the connection is closed.
-    pub async fn read_to(&mut self, end: &str) -> String {
+    pub async fn read_until(&mut self, end: &str) -> String {
         let mut all = Vec::new();
         within(&format!("the server to say {end:?}"), async {
-            let mut piece = [0; 4096];
+            let mut buffer = [0; 4096];
             while !String::from_utf8_lossy(&all).contains(end) {
-                match self.0.read(&mut piece).await {
+                match self.0.read(&mut buffer).await {
                     Ok(0) | Err(_) => break,
-                    Ok(count) => all.extend_from_slice(&piece[..count]),
+                    Ok(count) => all.extend_from_slice(&buffer[..count]),
                 }
             }
         })
@@ -50,12 +50,12 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Raw<T> {
     }
 
     /// Reads until the connection is closed, cleanly or not.
-    pub async fn rest(&mut self) -> String {
+    pub async fn read_until_closed(&mut self) -> String {
         let mut all = Vec::new();
         within("the server to close the connection", async {
-            let mut piece = [0; 4096];
-            while let Ok(count @ 1..) = self.0.read(&mut piece).await {
-                all.extend_from_slice(&piece[..count]);
+            let mut buffer = [0; 4096];
+            while let Ok(count @ 1..) = self.0.read(&mut buffer).await {
+                all.extend_from_slice(&buffer[..count]);
             }
         })
         .await;
@@ -64,11 +64,11 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Raw<T> {
 }
 
 /// The parameters that the client offers in the TLS handshake.
-pub struct Offer {
+pub struct TlsOffer {
     /// The version of TLS.
     pub version: &'static rustls::SupportedProtocolVersion,
     /// The ALPN protocol, such as `xmpp-client`.
-    pub protocol: &'static [u8],
+    pub alpn_protocol: &'static [u8],
 }
 
 /// Opens a direct TLS connection.
@@ -81,15 +81,15 @@ pub struct Offer {
 pub async fn direct_tls(
     address: SocketAddr,
     certificate: &Certificate,
-    offer: &Offer,
-) -> std::io::Result<Raw<TlsStream<TcpStream>>> {
+    offer: &TlsOffer,
+) -> std::io::Result<RawConnection<TlsStream<TcpStream>>> {
     let mut roots = RootCertStore::empty();
     roots.add(certificate.der.clone()).expect("a certificate");
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&[offer.version]);
     let mut config = builder.expect("known versions").with_root_certificates(roots).with_no_client_auth();
-    config.alpn_protocols = vec![offer.protocol.to_vec()];
+    config.alpn_protocols = vec![offer.alpn_protocol.to_vec()];
     let name = ServerName::try_from(DOMAIN).expect("a name");
-    let connection = Raw::connect(address).await.0;
-    within("a TLS handshake", TlsConnector::from(Arc::new(config)).connect(name, connection)).await.map(Raw)
+    let connection = RawConnection::connect(address).await.0;
+    within("a TLS handshake", TlsConnector::from(Arc::new(config)).connect(name, connection)).await.map(RawConnection)
 }

@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 
 use crate::deployment::free_address;
 use crate::network::Host;
-use crate::process::{Place, Process};
+use crate::process::{ProcessOptions, Process};
 use crate::until;
 
 /// A test's Redis server. It persists nothing, so a restart loses all data.
@@ -44,14 +44,14 @@ impl Redis {
         let address = free_address(host.as_ref());
         let process = launch(address, host.clone(), directory.path());
         let mut redis = Self { process, host, address, directory };
-        redis.ready().await;
+        redis.wait_until_ready().await;
         redis
     }
 
     /// Restarts the server after it has exited. It comes back empty.
     pub async fn restart(&mut self) {
         self.process = launch(self.address, self.host.clone(), self.directory.path());
-        self.ready().await;
+        self.wait_until_ready().await;
     }
 
     /// The server's URL, for `redis.url`.
@@ -60,7 +60,7 @@ impl Redis {
     }
 
     /// Sends a command and returns the first line of the reply.
-    async fn tell(&self, command: &str) -> Option<String> {
+    async fn send_command(&self, command: &str) -> Option<String> {
         let mut connection = TcpStream::connect(self.address).await.ok()?;
         connection.write_all(format!("{command}\r\n").as_bytes()).await.ok()?;
         let mut answer = vec![0; 4096];
@@ -68,10 +68,10 @@ impl Redis {
         Some(String::from_utf8_lossy(&answer[..count]).lines().next()?.to_owned())
     }
 
-    async fn ready(&mut self) {
+    async fn wait_until_ready(&mut self) {
         until("Redis to answer", async || {
-            assert!(self.process.runs(), "Redis has ended:\n{}", self.process.log());
-            self.tell("PING").await.filter(|answer| answer == "+PONG")
+            assert!(self.process.is_running(), "Redis has ended:\n{}", self.process.log());
+            self.send_command("PING").await.filter(|answer| answer == "+PONG")
         })
         .await;
     }
@@ -79,15 +79,15 @@ impl Redis {
 
 fn launch(address: SocketAddr, host: Option<Host>, directory: &Path) -> Process {
     let (ip, port) = (address.ip().to_string(), address.port().to_string());
-    let place = directory.to_str().expect("a plain path");
-    let kept = ["--dir", place, "--save", "", "--appendonly", "no"];
+    let path = directory.to_str().expect("a plain path");
+    let storage_arguments = ["--dir", path, "--save", "", "--appendonly", "no"];
     // Clients on other hosts of the test network have no password either.
-    let reached = ["--bind", &ip, "--port", &port, "--protected-mode", "no"];
+    let network_arguments = ["--bind", &ip, "--port", &port, "--protected-mode", "no"];
     Process::start_program(
         "Redis (Debian: redis-server)",
         Path::new("redis-server"),
-        &[reached, kept].concat(),
+        &[network_arguments, storage_arguments].concat(),
         &directory.join("log"),
-        &Place { host, ..Place::default() },
+        &ProcessOptions { host, ..ProcessOptions::default() },
     )
 }

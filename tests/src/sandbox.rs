@@ -15,27 +15,27 @@ use tokio::process::Command;
 use crate::deployment;
 
 /// The environment variable that is set for the process inside the sandbox.
-const INSIDE: &str = "VESTA_TEST_SANDBOX";
+const SANDBOX_VARIABLE: &str = "VESTA_TEST_SANDBOX";
 
 /// The sandbox's init process. It reaps orphans and mounts a private directory for the names of network namespaces.
-const INIT: &str = "mkdir -p /run/netns && mount -t tmpfs none /run/netns && ip link set lo up && \"$@\" 2>&1; exit $?";
+const INIT_SCRIPT: &str = "mkdir -p /run/netns && mount -t tmpfs none /run/netns && ip link set lo up && \"$@\" 2>&1; exit $?";
 
 /// Runs a test to completion in the sandbox.
 ///
 /// # Panics
 /// The test panics, or the namespaces cannot be created.
 pub fn run(test: impl Future<Output = ()>) {
-    if std::env::var_os(INSIDE).is_some() {
+    if std::env::var_os(SANDBOX_VARIABLE).is_some() {
         return crate::run(test);
     }
     let thread = std::thread::current();
     let name = thread.name().expect("the test runner names each thread after its test");
     crate::run(async {
-        prove_allowed().await;
-        let _turn = deployment::turn().await;
-        let own = std::env::current_exe().expect("a test runs from a file");
-        let mut command = unshare(own.to_str().expect("a plain path"));
-        command.args([name, "--exact", "--include-ignored", "--nocapture"]).env(INSIDE, "1");
+        assert_namespaces_available().await;
+        let _permit = deployment::acquire_cluster_permit().await;
+        let test_binary = std::env::current_exe().expect("a test runs from a file");
+        let mut command = unshare(test_binary.to_str().expect("a plain path"));
+        command.args([name, "--exact", "--include-ignored", "--nocapture"]).env(SANDBOX_VARIABLE, "1");
         let mut child = command.stdout(Stdio::piped()).spawn().expect("unshare has run before");
         let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
         while let Ok(Some(line)) = lines.next_line().await {
@@ -47,14 +47,14 @@ pub fn run(test: impl Future<Output = ()>) {
 }
 
 /// Panics unless namespaces and nftables are available, because a test that cannot run must not pass.
-async fn prove_allowed() {
-    let tried = unshare("nft").args(["list", "ruleset"]).output().await;
-    let tried = tried.expect("unshare and, without root, sudo are installed");
-    let [said, errors] = [tried.stdout, tried.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
+async fn assert_namespaces_available() {
+    let output = unshare("nft").args(["list", "ruleset"]).output().await;
+    let output = output.expect("unshare and, without root, sudo are installed");
+    let [stdout, errors] = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
     assert!(
-        tried.status.success(),
+        output.status.success(),
         "this test needs namespaces and nftables of its own: run it as root or after `sudo -v`, where they are allowed \
-         ({said}{errors})"
+         ({stdout}{errors})"
     );
 }
 
@@ -68,7 +68,7 @@ fn unshare(program: &str) -> Command {
         }
     };
     command.args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]);
-    command.args(["sh", "-c", INIT, "sh", program]).kill_on_drop(true);
+    command.args(["sh", "-c", INIT_SCRIPT, "sh", program]).kill_on_drop(true);
     command
 }
 

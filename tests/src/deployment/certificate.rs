@@ -23,21 +23,21 @@ impl Certificate {
     ///
     /// # Panics
     /// The files can't be written.
-    pub fn make(directory: &Path) -> Self {
-        Self::make_for(directory, vec![DOMAIN.to_owned(), format!("*.{DOMAIN}")])
+    pub fn generate(directory: &Path) -> Self {
+        Self::generate_for(directory, vec![DOMAIN.to_owned(), format!("*.{DOMAIN}")])
     }
 
     /// Generates a certificate for `names` and writes its files to `directory`.
     ///
     /// # Panics
     /// The files can't be written.
-    pub fn make_for(directory: &Path, names: Vec<String>) -> Self {
+    pub fn generate_for(directory: &Path, names: Vec<String>) -> Self {
         let pair = KeyPair::generate().expect("a key");
         let params = CertificateParams::new(names).expect("plain names");
-        let made = params.self_signed(&pair).expect("a certificate");
+        let signed = params.self_signed(&pair).expect("a certificate");
         let (certificate, key) = (directory.join("clients.pem"), directory.join("clients.key"));
-        std::fs::write(&certificate, made.pem()).expect("a writable directory");
+        std::fs::write(&certificate, signed.pem()).expect("a writable directory");
         std::fs::write(&key, pair.serialize_pem()).expect("a writable directory");
-        Self { der: made.der().clone(), certificate, key }
+        Self { der: signed.der().clone(), certificate, key }
     }
 }

@@ -11,7 +11,7 @@ use toml::{Table, Value};
 use super::ports::free_address;
 use super::{Access, Certificate, Options, Status, settings};
 use crate::network::{Host, Network};
-use crate::process::{Place, Process, vesta};
+use crate::process::{ProcessOptions, Process, vesta};
 use crate::{http, postgres, until};
 
 /// The initial and the maximum number of connection managers.
@@ -34,21 +34,21 @@ pub struct Cluster {
     pub access: Access,
     /// The nodes' certificates.
     pub certificates: NodeCertificates,
-    plan: Plan,
+    factory: NodeFactory,
     directory: TempDir,
     /// The permit to run, held for the cluster's lifetime.
-    _turn: Option<SemaphorePermit<'static>>,
+    _permit: Option<SemaphorePermit<'static>>,
 }
 
 /// Limits the number of concurrent clusters. Each has five processes, whose heartbeats must not be delayed.
-static TURNS: LazyLock<Semaphore> = LazyLock::new(|| {
+static CLUSTER_PERMITS: LazyLock<Semaphore> = LazyLock::new(|| {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     Semaphore::new((cores / 3).max(1))
 });
 
 /// Waits for a permit to run another cluster. Dropping the permit releases it.
-pub(crate) async fn turn() -> SemaphorePermit<'static> {
-    TURNS.acquire().await.expect("it is never closed")
+pub(crate) async fn acquire_cluster_permit() -> SemaphorePermit<'static> {
+    CLUSTER_PERMITS.acquire().await.expect("it is never closed")
 }
 
 /// A node of a cluster.
@@ -62,7 +62,7 @@ pub struct Node {
     /// The address for connections from other nodes. Only session routers have one.
     pub internal: Option<SocketAddr>,
     /// Where the node runs. A change takes effect at its next start.
-    pub place: Place,
+    pub place: ProcessOptions,
     role: &'static str,
     directory: PathBuf,
 }
@@ -79,86 +79,86 @@ impl Cluster {
 
     /// As [`Cluster::start`], with options.
     pub async fn start_with(options: &Options) -> Self {
-        Self::start_on(options, &postgres::database().await).await
+        Self::start_on_database(options, &postgres::create_database().await).await
     }
 
     /// Starts a cluster on `database`.
     ///
     /// # Panics
     /// The cluster does not become ready.
-    pub async fn start_on(options: &Options, database: &str) -> Self {
-        Self::start_of(ROUTERS, options, database).await
+    pub async fn start_on_database(options: &Options, database: &str) -> Self {
+        Self::start_with_routers(ROUTERS, options, database).await
     }
 
     /// Starts a cluster with `routers` routers.
     ///
     /// # Panics
     /// The cluster does not become ready.
-    pub async fn start_of(routers: usize, options: &Options, database: &str) -> Self {
-        Self::start_at(routers, options, database, |_| Place::default()).await
+    pub async fn start_with_routers(routers: usize, options: &Options, database: &str) -> Self {
+        Self::start_with_placement(routers, options, database, |_| ProcessOptions::default()).await
     }
 
     /// Starts a cluster on `database`, with each node on its own host, named after the node.
     ///
     /// # Panics
     /// The cluster does not become ready.
-    pub async fn start_across(network: &mut Network, options: &Options, database: &str) -> Self {
-        let place = |name: &str| Place { host: Some(network.host(name)), ..Place::default() };
-        Self::start_at(ROUTERS, options, database, place).await
+    pub async fn start_on_network(network: &mut Network, options: &Options, database: &str) -> Self {
+        let place = |name: &str| ProcessOptions { host: Some(network.add_host(name)), ..ProcessOptions::default() };
+        Self::start_with_placement(ROUTERS, options, database, place).await
     }
 
     /// Starts a cluster with `routers` routers on `database`. `place` maps each node's name to where it runs.
     ///
     /// # Panics
     /// The cluster does not become ready.
-    pub async fn start_at(
+    pub async fn start_with_placement(
         routers: usize,
         options: &Options,
         database: &str,
-        mut place: impl FnMut(&str) -> Place,
+        mut place: impl FnMut(&str) -> ProcessOptions,
     ) -> Self {
-        let turn = if options.shares_turn { None } else { Some(turn().await) };
+        let permit = if options.shares_cluster_permit { None } else { Some(acquire_cluster_permit().await) };
         let mut directory = tempfile::Builder::new().prefix("vesta-e2e").tempdir().expect("a directory");
         if std::env::var_os("VESTA_TEST_KEEP").is_some() {
             directory.disable_cleanup(true);
             println!("{} is kept", directory.path().display());
         }
-        let certificate = Certificate::make(directory.path());
-        let certificates = NodeCertificates::make(directory.path()).await;
+        let certificate = Certificate::generate(directory.path());
+        let certificates = NodeCertificates::generate(directory.path()).await;
         let places: Vec<_> = (0..routers).map(|number| place(&router_name(number))).collect();
-        let mut plan = Plan {
+        let mut factory = NodeFactory {
             options: options.clone(),
             database: database.to_owned(),
             certificate: certificate.clone(),
             certificates: certificates.clone(),
-            join: places.iter().map(|place| internal_address(place.host.as_ref())).collect(),
-            clients: Vec::new(),
+            join_addresses: places.iter().map(|place| internal_address(place.host.as_ref())).collect(),
+            client_addresses: Vec::new(),
             directory: directory.path().to_owned(),
         };
         let mut routers = Vec::new();
         for (number, place) in places.into_iter().enumerate() {
-            routers.push(plan.router(number, plan.join[number], place).await);
+            routers.push(factory.start_router(number, factory.join_addresses[number], place).await);
         }
         let mut managers = Vec::new();
         for number in 0..MANAGERS_MAX {
-            let place = if number < MANAGERS { place(&manager_name(number)) } else { Place::default() };
-            plan.clients.push((free_address(place.host.as_ref()), free_address(place.host.as_ref())));
+            let place = if number < MANAGERS { place(&manager_name(number)) } else { ProcessOptions::default() };
+            factory.client_addresses.push((free_address(place.host.as_ref()), free_address(place.host.as_ref())));
             if number < MANAGERS {
-                managers.push(plan.manager(number, place).await);
+                managers.push(factory.start_manager(number, place).await);
             }
         }
-        let (starttls, direct_tls) = plan.clients[..MANAGERS].iter().copied().unzip();
-        let administered = routers[0].data();
-        let access = Access { starttls, direct_tls, certificate, administered };
-        let mut cluster = Self { managers, routers, access, certificates, plan, directory, _turn: turn };
-        cluster.ready().await;
-        cluster.settled().await;
+        let (starttls, direct_tls) = factory.client_addresses[..MANAGERS].iter().copied().unzip();
+        let admin_data_directory = routers[0].data_directory();
+        let access = Access { starttls, direct_tls, certificate, admin_data_directory };
+        let mut cluster = Self { managers, routers, access, certificates, factory, directory, _permit: permit };
+        cluster.wait_until_ready().await;
+        cluster.wait_until_settled().await;
         cluster
     }
 
     /// Starts another router, which joins through the initial routers. Use [`Node::wait_until_ready`] to wait for it.
     pub async fn add_router(&mut self) {
-        let router = self.plan.router(self.routers.len(), free_address(None), Place::default()).await;
+        let router = self.factory.start_router(self.routers.len(), free_address(None), ProcessOptions::default()).await;
         self.routers.push(router);
     }
 
@@ -166,15 +166,15 @@ impl Cluster {
     /// wait for it.
     pub async fn add_manager(&mut self) {
         let number = self.managers.len();
-        self.managers.push(self.plan.manager(number, Place::default()).await);
-        let (starttls, direct_tls) = self.plan.clients[number];
+        self.managers.push(self.factory.start_manager(number, ProcessOptions::default()).await);
+        let (starttls, direct_tls) = self.factory.client_addresses[number];
         self.access.starttls.push(starttls);
         self.access.direct_tls.push(direct_tls);
     }
 
     /// Client settings that also list the connection managers not yet started, for clients that must know all addresses in advance.
-    pub fn everywhere(&self) -> Access {
-        let (starttls, direct_tls) = self.plan.clients.iter().copied().unzip();
+    pub fn access_with_future_managers(&self) -> Access {
+        let (starttls, direct_tls) = self.factory.client_addresses.iter().copied().unzip();
         Access { starttls, direct_tls, ..self.access.clone() }
     }
 
@@ -182,7 +182,7 @@ impl Cluster {
     ///
     /// # Panics
     /// The files can't be written.
-    pub fn restart_elsewhere(&mut self, router: usize) {
+    pub fn restart_at_new_address(&mut self, router: usize) {
         self.move_router(router);
         self.routers[router].restart();
     }
@@ -192,12 +192,12 @@ impl Cluster {
     /// # Panics
     /// The files can't be written.
     pub fn move_router(&mut self, router: usize) {
-        let now = free_address(None);
-        let before = self.routers[router].internal.replace(now).expect("routers listen for others");
+        let new_address = free_address(None);
+        let old_address = self.routers[router].internal.replace(new_address).expect("routers listen for others");
         for node in self.nodes() {
             let file = node.directory.join("vesta.toml");
             let text = std::fs::read_to_string(&file).expect("a configuration");
-            std::fs::write(&file, text.replace(&before.to_string(), &now.to_string())).expect("a writable file");
+            std::fs::write(&file, text.replace(&old_address.to_string(), &new_address.to_string())).expect("a writable file");
         }
     }
 
@@ -205,11 +205,11 @@ impl Cluster {
     ///
     /// # Panics
     /// The cluster does not settle.
-    pub async fn settled(&mut self) {
+    pub async fn wait_until_settled(&mut self) {
         until("every shard to be in its place", async || {
             let running: Vec<_> =
-                self.routers.iter_mut().filter_map(|it| it.process.runs().then(|| it.data())).collect();
-            let status = Status::ask(running.first().expect("a router runs")).await?;
+                self.routers.iter_mut().filter_map(|it| it.process.is_running().then(|| it.data_directory())).collect();
+            let status = Status::query(running.first().expect("a router runs")).await?;
             (status.is_settled && status.routers.len() == running.len()).then_some(())
         })
         .await;
@@ -220,23 +220,23 @@ impl Cluster {
     /// # Panics
     /// The cluster does not report its status.
     pub async fn status(&self) -> Status {
-        until("the cluster's status", async || Status::ask(&self.access.administered).await).await
+        until("the cluster's status", async || Status::query(&self.access.admin_data_directory).await).await
     }
 
     /// Waits until every running node is ready.
     ///
     /// # Panics
     /// A node does not become ready.
-    pub async fn ready(&mut self) {
+    pub async fn wait_until_ready(&mut self) {
         for node in self.routers.iter_mut().chain(&mut self.managers) {
-            if node.process.runs() {
-                node.ready().await;
+            if node.process.is_running() {
+                node.wait_until_ready().await;
             }
         }
     }
 
     /// Whether the routers other than `router` together lead all shards.
-    pub async fn led_without(&self, router: usize) -> bool {
+    pub async fn others_lead_all_shards(&self, router: usize) -> bool {
         let mut led = 0;
         for (number, node) in self.routers.iter().enumerate() {
             if number != router {
@@ -267,9 +267,9 @@ impl Node {
     ///
     /// # Panics
     /// The node does not become ready.
-    pub async fn ready(&mut self) {
+    pub async fn wait_until_ready(&mut self) {
         until(&format!("{} to be ready", self.name), async || {
-            assert!(self.process.runs(), "{} has ended:\n{}", self.name, self.process.log());
+            assert!(self.process.is_running(), "{} has ended:\n{}", self.name, self.process.log());
             http::get(self.http, "/readyz").await.filter(|(status, _)| *status == 200)
         })
         .await;
@@ -281,21 +281,21 @@ impl Node {
     }
 
     /// The node's data directory.
-    pub fn data(&self) -> PathBuf {
+    pub fn data_directory(&self) -> PathBuf {
         self.directory.join("data")
     }
 }
 
 impl NodeCertificates {
-    async fn make(directory: &Path) -> Self {
-        let place = directory.join("nodes");
-        std::fs::create_dir(&place).expect("a writable directory");
-        let certificates = Self(place);
-        vesta(&["certificates", "authority", "--out", certificates.place()], "").await.success();
+    async fn generate(directory: &Path) -> Self {
+        let path = directory.join("nodes");
+        std::fs::create_dir(&path).expect("a writable directory");
+        let certificates = Self(path);
+        vesta(&["certificates", "authority", "--out", certificates.directory()], "").await.expect_success();
         certificates
     }
 
-    fn place(&self) -> &str {
+    fn directory(&self) -> &str {
         self.0.to_str().expect("a plain path")
     }
 
@@ -304,13 +304,13 @@ impl NodeCertificates {
     /// # Panics
     /// The certificate can't be issued.
     pub async fn issue(&self, role: &str, name: &str) {
-        let place = self.place();
-        let arguments = ["certificates", "issue", "--role", role, "--name", name, "--authority", place, "--out", place];
-        vesta(&arguments, "").await.success();
+        let directory = self.directory();
+        let arguments = ["certificates", "issue", "--role", role, "--name", name, "--authority", directory, "--out", directory];
+        vesta(&arguments, "").await.expect_success();
     }
 
     /// The path of the CA certificate.
-    pub fn authority(&self) -> PathBuf {
+    pub fn ca_certificate(&self) -> PathBuf {
         self.0.join("authority.pem")
     }
 
@@ -326,47 +326,47 @@ impl NodeCertificates {
 }
 
 /// The inputs for generating the nodes' configurations.
-struct Plan {
+struct NodeFactory {
     options: Options,
     database: String,
     certificate: Certificate,
     certificates: NodeCertificates,
     /// The router addresses that nodes use to join the cluster.
-    join: Vec<SocketAddr>,
+    join_addresses: Vec<SocketAddr>,
     /// The STARTTLS and direct TLS addresses of each connection manager, including those not yet started.
-    clients: Vec<(SocketAddr, SocketAddr)>,
+    client_addresses: Vec<(SocketAddr, SocketAddr)>,
     directory: PathBuf,
 }
 
-impl Plan {
-    async fn router(&self, number: usize, address: SocketAddr, place: Place) -> Node {
+impl NodeFactory {
+    async fn start_router(&self, number: usize, address: SocketAddr, place: ProcessOptions) -> Node {
         let (name, text) = (router_name(number), address.to_string());
-        let mut own = settings::table([("listen", text.clone().into()), ("address", text.into())]);
-        own.insert("shards".into(), SHARDS.into());
+        let mut cluster_settings = settings::table([("listen", text.clone().into()), ("address", text.into())]);
+        cluster_settings.insert("shards".into(), SHARDS.into());
         let storage = settings::table([("url", self.database.clone().into())]);
         let extra = settings::table([("storage", storage.into())]);
-        let mut node = self.node("session-router", name, place, own, extra).await;
+        let mut node = self.start_node("session-router", name, place, cluster_settings, extra).await;
         node.internal = Some(address);
         node
     }
 
-    async fn manager(&self, number: usize, place: Place) -> Node {
-        let (starttls, direct_tls) = self.clients[number];
+    async fn start_manager(&self, number: usize, place: ProcessOptions) -> Node {
+        let (starttls, direct_tls) = self.client_addresses[number];
         let clients = settings::clients(starttls, direct_tls);
         let extra = settings::table([("clients", clients)]);
         let name = manager_name(number);
-        self.node("connection-manager", name, place, Table::new(), extra).await
+        self.start_node("connection-manager", name, place, Table::new(), extra).await
     }
 
-    async fn node(&self, role: &'static str, name: String, place: Place, mut cluster: Table, extra: Table) -> Node {
+    async fn start_node(&self, role: &'static str, name: String, place: ProcessOptions, mut cluster: Table, extra: Table) -> Node {
         self.certificates.issue(role, &name).await;
         let http = free_address(place.host.as_ref());
-        let join = self.join.iter().map(|address| Value::String(address.to_string()));
+        let join = self.join_addresses.iter().map(|address| Value::String(address.to_string()));
         cluster.insert("join".into(), Value::Array(join.collect()));
-        cluster.insert("authority".into(), settings::path(&self.certificates.authority()));
+        cluster.insert("authority".into(), settings::path(&self.certificates.ca_certificate()));
         cluster.insert("certificate".into(), settings::path(&self.certificates.certificate(&name)));
         cluster.insert("key".into(), settings::path(&self.certificates.key(&name)));
-        let mut file = self.options.common(&name, &self.certificate, http);
+        let mut file = self.options.common_settings(&name, &self.certificate, http);
         // A cluster's processes share the test machine's cores, and extra threads only wake each other.
         file.insert("threads".into(), 1.into());
         file.insert("cluster".into(), cluster.into());
@@ -395,7 +395,7 @@ fn manager_name(number: usize) -> String {
     format!("manager-{number}")
 }
 
-fn launch(name: &str, role: &str, directory: &Path, place: &Place) -> Process {
+fn launch(name: &str, role: &str, directory: &Path, place: &ProcessOptions) -> Process {
     let (data, config) = (directory.join("data"), directory.join("vesta.toml"));
     let arguments = [role, "--data", data.to_str().expect("plain"), "--config", config.to_str().expect("plain")];
     Process::start(name, &arguments, &directory.join("log"), place)

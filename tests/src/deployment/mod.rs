@@ -22,7 +22,7 @@ use std::path::PathBuf;
 use vesta_client::{Config, Security, Trust};
 
 pub use certificate::Certificate;
-pub(crate) use cluster::turn;
+pub(crate) use cluster::acquire_cluster_permit;
 pub use cluster::{Cluster, INTERNAL_PORT, Node, NodeCertificates, SHARDS};
 pub use ports::free_address;
 pub use settings::Options;
@@ -47,7 +47,7 @@ pub struct Access {
     /// The certificate presented to clients.
     pub certificate: Certificate,
     /// The data directory of a process that accepts `vesta ctl` commands.
-    pub administered: PathBuf,
+    pub admin_data_directory: PathBuf,
 }
 
 impl Access {
@@ -78,7 +78,7 @@ impl Access {
 
     /// Runs `vesta ctl` on the machine of the server.
     pub async fn ctl(&self, arguments: &[&str], input: &str) -> Output {
-        let data = self.administered.to_str().expect("a plain path");
+        let data = self.admin_data_directory.to_str().expect("a plain path");
         vesta(&[&["ctl", "--data", data], arguments].concat(), input).await
     }
 
@@ -87,13 +87,13 @@ impl Access {
     ///
     /// # Panics
     /// The command fails permanently.
-    pub async fn administer(&self, arguments: &[&str], input: &str) -> String {
+    pub async fn ctl_with_retry(&self, arguments: &[&str], input: &str) -> String {
         const TEMPORARY: [&str; 4] =
             ["no quorum", "temporarily unavailable", "is overloaded", "currently has no leader"];
         crate::until("the command to succeed", async || {
             let output = self.ctl(arguments, input).await;
-            let later = TEMPORARY.iter().any(|phrase| output.errors.contains(phrase));
-            (!later).then(|| output.success())
+            let is_temporary = TEMPORARY.iter().any(|phrase| output.stderr.contains(phrase));
+            (!is_temporary).then(|| output.expect_success())
         })
         .await
     }
@@ -103,6 +103,6 @@ impl Access {
     /// # Panics
     /// The server refuses.
     pub async fn add_user(&self, account: &str) {
-        self.administer(&["user", "add", account], &format!("{PASSWORD}\n")).await;
+        self.ctl_with_retry(&["user", "add", account], &format!("{PASSWORD}\n")).await;
     }
 }

@@ -19,9 +19,9 @@ pub struct Options {
     /// TOML that overrides the configuration of a single node, keyed by the node's name.
     pub node_overrides: std::collections::BTreeMap<String, String>,
     /// Whether the test already runs another cluster, so that this one needs no concurrency permit of its own.
-    pub shares_turn: bool,
+    pub shares_cluster_permit: bool,
     /// A `.tar.gz` that is unpacked into the data directory of the single process, or of the first router, before it starts.
-    pub data: Option<PathBuf>,
+    pub data_archive: Option<PathBuf>,
 }
 
 impl Options {
@@ -36,7 +36,7 @@ impl Options {
     }
 
     /// The settings that all processes share.
-    pub(super) fn common(&self, name: &str, certificate: &Certificate, http: SocketAddr) -> Table {
+    pub(super) fn common_settings(&self, name: &str, certificate: &Certificate, http: SocketAddr) -> Table {
         let hosts = std::iter::once(DOMAIN).chain(self.hosts.iter().map(String::as_str));
         let hosts = hosts.map(|domain| {
             table([
@@ -66,17 +66,17 @@ impl Options {
     /// # Panics
     /// The overrides are not valid TOML.
     pub(super) fn write(&self, settings: Table, file: &Path) {
-        let own = settings.get("name").and_then(|name| self.node_overrides.get(name.as_str()?)).cloned();
+        let node_overrides = settings.get("name").and_then(|name| self.node_overrides.get(name.as_str()?)).cloned();
         let mut all = self.base.parse().expect("a base in TOML");
-        lay_over(&mut all, settings);
-        lay_over(&mut all, self.overrides.parse().expect("overrides in TOML"));
-        lay_over(&mut all, own.unwrap_or_default().parse().expect("overrides in TOML"));
+        merge_tables(&mut all, settings);
+        merge_tables(&mut all, self.overrides.parse().expect("overrides in TOML"));
+        merge_tables(&mut all, node_overrides.unwrap_or_default().parse().expect("overrides in TOML"));
         std::fs::write(file, all.to_string()).expect("a writable directory");
     }
 
     /// Unpacks [`Options::data_archive`], if set, into a new data directory.
     pub(super) fn restore_data(&self, directory: &Path) {
-        let Some(archive) = &self.data else { return };
+        let Some(archive) = &self.data_archive else { return };
         std::fs::create_dir_all(directory).expect("a writable directory");
         let mut tar = std::process::Command::new("tar");
         let status = tar.args(["--no-same-owner", "-xzf"]).arg(archive).arg("-C").arg(directory).status();
@@ -102,10 +102,10 @@ pub(super) fn path(path: &Path) -> Value {
     path.to_str().expect("a plain path").into()
 }
 
-fn lay_over(settings: &mut Table, overrides: Table) {
+fn merge_tables(settings: &mut Table, overrides: Table) {
     for (key, value) in overrides {
         match (settings.get_mut(&key), value) {
-            (Some(Value::Table(settings)), Value::Table(overrides)) => lay_over(settings, overrides),
+            (Some(Value::Table(settings)), Value::Table(overrides)) => merge_tables(settings, overrides),
             (_, value) => {
                 settings.insert(key, value);
             }

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use super::ports::free_address;
 use super::{Access, Certificate, Options, settings};
-use crate::process::{Place, Process};
+use crate::process::{ProcessOptions, Process};
 use crate::{http, until};
 
 /// A running `vesta serve` process, which is both connection manager and session router.
@@ -33,24 +33,24 @@ impl Single {
     /// The server does not become ready.
     pub async fn start_with(options: &Options) -> Self {
         let directory = tempfile::Builder::new().prefix("vesta-e2e").tempdir().expect("a directory");
-        let certificate = Certificate::make(directory.path());
+        let certificate = Certificate::generate(directory.path());
         let (starttls, direct_tls, http) = (free_address(None), free_address(None), free_address(None));
-        let mut file = options.common("single", &certificate, http);
+        let mut file = options.common_settings("single", &certificate, http);
         file.insert("clients".into(), settings::clients(starttls, direct_tls));
-        options.write(file, &config(directory.path()));
-        options.restore_data(&data(directory.path()));
+        options.write(file, &config_path(directory.path()));
+        options.restore_data(&data_directory(directory.path()));
         let process = launch(directory.path());
-        let administered = data(directory.path());
-        let access = Access { starttls: vec![starttls], direct_tls: vec![direct_tls], certificate, administered };
+        let admin_data_directory = data_directory(directory.path());
+        let access = Access { starttls: vec![starttls], direct_tls: vec![direct_tls], certificate, admin_data_directory };
         let mut single = Self { process, access, http, directory };
-        single.ready().await;
+        single.wait_until_ready().await;
         single
     }
 
     /// Restarts the stopped server with the same data.
     pub async fn restart(&mut self) {
         self.process = launch(self.directory.path());
-        self.ready().await;
+        self.wait_until_ready().await;
     }
 
     /// The directory with all of the server's files.
@@ -58,9 +58,9 @@ impl Single {
         self.directory.path()
     }
 
-    async fn ready(&mut self) {
+    async fn wait_until_ready(&mut self) {
         until("the server to be ready", async || {
-            assert!(self.process.runs(), "the server has ended:\n{}", self.process.log());
+            assert!(self.process.is_running(), "the server has ended:\n{}", self.process.log());
             http::get(self.http, "/readyz").await.filter(|(status, _)| *status == 200)
         })
         .await;
@@ -68,15 +68,15 @@ impl Single {
 }
 
 fn launch(directory: &Path) -> Process {
-    let (data, config) = (data(directory), config(directory));
+    let (data, config) = (data_directory(directory), config_path(directory));
     let arguments = ["serve", "--data", data.to_str().expect("plain"), "--config", config.to_str().expect("plain")];
-    Process::start("vesta serve", &arguments, &directory.join("log"), &Place::default())
+    Process::start("vesta serve", &arguments, &directory.join("log"), &ProcessOptions::default())
 }
 
-fn data(directory: &Path) -> PathBuf {
+fn data_directory(directory: &Path) -> PathBuf {
     directory.join("data")
 }
 
-fn config(directory: &Path) -> PathBuf {
+fn config_path(directory: &Path) -> PathBuf {
     directory.join("vesta.toml")
 }

@@ -26,9 +26,9 @@ pub struct Router {
     /// The router's zone, if it has one.
     pub zone: Option<String>,
     /// The number of shards that the router has a replica of.
-    pub holds: usize,
+    pub replica_count: usize,
     /// The number of shards that the router leads.
-    pub leads: usize,
+    pub leader_count: usize,
 }
 
 impl Status {
@@ -36,28 +36,28 @@ impl Status {
     ///
     /// # Panics
     /// The output can't be parsed.
-    pub async fn ask(data: &Path) -> Option<Self> {
+    pub async fn query(data: &Path) -> Option<Self> {
         let data = data.to_str().expect("a plain path");
         let output = vesta(&["ctl", "--data", data, "cluster", "status"], "").await;
         (output.code == Some(0)).then(|| {
-            let read = output.out.lines().try_fold(Self::default(), Self::with);
-            read.unwrap_or_else(|| panic!("this can't be read: {}", output.out))
+            let read = output.stdout.lines().try_fold(Self::default(), Self::parse_line);
+            read.unwrap_or_else(|| panic!("this can't be read: {}", output.stdout))
         })
     }
 
     /// Parses one line into the status. Returns `None` if the line is malformed.
-    fn with(mut self, line: &str) -> Option<Self> {
+    fn parse_line(mut self, line: &str) -> Option<Self> {
         let words: Vec<_> = line.split_whitespace().collect();
-        let behind = |word: &str| Some(words[words.iter().position(|it| *it == word)? + 1].trim_end_matches(','));
+        let word_after = |word: &str| Some(words[words.iter().position(|it| *it == word)? + 1].trim_end_matches(','));
         match words[..] {
             [name, "id", id, ..] => {
-                let (holds, leads) = (behind("holds")?.parse().ok()?, behind("leads")?.parse().ok()?);
-                let router = Router { name: name.into(), zone: behind("in").map(Into::into), holds, leads };
+                let (replica_count, leader_count) = (word_after("holds")?.parse().ok()?, word_after("leads")?.parse().ok()?);
+                let router = Router { name: name.into(), zone: word_after("in").map(Into::into), replica_count, leader_count };
                 self.routers.insert(id.parse().ok()?, router);
             }
-            ["meta", ..] => self.terms.push(behind("term")?.parse().ok()?),
+            ["meta", ..] => self.terms.push(word_after("term")?.parse().ok()?),
             ["shard", _, ..] => {
-                self.terms.push(behind("term")?.parse().ok()?);
+                self.terms.push(word_after("term")?.parse().ok()?);
                 let (_, voters) = line.split_once(" voters ")?;
                 let (voters, _) = voters.split_once(',').unwrap_or((voters, ""));
                 self.shards.push(voters.split(' ').map_while(|voter| voter.parse().ok()).collect());
@@ -68,8 +68,8 @@ impl Status {
     }
 
     /// The imbalance of a per-router count: its maximum minus its minimum.
-    pub fn unevenness(&self, of: impl Fn(&Router) -> usize) -> usize {
-        let counts = || self.routers.values().map(&of);
+    pub fn imbalance(&self, count_of: impl Fn(&Router) -> usize) -> usize {
+        let counts = || self.routers.values().map(&count_of);
         counts().max().unwrap_or(0) - counts().min().unwrap_or(0)
     }
 }
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_status_is_read() {
+    fn cluster_status_output_is_parsed() {
         let text = "\
 routers
   router-0             id 1    10.0.0.1:5280            up in west, holds 2 shards, leads 1
@@ -90,13 +90,13 @@ groups
   meta       leader 1 in term 1, voters 1 4
   shard 0    leader 1 in term 3, voters 1 4, 7 sessions
   shard 1    NO LEADER in term 3, voters 1 to become 1 4";
-        let status = text.lines().try_fold(Status::default(), Status::with).expect("it has the right form");
+        let status = text.lines().try_fold(Status::default(), Status::parse_line).expect("it has the right form");
         assert_eq!((status.shards.clone(), status.is_settled), (vec![vec![1, 4], vec![1]], true));
         assert_eq!(status.terms, [1, 3, 3]);
         assert_eq!(
             status.routers[&1],
-            Router { name: "router-0".into(), zone: Some("west".into()), holds: 2, leads: 1 }
+            Router { name: "router-0".into(), zone: Some("west".into()), replica_count: 2, leader_count: 1 }
         );
-        assert_eq!((status.routers[&4].zone.clone(), status.unevenness(|it| it.holds)), (None, 1));
+        assert_eq!((status.routers[&4].zone.clone(), status.imbalance(|it| it.replica_count)), (None, 1));
     }
 }

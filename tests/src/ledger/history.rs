@@ -12,20 +12,20 @@ impl History {
     /// The history of a room from one occupant's view. The ledger treats the room as an account that all occupants write to.
     /// `sender_events` has all occupants' events, of which only those about their own messages are used. `occupant_events` has this
     /// occupant's events in the room.
-    pub fn of_room(room: u32, said: impl IntoIterator<Item = Event>, seen: Vec<Event>, archive: &[Row]) -> Self {
+    pub fn for_room(room: u32, sender_events: impl IntoIterator<Item = Event>, occupant_events: Vec<Event>, archive: &[Row]) -> Self {
         let mut accounts = BTreeMap::<u32, Account>::new();
-        for event in said {
-            let speaker = match event {
-                Event::Sent(line) | Event::Counted(line) | Event::Refused(line) if line.to == room => line.from,
+        for event in sender_events {
+            let sender = match event {
+                Event::Sent(line) | Event::Acked(line) | Event::Bounced(line) if line.to == room => line.from,
                 _ => continue,
             };
-            accounts.entry(speaker).or_default().events.push(event);
+            accounts.entry(sender).or_default().events.push(event);
         }
-        for (speaker, account) in &mut accounts {
-            let is_own = |row: &&Row| row.line.as_ref().is_ok_and(|line| line.from == *speaker);
+        for (sender, account) in &mut accounts {
+            let is_own = |row: &&Row| row.line.as_ref().is_ok_and(|line| line.from == *sender);
             account.archive = archive.iter().filter(is_own).cloned().collect();
         }
-        accounts.insert(room, Account { events: seen, archive: archive.to_vec(), backwards: None });
+        accounts.insert(room, Account { events: occupant_events, archive: archive.to_vec(), reverse_ids: None });
         Self(accounts)
     }
 }
@@ -38,7 +38,7 @@ pub struct Account {
     /// The account's archive, oldest message first.
     pub archive: Vec<Row>,
     /// The archive's ids, newest first, read with another page size. `None` if the archive was not read in reverse.
-    pub backwards: Option<Vec<String>>,
+    pub reverse_ids: Option<Vec<String>>,
 }
 
 /// A message in an archive.
@@ -56,9 +56,9 @@ pub enum Event {
     /// The client was about to send this message. Whether it was sent is unknown.
     Sent(Line),
     /// The server acknowledged this message and is responsible for it.
-    Counted(Line),
+    Acked(Line),
     /// This message bounced with an error and will not be delivered.
-    Refused(Line),
+    Bounced(Line),
     /// This message may have been lost with its session, and is sent again in the next one.
     Resent(Line),
     /// The client received this message.
@@ -70,7 +70,7 @@ pub enum Event {
     /// The connection was lost.
     Disconnected,
     /// The server acknowledged more than was sent.
-    Miscounted,
+    InvalidAck,
     /// The session was resumed.
     Resumed,
     /// The client bound a new session.

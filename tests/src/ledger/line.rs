@@ -29,18 +29,18 @@ impl Line {
     }
 
     /// The message's body. It is derived from the fields, so any alteration can be detected.
-    pub fn text(self, run: &str) -> String {
+    pub fn text(self, run_id: &str) -> String {
         let filler = FILLER.repeat(1 + self.sequence as usize % 8);
-        format!("ledger {run} {} {filler}", self.id())
+        format!("ledger {run_id} {} {filler}", self.id())
     }
 
     /// Parses a message's body into its line.
     ///
     /// # Errors
     /// Returns the text if it is not an unaltered test message of this run.
-    pub fn from_text(run: &str, text: &str) -> Result<Self, String> {
+    pub fn from_text(run_id: &str, text: &str) -> Result<Self, String> {
         let line = text.split(' ').nth(2).and_then(Self::from_id);
-        line.filter(|line| line.text(run) == text).ok_or_else(|| text.to_owned())
+        line.filter(|line| line.text(run_id) == text).ok_or_else(|| text.to_owned())
     }
 }
 

@@ -16,7 +16,7 @@
 //! was too little traffic or a fault did not take effect. An invalid run proves nothing, and panics with that word.
 
 pub mod check;
-pub mod crew;
+pub mod clients;
 pub mod history;
 pub mod line;
 pub mod nemesis;
@@ -29,7 +29,7 @@ pub mod visitors;
 ///
 /// # Panics
 /// The variable is set and is not a number.
-pub fn setting(name: &str, default: u64) -> u64 {
+pub fn number_from_env(name: &str, default: u64) -> u64 {
     match std::env::var(name) {
         Ok(value) => value.parse().unwrap_or_else(|_| panic!("{name} is no number: {value}")),
         Err(_) => default,
@@ -40,17 +40,17 @@ pub fn setting(name: &str, default: u64) -> u64 {
 ///
 /// # Panics
 /// The evidence does not appear, so the run is invalid.
-pub async fn prove<T>(what: &str, mut sign: impl AsyncFnMut() -> Option<T>) -> T {
-    let asking = async {
+pub async fn wait_for_evidence<T>(description: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> T {
+    let polling = async {
         loop {
-            if let Some(proof) = sign().await {
+            if let Some(proof) = probe().await {
                 return proof;
             }
-            tokio::time::sleep(crate::BETWEEN_QUESTIONS).await;
+            tokio::time::sleep(crate::POLL_INTERVAL).await;
         }
     };
-    match tokio::time::timeout(crate::WAIT_TIMEOUT, asking).await {
+    match tokio::time::timeout(crate::WAIT_TIMEOUT, polling).await {
         Ok(proof) => proof,
-        Err(_) => panic!("the run is invalid: {what}"),
+        Err(_) => panic!("the run is invalid: {description}"),
     }
 }

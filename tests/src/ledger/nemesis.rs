@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use tokio::process::Command;
 use tokio::time::Instant;
 
-use super::crew::Crew;
-use super::prove;
+use super::clients::Clients;
+use super::wait_for_evidence;
 use super::relay::Relay;
 use crate::deployment::{Cluster, Node};
 use crate::redis::Redis;
@@ -43,7 +43,7 @@ pub enum Fault {
     /// All connection managers are killed, and all clients come back at once (F21).
     KillManagers,
     /// A client reads nothing, until it is so far behind that its session ends (F20).
-    DeafClient,
+    StalledClient,
 }
 
 impl Fault {
@@ -62,23 +62,23 @@ impl Fault {
         Fault::SlowDatabase,
         Fault::StopWriter,
         Fault::KillManagers,
-        Fault::DeafClient,
+        Fault::StalledClient,
     ];
 }
 
 /// The number of messages that are sent while the database is unavailable.
-const UNSTORED: usize = 100;
+const BACKLOG_MESSAGES: usize = 100;
 /// The minimum number of messages sent before a client that reads nothing is too far behind.
-const UNREAD: usize = 1_000;
+const UNREAD_MESSAGES: usize = 1_000;
 
 /// Schedules each of `faults` once per round, in an order derived from the seed.
-pub fn plan<F: Copy>(faults: &[F], seed: u64, rounds: u64) -> Vec<F> {
-    let mut chance = Chance(seed);
+pub fn shuffled_schedule<F: Copy>(faults: &[F], seed: u64, rounds: u64) -> Vec<F> {
+    let mut rng = Rng(seed);
     let mut planned = Vec::new();
     for _ in 0..rounds {
         let mut round = faults.to_vec();
         for at in (1..round.len()).rev() {
-            round.swap(at, chance.below(at + 1));
+            round.swap(at, rng.below(at + 1));
         }
         planned.extend(round);
     }
@@ -86,9 +86,9 @@ pub fn plan<F: Copy>(faults: &[F], seed: u64, rounds: u64) -> Vec<F> {
 }
 
 /// SplitMix64, so that a seed always gives the same numbers.
-struct Chance(u64);
+struct Rng(u64);
 
-impl Chance {
+impl Rng {
     fn below(&mut self, bound: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut mixed = self.0;
@@ -99,35 +99,35 @@ impl Chance {
 }
 
 /// Counts the routers' elections from its creation on.
-pub struct Elections {
+pub struct ElectionMonitor {
     /// The newest term of each group at the start.
-    before: Vec<u64>,
-    begun: Instant,
+    initial_terms: Vec<u64>,
+    started_at: Instant,
 }
 
-impl Elections {
+impl ElectionMonitor {
     /// Starts counting.
-    pub async fn watch(cluster: &Cluster) -> Self {
-        Self { before: cluster.status().await.terms, begun: Instant::now() }
+    pub async fn start(cluster: &Cluster) -> Self {
+        Self { initial_terms: cluster.status().await.terms, started_at: Instant::now() }
     }
 
     /// Checks the rate of elections since the start.
     ///
     /// # Panics
     /// A group has had too many elections.
-    pub async fn judge(self, cluster: &Cluster) {
+    pub async fn assert_no_storm(self, cluster: &Cluster) {
         /// This many new terms of one group per minute are an election storm (F7).
-        const STORM: u64 = 6;
-        let (before, now, time) = (self.before, cluster.status().await.terms, self.begun.elapsed());
+        const STORM_TERMS_PER_MINUTE: u64 = 6;
+        let (before, now, time) = (self.initial_terms, cluster.status().await.terms, self.started_at.elapsed());
         let most = now.iter().zip(&before).map(|(now, before)| now.saturating_sub(*before)).max().unwrap_or(0);
         println!("at most {most} new terms of one group in {time:?}");
         let minutes = time.as_secs() / 60 + 1;
-        assert!(most < STORM * minutes, "election storm: {before:?}, then {now:?}");
+        assert!(most < STORM_TERMS_PER_MINUTE * minutes, "election storm: {before:?}, then {now:?}");
     }
 }
 
 /// The deployment into which faults are injected.
-pub struct Scene {
+pub struct Testbed {
     /// The servers.
     pub cluster: Cluster,
     /// The cluster's database server.
@@ -139,33 +139,33 @@ pub struct Scene {
     /// The relay in front of each connection manager, in the managers' order.
     pub relays: Vec<Relay>,
     /// The clients.
-    pub crew: Crew,
+    pub clients: Clients,
     /// How many sessions ended because a fault made resumption impossible.
-    pub excused: usize,
+    pub allowed_new_sessions: usize,
 }
 
-impl Scene {
+impl Testbed {
     /// Injects a fault, verifies that it took effect, and repairs it.
     ///
     /// # Panics
     /// The fault does not take effect, or the cluster does not recover.
-    pub async fn suffer(&mut self, fault: Fault) {
+    pub async fn inject_fault(&mut self, fault: Fault) {
         match fault {
             Fault::KillManager => {
                 let manager = self.busiest_manager();
-                self.clients_notice(async |scene| scene.cluster.managers[manager].process.kill().await).await;
-                self.crew.goes_on(0).await;
+                self.expect_disconnection(async |testbed| testbed.cluster.managers[manager].process.kill().await).await;
+                self.clients.wait_for_progress(0).await;
                 self.cluster.managers[manager].restart();
             }
             Fault::PauseManager => {
                 let manager = self.busiest_manager();
-                self.clients_notice(async |scene| scene.cluster.managers[manager].process.signal("STOP").await).await;
-                self.crew.goes_on(0).await;
+                self.expect_disconnection(async |testbed| testbed.cluster.managers[manager].process.signal("STOP").await).await;
+                self.clients.wait_for_progress(0).await;
                 self.cluster.managers[manager].process.signal("CONT").await;
             }
             Fault::CutClients => {
                 let manager = self.busiest_manager();
-                self.clients_notice(async |scene| scene.relays[manager].cut()).await;
+                self.expect_disconnection(async |testbed| testbed.relays[manager].cut()).await;
             }
             Fault::CutLinks => {
                 let router = self.busiest_router().await;
@@ -175,11 +175,11 @@ impl Scene {
             Fault::SlowDatabase => self.slow_database().await,
             Fault::StopWriter => self.stop_writer().await,
             Fault::KillManagers => self.kill_managers().await,
-            Fault::DeafClient => self.deafen_client().await,
+            Fault::StalledClient => self.stall_client().await,
             Fault::KillLeader => {
                 let router = self.busiest_router().await;
                 self.cluster.routers[router].process.kill().await;
-                self.others_lead(router).await;
+                self.wait_for_leader_failover(router).await;
                 self.cluster.routers[router].restart();
             }
             Fault::KillManagerAndLeader => self.kill_manager_and_leader().await,
@@ -187,120 +187,120 @@ impl Scene {
             Fault::PauseLeader => {
                 let router = self.busiest_router().await;
                 self.cluster.routers[router].process.signal("STOP").await;
-                self.others_lead(router).await;
+                self.wait_for_leader_failover(router).await;
                 self.cluster.routers[router].process.signal("CONT").await;
             }
             Fault::CrashDatabase => {
-                self.lose_database().await;
+                self.crash_database().await;
                 self.database.restart().await;
             }
             Fault::KillLeaderWithoutDatabase => self.kill_leader_without_database().await,
         }
-        self.cluster.ready().await;
+        self.cluster.wait_until_ready().await;
         // Most faults cause a rebalancing of leaderships. A fault during it would be a double fault, which loses state that only an old
         // leader had.
-        self.cluster.settled().await;
+        self.cluster.wait_until_settled().await;
     }
 
     async fn kill_managers(&mut self) {
-        self.clients_notice(async |scene| {
-            for manager in &mut scene.cluster.managers {
+        self.expect_disconnection(async |testbed| {
+            for manager in &mut testbed.cluster.managers {
                 manager.process.kill().await;
             }
         })
         .await;
         self.cluster.managers.iter_mut().for_each(Node::restart);
-        self.crew.goes_on(0).await;
+        self.clients.wait_for_progress(0).await;
     }
 
     async fn kill_manager_and_leader(&mut self) {
         let (manager, router) = (self.busiest_manager(), self.busiest_router().await);
-        self.clients_notice(async |scene| {
-            let Cluster { managers, routers, .. } = &mut scene.cluster;
+        self.expect_disconnection(async |testbed| {
+            let Cluster { managers, routers, .. } = &mut testbed.cluster;
             tokio::join!(managers[manager].process.kill(), routers[router].process.kill());
         })
         .await;
-        self.others_lead(router).await;
-        self.crew.goes_on(0).await;
+        self.wait_for_leader_failover(router).await;
+        self.clients.wait_for_progress(0).await;
         // A session's handled count is lost only if both its manager and its leader die.
-        self.excused = self.crew.new_sessions();
+        self.allowed_new_sessions = self.clients.new_sessions();
         self.cluster.managers[manager].restart();
         self.cluster.routers[router].restart();
     }
 
     async fn kill_majority(&mut self) {
-        let left = self.busiest_router().await;
-        let before = self.crew.disconnections();
-        for router in self.other_routers(left) {
+        let survivor = self.busiest_router().await;
+        let before = self.clients.disconnections();
+        for router in self.other_routers(survivor) {
             router.process.kill().await;
         }
-        prove("every client was disconnected", async || {
-            (self.crew.disconnections() >= before + self.crew.members()).then_some(())
+        wait_for_evidence("every client was disconnected", async || {
+            (self.clients.disconnections() >= before + self.clients.online_count()).then_some(())
         })
         .await;
-        self.other_routers(left).for_each(Node::restart);
+        self.other_routers(survivor).for_each(Node::restart);
     }
 
     async fn kill_leader_without_database(&mut self) {
         let router = self.busiest_router().await;
-        self.lose_database().await;
-        let before = self.crew.taken();
-        prove("messages wait for the database", async || (self.crew.taken() > before + UNSTORED).then_some(())).await;
+        self.crash_database().await;
+        let before = self.clients.submitted();
+        wait_for_evidence("messages wait for the database", async || (self.clients.submitted() > before + BACKLOG_MESSAGES).then_some(())).await;
         self.cluster.routers[router].process.kill().await;
-        self.others_lead(router).await;
+        self.wait_for_leader_failover(router).await;
         self.database.restart().await;
         self.cluster.routers[router].restart();
     }
 
     async fn slow_database(&self) {
-        let slow = postgres::Server::slow_down(&self.url);
-        let (mut taken, mut counted) = (self.crew.taken(), self.crew.counted());
-        prove("messages wait for the database", async || {
+        let slow = postgres::Server::block_writes(&self.url);
+        let (mut submitted, mut acked) = (self.clients.submitted(), self.clients.acked());
+        wait_for_evidence("messages wait for the database", async || {
             // The slowdown takes a moment to start.
-            if self.crew.counted() - counted >= UNSTORED {
-                (taken, counted) = (self.crew.taken(), self.crew.counted());
+            if self.clients.acked() - acked >= BACKLOG_MESSAGES {
+                (submitted, acked) = (self.clients.submitted(), self.clients.acked());
             }
-            (self.crew.taken() > taken + UNSTORED).then_some(())
+            (self.clients.submitted() > submitted + BACKLOG_MESSAGES).then_some(())
         })
         .await;
         drop(slow);
     }
 
     async fn stop_writer(&self) {
-        let open = |crew: &Crew| crew.taken().saturating_sub(crew.counted());
-        let (before, counted) = (open(&self.crew), self.crew.counted());
-        let stopped = postgres::Server::stop_writer(&self.url).await;
-        prove("the accounts of other shards go on", async || (self.crew.counted() > counted + UNSTORED).then_some(()))
+        let unacked = |clients: &Clients| clients.submitted().saturating_sub(clients.acked());
+        let (before, acked) = (unacked(&self.clients), self.clients.acked());
+        let stopped = postgres::Server::suspend_writer(&self.url).await;
+        wait_for_evidence("the accounts of other shards go on", async || (self.clients.acked() > acked + BACKLOG_MESSAGES).then_some(()))
             .await;
-        prove("messages wait for a process of the database", async || {
-            (open(&self.crew) > before + UNSTORED).then_some(())
+        wait_for_evidence("messages wait for a process of the database", async || {
+            (unacked(&self.clients) > before + BACKLOG_MESSAGES).then_some(())
         })
         .await;
         drop(stopped);
     }
 
-    async fn deafen_client(&self) {
-        let before = self.ended_for_slowness().await;
-        let (deaf, written) = (self.crew.deafen().await, self.crew.taken());
-        prove("much is written to a client that reads nothing", async || {
-            (self.crew.taken() > written + UNREAD).then_some(())
+    async fn stall_client(&self) {
+        let before = self.outbox_overflows().await;
+        let (stalled, written) = (self.clients.start_stalled_client().await, self.clients.submitted());
+        wait_for_evidence("much is written to a client that reads nothing", async || {
+            (self.clients.submitted() > written + UNREAD_MESSAGES).then_some(())
         })
         .await;
-        prove("the session of a client that reads nothing has ended", async || {
-            (self.ended_for_slowness().await > before).then_some(())
+        wait_for_evidence("the session of a client that reads nothing has ended", async || {
+            (self.outbox_overflows().await > before).then_some(())
         })
         .await;
-        drop(deaf);
+        drop(stalled);
     }
 
-    async fn lose_database(&self) {
+    async fn crash_database(&self) {
         self.database.crash().await;
-        self.is_not_ready(&self.cluster.routers[0]).await;
+        self.wait_until_not_ready(&self.cluster.routers[0]).await;
     }
 
     /// Waits until a node reports that it is not ready because a dependency is unavailable.
-    pub async fn is_not_ready(&self, node: &Node) {
-        prove(&format!("{} reports that it is not ready", node.name), async || {
+    pub async fn wait_until_not_ready(&self, node: &Node) {
+        wait_for_evidence(&format!("{} reports that it is not ready", node.name), async || {
             http::get(node.http, "/readyz").await.filter(|(status, _)| *status != 200)
         })
         .await;
@@ -312,14 +312,14 @@ impl Scene {
         managers.max_by_key(|manager| self.relays[*manager].connections()).expect("there are managers")
     }
 
-    pub(super) async fn clients_notice(&mut self, happen: impl AsyncFnOnce(&mut Self)) {
-        let before = self.crew.disconnections();
-        happen(self).await;
-        prove("a client has lost its connection", async || (self.crew.disconnections() > before).then_some(())).await;
+    pub(super) async fn expect_disconnection(&mut self, inject: impl AsyncFnOnce(&mut Self)) {
+        let before = self.clients.disconnections();
+        inject(self).await;
+        wait_for_evidence("a client has lost its connection", async || (self.clients.disconnections() > before).then_some(())).await;
     }
 
     /// How many sessions have ended because their clients were too slow.
-    async fn ended_for_slowness(&self) -> i64 {
+    async fn outbox_overflows(&self) -> i64 {
         let mut ended = 0;
         for router in &self.cluster.routers {
             ended += http::metric(router.http, "vesta_router_outbox_overflows_total").await.unwrap_or(0);
@@ -338,13 +338,13 @@ impl Scene {
         router
     }
 
-    fn other_routers(&mut self, than: usize) -> impl Iterator<Item = &mut Node> {
-        self.cluster.routers.iter_mut().enumerate().filter(move |(number, _)| *number != than).map(|(_, router)| router)
+    fn other_routers(&mut self, except: usize) -> impl Iterator<Item = &mut Node> {
+        self.cluster.routers.iter_mut().enumerate().filter(move |(number, _)| *number != except).map(|(_, router)| router)
     }
 
     /// Waits until the routers other than `failed_router` lead all shards.
-    pub async fn others_lead(&self, lost: usize) {
-        prove("other routers lead all shards", async || self.cluster.led_without(lost).await.then_some(())).await;
+    pub async fn wait_for_leader_failover(&self, failed_router: usize) {
+        wait_for_evidence("other routers lead all shards", async || self.cluster.others_lead_all_shards(failed_router).await.then_some(())).await;
     }
 }
 
@@ -368,9 +368,9 @@ mod tests {
 
     #[test]
     fn fault_plan_is_deterministic_per_seed_and_each_round_has_every_fault() {
-        let two = plan(&Fault::ALL, 7, 2);
-        assert_eq!(two, plan(&Fault::ALL, 7, 2));
-        assert_ne!(two, plan(&Fault::ALL, 8, 2));
+        let two = shuffled_schedule(&Fault::ALL, 7, 2);
+        assert_eq!(two, shuffled_schedule(&Fault::ALL, 7, 2));
+        assert_ne!(two, shuffled_schedule(&Fault::ALL, 8, 2));
         for round in two.chunks(Fault::ALL.len()) {
             assert!(Fault::ALL.iter().all(|fault| round.contains(fault)), "{round:?}");
         }

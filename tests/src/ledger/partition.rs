@@ -4,9 +4,9 @@
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
-use super::crew::account;
-use super::nemesis::{Elections, Scene};
-use super::prove;
+use super::clients::account;
+use super::nemesis::{ElectionMonitor, Testbed};
+use super::wait_for_evidence;
 use crate::network::{Host, Loss, Network};
 use crate::player::Player;
 use crate::{http, until};
@@ -23,7 +23,7 @@ pub enum Partition {
     /// reaches both (F6).
     Link,
     /// Packets from the router that leads the most shards to the other routers are lost, while it still receives theirs (F7).
-    Mute,
+    OneWay,
     /// Two routers don't reach each other, and the third one reaches both (F7).
     Bridge,
     /// Each of five routers reaches only its two neighbours (F7). Used by a separate test.
@@ -31,15 +31,15 @@ pub enum Partition {
     /// The router that leads the most shards does not reach the database (F6).
     Database,
     /// No node reaches the database (F6).
-    DatabaseAlone,
+    DatabaseIsolated,
     /// No node reaches Redis (F6).
     Redis,
     /// Every twentieth packet is lost, everywhere (F8).
-    Flaky,
+    PacketLoss,
     /// Large packets are lost, everywhere (F8).
-    SmallPackets,
+    LargePacketLoss,
     /// Packets are delayed, everywhere (F8).
-    Narrow,
+    LowBandwidth,
 }
 
 impl Partition {
@@ -48,100 +48,100 @@ impl Partition {
         Partition::Minority,
         Partition::Router,
         Partition::Link,
-        Partition::Mute,
+        Partition::OneWay,
         Partition::Bridge,
         Partition::Database,
-        Partition::DatabaseAlone,
+        Partition::DatabaseIsolated,
         Partition::Redis,
-        Partition::Flaky,
-        Partition::SmallPackets,
-        Partition::Narrow,
+        Partition::PacketLoss,
+        Partition::LargePacketLoss,
+        Partition::LowBandwidth,
     ];
 }
 
 /// The number of messages that must get through before a fault ends, if the fault leaves other clients unaffected.
-const MEANWHILE: usize = 200;
+const MESSAGES_DURING_FAULT: usize = 200;
 /// The number of packets that must be lost before a fault ends, if the fault soon stalls all clients.
-const LOST: u64 = 100;
+const MIN_LOST_PACKETS: u64 = 100;
 
-impl Scene {
+impl Testbed {
     /// Injects a network fault, verifies that it took effect, and repairs it.
     ///
     /// # Panics
     /// The fault does not take effect, or the cluster does not recover.
-    pub async fn suffer_partition(&mut self, network: &Network, partition: Partition) {
-        let elections = Elections::watch(&self.cluster).await;
+    pub async fn inject_partition(&mut self, network: &Network, partition: Partition) {
+        let elections = ElectionMonitor::start(&self.cluster).await;
         let router = self.busiest_router().await;
-        let own = host(&self.cluster.routers[router].place.host);
+        let router_host = host(&self.cluster.routers[router].place.host);
         let others: Vec<_> =
-            self.cluster.routers.iter().map(|it| host(&it.place.host)).filter(|it| *it != own).collect();
-        let begun = Instant::now();
+            self.cluster.routers.iter().map(|it| host(&it.place.host)).filter(|it| *it != router_host).collect();
+        let started_at = Instant::now();
         match partition {
-            Partition::Minority => self.cut_minority_off(network, router).await,
+            Partition::Minority => self.isolate_minority(network, router).await,
             Partition::Router => {
-                others.iter().for_each(|other| network.cut(&own, other));
-                self.others_lead(router).await;
-                self.crew.goes_on(MEANWHILE).await;
+                others.iter().for_each(|other| network.cut(&router_host, other));
+                self.wait_for_leader_failover(router).await;
+                self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
             Partition::Link => {
                 let manager = host(&self.cluster.managers[self.busiest_manager()].place.host);
                 // Both nodes are healthy. The clients that the manager can't serve move to another manager.
-                self.clients_notice(async |_| network.cut(&manager, &own)).await;
-                self.crew.goes_on(MEANWHILE).await;
+                self.expect_disconnection(async |_| network.cut(&manager, &router_host)).await;
+                self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
-            Partition::Mute => {
-                others.iter().for_each(|other| network.silence(&own, other));
-                self.others_lead(router).await;
-                self.crew.goes_on(MEANWHILE).await;
+            Partition::OneWay => {
+                others.iter().for_each(|other| network.block_one_way(&router_host, other));
+                self.wait_for_leader_failover(router).await;
+                self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
             Partition::Bridge => {
-                network.cut(&own, &others[0]);
-                self.some_go_on().await;
+                network.cut(&router_host, &others[0]);
+                self.wait_for_partial_progress().await;
             }
             Partition::Ring => self.arrange_ring(network).await,
             Partition::Database => {
-                network.cut(&own, self.database.host.as_ref().expect("it has a host of its own"));
-                self.is_not_ready(&self.cluster.routers[router]).await;
+                network.cut(&router_host, self.database.host.as_ref().expect("it has a host of its own"));
+                self.wait_until_not_ready(&self.cluster.routers[router]).await;
             }
-            Partition::DatabaseAlone => self.cut_database_off(network).await,
-            Partition::Redis => self.cut_redis_off(network).await,
-            Partition::Flaky => {
-                network.lose(Loss::Percent(5));
-                self.crew.goes_on(MEANWHILE).await;
+            Partition::DatabaseIsolated => self.isolate_database(network).await,
+            Partition::Redis => self.isolate_redis(network).await,
+            Partition::PacketLoss => {
+                network.inject_loss(Loss::Percent(5));
+                self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
-            Partition::SmallPackets => {
-                network.lose(Loss::Above(600));
-                prove("large packets are lost", async || (network.lost() > LOST).then_some(())).await;
+            Partition::LargePacketLoss => {
+                network.inject_loss(Loss::LargerThan(600));
+                wait_for_evidence("large packets are lost", async || (network.dropped_packets() > MIN_LOST_PACKETS).then_some(())).await;
             }
-            Partition::Narrow => {
-                network.narrow();
-                self.crew.goes_on(MEANWHILE).await;
+            Partition::LowBandwidth => {
+                network.limit_bandwidth();
+                self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
         }
-        let (lost, waited) = (network.lost(), network.waited());
-        assert!(lost + waited > 0, "the run is invalid: {partition:?} dropped and delayed no packet");
-        println!("{partition:?}: {lost} packets were lost and {waited} waited in {:?}", begun.elapsed());
+        let (lost, delayed) = (network.dropped_packets(), network.delayed_packets());
+        assert!(lost + delayed > 0, "the run is invalid: {partition:?} dropped and delayed no packet");
+        println!("{partition:?}: {lost} packets were lost and {delayed} waited in {:?}", started_at.elapsed());
         network.heal();
-        self.cluster.ready().await;
-        self.cluster.settled().await;
-        self.limits_are_shared(true).await;
-        elections.judge(&self.cluster).await;
+        self.cluster.wait_until_ready().await;
+        self.cluster.wait_until_settled().await;
+        self.wait_for_limit_sharing(true).await;
+        elections.assert_no_storm(&self.cluster).await;
     }
 
-    async fn cut_minority_off(&mut self, network: &Network, router: usize) {
+    async fn isolate_minority(&mut self, network: &Network, router: usize) {
         let manager = self.busiest_manager();
-        let own = host(&self.cluster.routers[router].place.host);
-        network.cut_off(&[&host(&self.cluster.managers[manager].place.host), &own]);
-        self.others_lead(router).await;
+        let router_host = host(&self.cluster.routers[router].place.host);
+        network.isolate(&[&host(&self.cluster.managers[manager].place.host), &router_host]);
+        self.wait_for_leader_failover(router).await;
         // Redirect the clients, as a load balancer does after checking each manager's readiness.
-        self.is_not_ready(&self.cluster.managers[manager]).await;
+        self.wait_until_not_ready(&self.cluster.managers[manager]).await;
         let [from, to] = [manager, (manager + 1) % self.relays.len()].map(|it| self.cluster.access.starttls[it]);
-        self.clients_notice(async |scene| scene.relays[manager].lead_to(to)).await;
-        self.crew.goes_on(MEANWHILE).await;
-        self.relays[manager].lead_to(from);
+        self.expect_disconnection(async |testbed| testbed.relays[manager].redirect_to(to)).await;
+        self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
+        self.relays[manager].redirect_to(from);
         // As when both are killed, no other node knows the handled counts of their clients.
-        self.crew.goes_on(0).await;
-        self.excused = self.crew.new_sessions();
+        self.clients.wait_for_progress(0).await;
+        self.allowed_new_sessions = self.clients.new_sessions();
     }
 
     async fn arrange_ring(&self, network: &Network) {
@@ -152,44 +152,44 @@ impl Scene {
         // Wait twice, because messages already in flight satisfy the first wait under any leader. A message that can't reach its
         // recipient's router bounces after a while, and is acknowledged too.
         for _ in 0..2 {
-            self.crew.goes_on(MEANWHILE).await;
+            self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
         }
     }
 
-    async fn cut_database_off(&self, network: &Network) {
-        network.cut_off(&[self.database.host.as_ref().expect("it has a host of its own")]);
-        join_all(self.cluster.routers.iter().map(|it| self.is_not_ready(it))).await;
-        let (taken, counted) = (self.crew.taken(), self.crew.counted());
-        let waiting = async || (self.crew.taken() > taken + MEANWHILE).then_some(());
-        prove("messages wait for the database", waiting).await;
-        assert_eq!(self.crew.counted(), counted, "messages were acked while the database was unreachable");
+    async fn isolate_database(&self, network: &Network) {
+        network.isolate(&[self.database.host.as_ref().expect("it has a host of its own")]);
+        join_all(self.cluster.routers.iter().map(|it| self.wait_until_not_ready(it))).await;
+        let (submitted, acked) = (self.clients.submitted(), self.clients.acked());
+        let waiting = async || (self.clients.submitted() > submitted + MESSAGES_DURING_FAULT).then_some(());
+        wait_for_evidence("messages wait for the database", waiting).await;
+        assert_eq!(self.clients.acked(), acked, "messages were acked while the database was unreachable");
     }
 
-    async fn cut_redis_off(&self, network: &Network) {
-        network.cut_off(&[&host(&self.redis.as_ref().expect("there is one").host)]);
-        self.limits_are_shared(false).await;
+    async fn isolate_redis(&self, network: &Network) {
+        network.isolate(&[&host(&self.redis.as_ref().expect("there is one").host)]);
+        self.wait_for_limit_sharing(false).await;
         for manager in 0..self.relays.len() {
             let visitor = self.cluster.access.client(account(0).as_str(), manager);
-            Player::logged_in("a visitor", visitor).await.leave().await;
+            Player::logged_in("a visitor", visitor).await.close_stream().await;
         }
-        self.crew.goes_on(MEANWHILE).await;
+        self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
     }
 
     /// Waits until every connection manager reports that its limits are shared, or not shared, as `are_shared` says.
-    async fn limits_are_shared(&self, are_shared: bool) {
+    async fn wait_for_limit_sharing(&self, are_shared: bool) {
         for manager in &self.cluster.managers {
             until(&format!("{} to know whether it shares its limits: {are_shared}", manager.name), async || {
-                let told = http::metric(manager.http, "xmpp_server_limits_shared").await?;
-                (told == i64::from(are_shared)).then_some(())
+                let reported = http::metric(manager.http, "xmpp_server_limits_shared").await?;
+                (reported == i64::from(are_shared)).then_some(())
             })
             .await;
         }
     }
 
     /// Waits until more messages from any clients have been acknowledged.
-    async fn some_go_on(&self) {
-        let before = self.crew.counted();
-        prove("others go on", async || (self.crew.counted() > before + MEANWHILE).then_some(())).await;
+    async fn wait_for_partial_progress(&self) {
+        let before = self.clients.acked();
+        wait_for_evidence("others go on", async || (self.clients.acked() > before + MESSAGES_DURING_FAULT).then_some(())).await;
     }
 }
 

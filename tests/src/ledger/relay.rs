@@ -27,11 +27,11 @@ impl Relay {
     pub async fn start(target: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("it is bound");
-        let (leading, leads) = watch::channel(target);
+        let (target_sender, target_receiver) = watch::channel(target);
         let connections = Arc::new(AtomicUsize::new(0));
         let mut listening = JoinSet::new();
-        listening.spawn(listen(listener, leads, connections.clone()));
-        Self { address, target: leading, connections, _listening: listening }
+        listening.spawn(listen(listener, target_receiver, connections.clone()));
+        Self { address, target: target_sender, connections, _listening: listening }
     }
 
     /// Cuts all connections.
@@ -40,7 +40,7 @@ impl Relay {
     }
 
     /// Cuts all connections, and sends new ones to another target.
-    pub fn lead_to(&self, target: SocketAddr) {
+    pub fn redirect_to(&self, target: SocketAddr) {
         self.target.send_replace(target);
     }
 
@@ -55,14 +55,14 @@ async fn listen(listener: TcpListener, target: watch::Receiver<SocketAddr>, conn
     loop {
         tokio::select! {
             Ok((client, _)) = listener.accept() => {
-                relayed.spawn(pass(client, target.clone(), connections.clone()));
+                relayed.spawn(forward(client, target.clone(), connections.clone()));
             }
             Some(_) = relayed.join_next() => {}
         }
     }
 }
 
-async fn pass(mut client: TcpStream, mut target: watch::Receiver<SocketAddr>, connections: Arc<AtomicUsize>) {
+async fn forward(mut client: TcpStream, mut target: watch::Receiver<SocketAddr>, connections: Arc<AtomicUsize>) {
     let address = *target.borrow_and_update();
     // If the target is not listening, the client's connection is closed.
     let Ok(mut server) = TcpStream::connect(address).await else { return };
@@ -102,7 +102,7 @@ mod tests {
 
             let _client = TcpStream::connect(relay.address).await.expect("it listens");
             let (mut server, _) = target.accept().await.expect("a connection");
-            relay.lead_to(other.local_addr().expect("it is bound"));
+            relay.redirect_to(other.local_addr().expect("it is bound"));
             assert!(matches!(server.read(&mut read).await, Ok(0) | Err(_)));
             let _client = TcpStream::connect(relay.address).await.expect("it listens");
             other.accept().await.expect("a connection");

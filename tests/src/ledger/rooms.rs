@@ -17,67 +17,67 @@ use vesta_client::xmpp::{BareJid, MessageType, StanzaType};
 use vesta_client::{Client, Config, Error, Event, Events, LoginCache, Management, Room, RoomEvent, Timeouts, stanza};
 
 use super::check::{Rule, Violation, check};
-use super::crew::alert;
+use super::clients::failover_config;
 use super::history::{self, History, Row};
 use super::line::Line;
 use crate::deployment::{Access, DOMAIN};
 use crate::{WAIT_TIMEOUT, until, within};
 
 /// The first ledger number of a room. Lower numbers are accounts.
-const ROOMS_FROM: u32 = 1_000_000;
+const FIRST_ROOM_NUMBER: u32 = 1_000_000;
 /// The sender number of the probe messages, which every occupant of a room must receive.
-const CRIER: u32 = ROOMS_FROM - 1;
+const PROBE_SENDER: u32 = FIRST_ROOM_NUMBER - 1;
 /// How many rooms are filled at the same time, and how many occupants leave.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 
 /// All rooms, with their occupants.
 pub struct Rooms {
     rooms: Vec<Vec<Occupant>>,
-    run: Arc<str>,
+    run_id: Arc<str>,
     /// How many probe messages were sent to each room.
-    cries: u32,
+    probes_sent: u32,
     stop: CancellationToken,
-    talking: JoinSet<()>,
+    send_tasks: JoinSet<()>,
 }
 
 struct Occupant {
     number: u32,
     room: Room,
     client: Client,
-    record: Arc<Record>,
+    record: Arc<EventRecord>,
     _reading: JoinSet<()>,
 }
 
 /// The events that an occupant has recorded so far.
 #[derive(Default)]
-struct Record {
+struct EventRecord {
     events: Mutex<Vec<history::Event>>,
     /// Join and leave events, which must not occur while no occupant leaves.
-    movements: Mutex<Vec<String>>,
+    membership_changes: Mutex<Vec<String>>,
     /// Whether all occupants have joined and none should join or leave. Before that, every occupant sees every join, which is too much to
     /// record.
     is_settled: AtomicBool,
-    counted: AtomicUsize,
-    taken: AtomicUsize,
+    acked: AtomicUsize,
+    submitted: AtomicUsize,
     /// The sequence number of the last probe message received.
-    cry: watch::Sender<u32>,
+    last_probe: watch::Sender<u32>,
 }
 
-impl Record {
+impl EventRecord {
     fn add(&self, event: history::Event) {
         self.events.lock().expect("nobody panics with it").push(event);
     }
 
-    fn hears(&self, line: Line) {
+    fn record_received(&self, line: Line) {
         self.add(history::Event::Received(line));
-        if line.from == CRIER {
-            self.cry.send_replace(line.sequence);
+        if line.from == PROBE_SENDER {
+            self.last_probe.send_replace(line.sequence);
         }
     }
 }
 
-fn number_of(room: usize) -> u32 {
-    ROOMS_FROM + room as u32
+fn room_number(room: usize) -> u32 {
+    FIRST_ROOM_NUMBER + room as u32
 }
 
 impl Rooms {
@@ -85,20 +85,20 @@ impl Rooms {
     ///
     /// # Panics
     /// An occupant can't log in or join.
-    pub async fn fill(rooms: usize, occupants: usize, run: &str, access: &Access) -> Self {
-        let (run, began): (Arc<str>, _) = (run.into(), Instant::now());
+    pub async fn populate(rooms: usize, occupants: usize, run_id: &str, access: &Access) -> Self {
+        let (run_id, started_at): (Arc<str>, _) = (run_id.into(), Instant::now());
         // The accounts are copies of one account and share its salt, so their keys are derived once.
         let known = &LoginCache::default();
-        let filling = (0..rooms).map(|room| fill(room, occupants, run.clone(), access, known));
-        let rooms = stream::iter(filling).buffered(AT_ONCE).collect().await;
-        let mut all = Self { rooms, run, cries: 0, stop: CancellationToken::new(), talking: JoinSet::new() };
+        let filling = (0..rooms).map(|room| populate_room(room, occupants, run_id.clone(), access, known));
+        let rooms = stream::iter(filling).buffered(CONCURRENCY).collect().await;
+        let mut all = Self { rooms, run_id, probes_sent: 0, stop: CancellationToken::new(), send_tasks: JoinSet::new() };
         // After this probe, every occupant has seen every join. Any later join or leave is unexpected.
-        all.goes_on().await;
+        all.probe_all().await;
         for occupant in all.rooms.iter().flatten() {
-            occupant.record.movements.lock().expect("nobody panics with it").clear();
+            occupant.record.membership_changes.lock().expect("nobody panics with it").clear();
         }
         all.set_settled(true);
-        println!("everybody is in after {} ms", began.elapsed().as_millis());
+        println!("everybody is in after {} ms", started_at.elapsed().as_millis());
         all
     }
 
@@ -108,17 +108,17 @@ impl Rooms {
 
     /// Makes every occupant send one message per `message_interval`, until [`Rooms::stop_and_check`]. Start times are spread over the
     /// interval in whole seconds, so that thousands of occupants do not send in one burst.
-    pub fn talk(&mut self, pace: Duration) {
-        let (began, rooms) = (Instant::now(), self.rooms.len());
+    pub fn start_sending(&mut self, message_interval: Duration) {
+        let (started_at, rooms) = (Instant::now(), self.rooms.len());
         let all: usize = self.rooms.iter().map(Vec::len).sum();
-        for (number, inside) in self.rooms.iter().enumerate() {
-            for (place, Occupant { number: from, room, client, record, .. }) in inside.iter().enumerate() {
-                let line = Line { from: *from, to: number_of(number), sequence: 1 };
-                let turn = pace.mul_f64((place * rooms + number) as f64 / all as f64);
-                let first = began + Duration::from_secs(turn.as_secs());
+        for (number, members) in self.rooms.iter().enumerate() {
+            for (position, Occupant { number: from, room, client, record, .. }) in members.iter().enumerate() {
+                let line = Line { from: *from, to: room_number(number), sequence: 1 };
+                let offset = message_interval.mul_f64((position * rooms + number) as f64 / all as f64);
+                let first = started_at + Duration::from_secs(offset.as_secs());
                 let (client, room, record) = (client.clone(), room.clone(), record.clone());
-                let talking = talk(client, room, line, self.run.clone(), record, (first, pace), self.stop.clone());
-                self.talking.spawn(talking);
+                let send_tasks = send_messages(client, room, line, self.run_id.clone(), record, (first, message_interval), self.stop.clone());
+                self.send_tasks.spawn(send_tasks);
             }
         }
     }
@@ -128,30 +128,30 @@ impl Rooms {
     ///
     /// # Panics
     /// An occupant does not receive the probe.
-    pub async fn goes_on(&mut self) -> Duration {
-        self.cries += 1;
-        let (began, run, sequence) = (Instant::now(), &self.run, self.cries);
-        let cry = async |(room, inside): (usize, &Vec<Occupant>)| {
-            let line = Line { from: CRIER, to: number_of(room), sequence };
-            let Some(speaker) = inside.first() else { return };
-            speaker.record.add(history::Event::Sent(line));
-            say(&speaker.client, &speaker.room, line, run).await.expect("there is a session");
-            let all_hear = async {
-                for occupant in inside {
-                    let mut cry = occupant.record.cry.subscribe();
-                    cry.wait_for(|last| *last >= sequence).await.expect("somebody reads");
+    pub async fn probe_all(&mut self) -> Duration {
+        self.probes_sent += 1;
+        let (started_at, run_id, sequence) = (Instant::now(), &self.run_id, self.probes_sent);
+        let probe_room = async |(room, members): (usize, &Vec<Occupant>)| {
+            let line = Line { from: PROBE_SENDER, to: room_number(room), sequence };
+            let Some(sender) = members.first() else { return };
+            sender.record.add(history::Event::Sent(line));
+            send_groupchat(&sender.client, &sender.room, line, run_id).await.expect("there is a session");
+            let all_received = async {
+                for occupant in members {
+                    let mut last_probe = occupant.record.last_probe.subscribe();
+                    last_probe.wait_for(|last| *last >= sequence).await.expect("somebody reads");
                 }
             };
-            if timeout(WAIT_TIMEOUT, all_hear).await.is_err() {
-                panic!("room {room}: timed out waiting for all occupants to receive {line:?}: {}", deaf(inside, line));
+            if timeout(WAIT_TIMEOUT, all_received).await.is_err() {
+                panic!("room {room}: timed out waiting for all occupants to receive {line:?}: {}", describe_missed_probe(members, line));
             }
         };
-        join_all(self.rooms.iter().enumerate().map(cry)).await;
-        began.elapsed()
+        join_all(self.rooms.iter().enumerate().map(probe_room)).await;
+        started_at.elapsed()
     }
 
-    fn sum(&self, of: fn(&Record) -> &AtomicUsize) -> usize {
-        self.rooms.iter().flatten().map(|it| of(&it.record).load(Ordering::Relaxed)).sum()
+    fn sum(&self, counter: fn(&EventRecord) -> &AtomicUsize) -> usize {
+        self.rooms.iter().flatten().map(|it| counter(&it.record).load(Ordering::Relaxed)).sum()
     }
 
     /// Stops the messages and checks each room's history for each occupant. Also checks that all occupants received the same messages in
@@ -159,92 +159,92 @@ impl Rooms {
     ///
     /// # Panics
     /// A message is never acknowledged, or an archive can't be read.
-    pub async fn judge(mut self) -> Vec<Violation> {
+    pub async fn stop_and_check(mut self) -> Vec<Violation> {
         self.stop.cancel();
         until("all sent messages to be acked", async || {
-            (self.sum(|it| &it.counted) >= self.sum(|it| &it.taken)).then_some(())
+            (self.sum(|it| &it.acked) >= self.sum(|it| &it.submitted)).then_some(())
         })
         .await;
-        self.goes_on().await;
-        println!("{} messages were counted", self.sum(|it| &it.counted));
+        self.probe_all().await;
+        println!("{} messages were counted", self.sum(|it| &it.acked));
         let mut violations = Vec::new();
-        for (room, inside) in self.rooms.iter().enumerate() {
-            let archive = archive_of(&inside[0].room, &self.run).await;
+        for (room, members) in self.rooms.iter().enumerate() {
+            let archive = read_archive(&members[0].room, &self.run_id).await;
             let lines: Vec<_> = archive.iter().filter_map(|row| row.line.clone().ok()).collect();
             // One check covers all occupants that received exactly the archived messages.
-            violations.extend(check(&history(number_of(room), inside, &lines, &archive)));
-            for listener in inside {
-                let heard = heard(&listener.record);
-                if heard != lines {
-                    let what = format!("{} has heard another order than the archive of room {room}", listener.number);
-                    violations.push(Violation { rule: Rule::InOrder, what });
-                    violations.extend(check(&history(number_of(room), inside, &heard, &archive)));
+            violations.extend(check(&history(room_number(room), members, &lines, &archive)));
+            for listener in members {
+                let received = received_lines(&listener.record);
+                if received != lines {
+                    let description = format!("{} has heard another order than the archive of room {room}", listener.number);
+                    violations.push(Violation { rule: Rule::InOrder, description });
+                    violations.extend(check(&history(room_number(room), members, &received, &archive)));
                 }
-                let movements = listener.record.movements.lock().expect("nobody panics with it").clone();
-                let seen = |what: String| format!("{} has seen in room {room}: {what}", listener.number);
+                let membership_changes = listener.record.membership_changes.lock().expect("nobody panics with it").clone();
+                let seen = |description: String| format!("{} has seen in room {room}: {description}", listener.number);
                 violations
-                    .extend(movements.into_iter().map(|what| Violation { rule: Rule::PresenceKept, what: seen(what) }));
+                    .extend(membership_changes.into_iter().map(|description| Violation { rule: Rule::PresenceKept, description: seen(description) }));
             }
         }
         self.set_settled(false);
         let all = stream::iter(self.rooms.iter().flatten());
-        all.for_each_concurrent(AT_ONCE, |it| within("an occupant to leave", it.client.close())).await;
-        self.talking.shutdown().await;
+        all.for_each_concurrent(CONCURRENCY, |it| within("an occupant to leave", it.client.close())).await;
+        self.send_tasks.shutdown().await;
         violations
     }
 }
 
 /// Describes for a failure message whether the probe was acknowledged, and which occupants did not receive it.
-fn deaf(inside: &[Occupant], cry: Line) -> String {
-    let seen = |occupant: &Occupant, is: &dyn Fn(&history::Event) -> bool| {
-        occupant.record.events.lock().expect("nobody panics with it").iter().any(is)
+fn describe_missed_probe(members: &[Occupant], probe: Line) -> String {
+    let has_event = |occupant: &Occupant, predicate: &dyn Fn(&history::Event) -> bool| {
+        occupant.record.events.lock().expect("nobody panics with it").iter().any(predicate)
     };
-    let is_counted = seen(&inside[0], &|event| matches!(event, history::Event::Counted(line) if *line == cry));
-    let deaf = inside.iter().filter(|it| *it.record.cry.borrow() < cry.sequence).map(|it| {
-        let (heard, seen) = (heard(&it.record), it.record.movements.lock().expect("nobody panics with it").clone());
+    let is_acked = has_event(&members[0], &|event| matches!(event, history::Event::Acked(line) if *line == probe));
+    let missed = members.iter().filter(|it| *it.record.last_probe.borrow() < probe.sequence).map(|it| {
+        let (received, seen) = (received_lines(&it.record), it.record.membership_changes.lock().expect("nobody panics with it").clone());
         format!(
             "\n  {} has heard {} messages, at last {:?}, and has seen {seen:?}",
             it.number,
-            heard.len(),
-            heard.last()
+            received.len(),
+            received.last()
         )
     });
-    format!("{}{}", if is_counted { "it was counted" } else { "it was not counted" }, deaf.collect::<String>())
+    format!("{}{}", if is_acked { "it was counted" } else { "it was not counted" }, missed.collect::<String>())
 }
 
 /// Creates a room, and joins its occupants one after the other.
-async fn fill(room: usize, occupants: usize, run: Arc<str>, access: &Access, known: &LoginCache) -> Vec<Occupant> {
+async fn populate_room(room: usize, occupants: usize, run_id: Arc<str>, access: &Access, known: &LoginCache) -> Vec<Occupant> {
     let address = BareJid::parse(&format!("room-{room}@rooms.{DOMAIN}")).expect("a bare JID");
-    let mut inside = Vec::with_capacity(occupants);
-    for place in 0..occupants {
-        let occupant = enter(&address, (room * occupants + place) as u32, run.clone(), access, known).await;
-        if place == 0 {
+    let mut members = Vec::with_capacity(occupants);
+    for position in 0..occupants {
+        let occupant = log_in_and_join(&address, (room * occupants + position) as u32, run_id.clone(), access, known).await;
+        if position == 0 {
             within("a room to open", occupant.room.configure(Form::new(FormKind::Submit))).await.expect("it opens");
         }
-        inside.push(occupant);
+        members.push(occupant);
     }
-    inside
+    members
 }
 
-async fn enter(address: &BareJid, number: u32, run: Arc<str>, access: &Access, known: &LoginCache) -> Occupant {
+async fn log_in_and_join(address: &BareJid, number: u32, run_id: Arc<str>, access: &Access, known: &LoginCache) -> Occupant {
     let account = format!("occupant-{number}@{DOMAIN}");
     let management = Some(Management { resend: true, ..Management::default() });
-    let config = alert(access, &format!("{account}/ledger"), number as usize);
+    let config = failover_config(access, &format!("{account}/ledger"), number as usize);
     // No server hangs in this test. When thousands reconnect at once, each must wait for login admission instead of starting again.
     let timeouts = Timeouts { negotiate: WAIT_TIMEOUT, ..config.timeouts };
     let config = Config { management, timeouts, known: known.clone(), ..config };
     let (client, events) = within("an occupant to log in", Client::connect(config)).await.expect("it is let in");
-    let record = Arc::new(Record::default());
-    let reading = JoinSet::from_iter([read(events, run, record.clone())]);
+    let record = Arc::new(EventRecord::default());
+    let reading = JoinSet::from_iter([record_events(events, run_id, record.clone())]);
     client.set_available().await.expect("there is a session");
     let nick = format!("occupant-{number}");
-    let entering = client.join(address, &nick, Join::default());
-    let room = within("an occupant to enter", entering).await.expect("it is let in");
+    let joining = client.join(address, &nick, Join::default());
+    let room = within("an occupant to enter", joining).await.expect("it is let in");
     Occupant { number, room, client, record, _reading: reading }
 }
 
 /// The messages that an occupant has received, in order.
-fn heard(record: &Record) -> Vec<Line> {
+fn received_lines(record: &EventRecord) -> Vec<Line> {
     let events = record.events.lock().expect("nobody panics with it");
     let line = |event: &history::Event| match event {
         history::Event::Received(line) => Some(*line),
@@ -254,39 +254,39 @@ fn heard(record: &Record) -> Vec<Line> {
 }
 
 /// A room's history from one occupant's view.
-fn history(room: u32, inside: &[Occupant], heard: &[Line], archive: &[Row]) -> History {
+fn history(room: u32, members: &[Occupant], received: &[Line], archive: &[Row]) -> History {
     let events = |occupant: &Occupant| occupant.record.events.lock().expect("nobody panics with it").clone();
-    let seen = heard.iter().copied().map(history::Event::Received).collect();
-    History::of_room(room, inside.iter().flat_map(events), seen, archive)
+    let seen = received.iter().copied().map(history::Event::Received).collect();
+    History::for_room(room, members.iter().flat_map(events), seen, archive)
 }
 
-async fn archive_of(room: &Room, run: &str) -> Vec<Row> {
-    let mut walk = room.archive().page_size(100).catch_up(None);
+async fn read_archive(room: &Room, run_id: &str) -> Vec<Row> {
+    let mut pager = room.archive().page_size(100).catch_up(None);
     let mut rows = Vec::new();
-    while let Some(archived) = within("an archived message", walk.next()).await.expect("an archive") {
-        let line = Line::from_text(run, &stanza::body(&archived.message).unwrap_or_default());
+    while let Some(archived) = within("an archived message", pager.next()).await.expect("an archive") {
+        let line = Line::from_text(run_id, &stanza::body(&archived.message).unwrap_or_default());
         rows.push(Row { id: archived.id, line });
     }
     rows
 }
 
-async fn say(client: &Client, room: &Room, line: Line, run: &str) -> Result<(), Error> {
-    let mut message = stanza::message(MessageType::Groupchat, room.jid().clone(), &line.text(run));
+async fn send_groupchat(client: &Client, room: &Room, line: Line, run_id: &str) -> Result<(), Error> {
+    let mut message = stanza::message(MessageType::Groupchat, room.jid().clone(), &line.text(run_id));
     message.id = Some(line.id().into());
     client.send(message).await
 }
 
 /// Sends one message per tick, starting at `first`, until `stop` is cancelled.
-async fn talk(
+async fn send_messages(
     client: Client,
     room: Room,
     mut line: Line,
-    run: Arc<str>,
-    record: Arc<Record>,
-    (first, pace): (Instant, Duration),
+    run_id: Arc<str>,
+    record: Arc<EventRecord>,
+    (first, message_interval): (Instant, Duration),
     stop: CancellationToken,
 ) {
-    let mut ticks = interval_at(first, pace);
+    let mut ticks = interval_at(first, message_interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -294,41 +294,41 @@ async fn talk(
             () = stop.cancelled() => return,
         }
         record.add(history::Event::Sent(line));
-        say(&client, &room, line, &run).await.unwrap_or_else(|error| panic!("{} can't speak: {error}", line.from));
-        record.taken.fetch_add(1, Ordering::Relaxed);
+        send_groupchat(&client, &room, line, &run_id).await.unwrap_or_else(|error| panic!("{} can't speak: {error}", line.from));
+        record.submitted.fetch_add(1, Ordering::Relaxed);
         line.sequence += 1;
     }
 }
 
 /// Reads an occupant's events and records those that the checker needs.
-async fn read(mut events: Events, run: Arc<str>, record: Arc<Record>) {
+async fn record_events(mut events: Events, run_id: Arc<str>, record: Arc<EventRecord>) {
     while let Some(event) = events.next().await {
         match event {
             Event::Room { event: RoomEvent::Message { message, .. }, .. } => {
                 let text = stanza::body(&message).unwrap_or_default();
-                match Line::from_text(&run, &text) {
-                    Ok(line) => record.hears(line),
+                match Line::from_text(&run_id, &text) {
+                    Ok(line) => record.record_received(line),
                     Err(text) => record.add(history::Event::Altered(text)),
                 }
             }
             Event::Room { event: RoomEvent::Subject { .. }, .. } => {}
             Event::Room { event, .. } if record.is_settled.load(Ordering::Relaxed) => {
-                record.movements.lock().expect("nobody panics with it").push(format!("{event:?}"));
+                record.membership_changes.lock().expect("nobody panics with it").push(format!("{event:?}"));
             }
             Event::Message(message) if message.kind == StanzaType::Message(MessageType::Error) => {
                 println!("refused: {:?}", stanza::error(&message));
                 if let Some(line) = message.id.as_deref().and_then(Line::from_id) {
-                    record.add(history::Event::Refused(line));
+                    record.add(history::Event::Bounced(line));
                 }
             }
             Event::Acknowledged(stanza) => {
                 if let Some(line) = stanza.id.as_deref().and_then(Line::from_id) {
-                    record.add(history::Event::Counted(line));
-                    record.counted.fetch_add(1, Ordering::Relaxed);
+                    record.add(history::Event::Acked(line));
+                    record.acked.fetch_add(1, Ordering::Relaxed);
                 }
             }
             Event::NewSession { jid, .. } => {
-                record.movements.lock().expect("nobody panics with it").push(format!("{jid} is bound anew"));
+                record.membership_changes.lock().expect("nobody panics with it").push(format!("{jid} is bound anew"));
             }
             Event::Ended { reason, .. } => println!("an occupant's client has ended: {reason}"),
             _ => {}

@@ -13,16 +13,16 @@ use crate::deployment::{Access, DOMAIN};
 /// A set of accounts that each log in repeatedly.
 pub struct Visitors {
     stop: CancellationToken,
-    tasks: JoinSet<Visits>,
+    tasks: JoinSet<VisitStats>,
 }
 
 /// The visitors' results.
 #[derive(Debug, Default)]
-pub struct Visits {
+pub struct VisitStats {
     /// The number of visits that logged in and got an answer.
     pub answered: usize,
     /// The number of times that a draining connection manager made a visitor move to another.
-    pub sent_on: usize,
+    pub redirected: usize,
     /// The duration of the slowest visit, including all its attempts.
     pub slowest: Duration,
     /// All other errors.
@@ -32,18 +32,18 @@ pub struct Visits {
 impl Visitors {
     /// Starts `count` visitors, which pause between visits. `access` lists the addresses to connect to. A visitor that is turned away
     /// tries the next address.
-    pub async fn begin(count: usize, pause: Duration, administered: &Access, access: &Access) -> Self {
+    pub async fn start(count: usize, pause: Duration, admin_access: &Access, access: &Access) -> Self {
         let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
         for number in 0..count {
             let account = format!("visitor-{number}@{DOMAIN}");
-            administered.add_user(&account).await;
-            let configs: Vec<_> = (0..access.starttls.len()).map(|place| config(access, &account, place)).collect();
+            admin_access.add_user(&account).await;
+            let configs: Vec<_> = (0..access.starttls.len()).map(|manager| config(access, &account, manager)).collect();
             let stop = stop.clone();
             tasks.spawn(async move {
-                let mut visits = Visits::default();
+                let mut visits = VisitStats::default();
                 while stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_some() {
-                    let place = number + visits.answered;
-                    visits.pay(&configs, place).await;
+                    let manager = number + visits.answered;
+                    visits.record_visit(&configs, manager).await;
                 }
                 visits
             });
@@ -55,13 +55,13 @@ impl Visitors {
     ///
     /// # Panics
     /// A visitor has panicked.
-    pub async fn end(mut self) -> Visits {
+    pub async fn finish(mut self) -> VisitStats {
         self.stop.cancel();
-        let mut sum = Visits::default();
+        let mut sum = VisitStats::default();
         while let Some(visits) = self.tasks.join_next().await {
             let visits = visits.expect("a visitor panics at nothing");
             sum.answered += visits.answered;
-            sum.sent_on += visits.sent_on;
+            sum.redirected += visits.redirected;
             sum.slowest = sum.slowest.max(visits.slowest);
             sum.errors.extend(visits.errors);
         }
@@ -70,24 +70,24 @@ impl Visitors {
 }
 
 /// A client configuration that tries the address at index `manager` first, then the others.
-fn config(access: &Access, account: &str, place: usize) -> Config {
-    let config = access.client(account, place);
-    let others = (1..access.starttls.len()).map(|other| access.starttls[(place + other) % access.starttls.len()]);
+fn config(access: &Access, account: &str, manager: usize) -> Config {
+    let config = access.client(account, manager);
+    let others = (1..access.starttls.len()).map(|other| access.starttls[(manager + other) % access.starttls.len()]);
     others.fold(config, |config, other| config.with_server(other.ip().to_string(), other.port(), Security::StartTls))
 }
 
-impl Visits {
+impl VisitStats {
     /// Makes one visit, moving to the next address each time the visitor is turned away.
-    async fn pay(&mut self, configs: &[Config], first: usize) {
-        let begun = Instant::now();
+    async fn record_visit(&mut self, configs: &[Config], first: usize) {
+        let started_at = Instant::now();
         for attempt in 0..configs.len() {
             match visit(configs[(first + attempt) % configs.len()].clone()).await {
                 Ok(()) => {
                     self.answered += 1;
-                    self.slowest = self.slowest.max(begun.elapsed());
+                    self.slowest = self.slowest.max(started_at.elapsed());
                     return;
                 }
-                Err(Error::Stream(error)) if error.condition == StreamCondition::SystemShutdown => self.sent_on += 1,
+                Err(Error::Stream(error)) if error.condition == StreamCondition::SystemShutdown => self.redirected += 1,
                 Err(error) => return self.errors.push(error.to_string()),
             }
         }

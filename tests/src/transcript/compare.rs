@@ -10,7 +10,7 @@ pub struct Bindings(pub BTreeMap<String, String>);
 
 impl Bindings {
     /// Replaces the placeholders in outgoing text with their bound values.
-    pub(super) fn fill(&self, text: &str) -> String {
+    pub(super) fn substitute(&self, text: &str) -> String {
         let mut filled = text.to_owned();
         for (name, value) in &self.0 {
             filled = filled.replace(&format!("{{{name}}}"), value);
@@ -19,8 +19,8 @@ impl Bindings {
     }
 
     /// Whether `actual` matches `expected`. A placeholder in `expected` is bound to the matching text.
-    fn value(&mut self, expected: &str, actual: &str) -> bool {
-        let expected = self.fill(expected);
+    fn match_value(&mut self, expected: &str, actual: &str) -> bool {
+        let expected = self.substitute(expected);
         let placeholder = expected.split_once('{').and_then(|(before, rest)| {
             let (name, after) = rest.split_once('}')?;
             Some((before, name, after))
@@ -43,76 +43,76 @@ impl Bindings {
 #[derive(Clone, Copy)]
 pub(super) struct Comparison<'a> {
     /// Whether the element may contain more than expected.
-    pub at_least: bool,
+    pub allows_extra: bool,
     /// The recipient's full JID, which need not be written out.
-    pub own: Option<&'a str>,
+    pub own_jid: Option<&'a str>,
 }
 
 impl Comparison<'_> {
     /// Whether `actual` matches `expected`. Binds placeholders only on a full match.
     pub(super) fn matches(self, expected: &Element, actual: &Element, bindings: &mut Bindings) -> bool {
-        let mut tried = bindings.clone();
-        let matches = self.element(expected, actual, &mut tried, true);
+        let mut tentative = bindings.clone();
+        let matches = self.match_element(expected, actual, &mut tentative, true);
         if matches {
-            *bindings = tried;
+            *bindings = tentative;
         }
         matches
     }
 
-    fn element(self, expected: &Element, actual: &Element, bindings: &mut Bindings, top: bool) -> bool {
+    fn match_element(self, expected: &Element, actual: &Element, bindings: &mut Bindings, is_top_level: bool) -> bool {
         expected.is(actual.namespace(), actual.name())
-            && self.attributes(expected, actual, bindings, top)
-            && bindings.text(expected, actual, self.at_least)
-            && self.children(expected, actual, bindings)
+            && self.match_attributes(expected, actual, bindings, is_top_level)
+            && bindings.match_text(expected, actual, self.allows_extra)
+            && self.match_children(expected, actual, bindings)
     }
 
-    fn attributes(self, expected: &Element, actual: &Element, bindings: &mut Bindings, top: bool) -> bool {
+    fn match_attributes(self, expected: &Element, actual: &Element, bindings: &mut Bindings, is_top_level: bool) -> bool {
         let wanted = expected.attributes().all(|(namespace, name, value)| {
-            actual.attribute_namespaced(namespace, name).is_some_and(|actual| bindings.value(value, actual))
+            actual.attribute_namespaced(namespace, name).is_some_and(|actual| bindings.match_value(value, actual))
         });
         wanted
             && actual.attributes().all(|(namespace, name, value)| {
-                self.at_least
+                self.allows_extra
                     || expected.attribute_namespaced(namespace, name).is_some()
                     || (namespace, name) == (ns::XML, "lang")
-                    || (top && (namespace, name) == ("", "to") && self.is_own(value))
+                    || (is_top_level && (namespace, name) == ("", "to") && self.is_own_jid(value))
             })
     }
 
-    fn is_own(self, address: &str) -> bool {
-        self.own.is_some_and(|own| own == address || own.split('/').next() == Some(address))
+    fn is_own_jid(self, address: &str) -> bool {
+        self.own_jid.is_some_and(|own_jid| own_jid == address || own_jid.split('/').next() == Some(address))
     }
 
-    fn children(self, expected: &Element, actual: &Element, bindings: &mut Bindings) -> bool {
-        if self.at_least {
+    fn match_children(self, expected: &Element, actual: &Element, bindings: &mut Bindings) -> bool {
+        if self.allows_extra {
             return expected.children().all(|wanted| {
                 actual.children().any(|child| {
-                    let mut tried = bindings.clone();
-                    let matches = self.element(wanted, child, &mut tried, false);
+                    let mut tentative = bindings.clone();
+                    let matches = self.match_element(wanted, child, &mut tentative, false);
                     if matches {
-                        *bindings = tried;
+                        *bindings = tentative;
                     }
                     matches
                 })
             });
         }
-        let is_told = expected.children().any(|child| child.is(ns::STANZA_ID, "stanza-id"));
-        let actual: Vec<_> = actual.children().filter(|child| is_told || !self.is_own_id(child)).collect();
+        let expects_stanza_id = expected.children().any(|child| child.is(ns::STANZA_ID, "stanza-id"));
+        let actual: Vec<_> = actual.children().filter(|child| expects_stanza_id || !self.is_own_stanza_id(child)).collect();
         expected.children().count() == actual.len()
-            && expected.children().zip(actual).all(|(wanted, child)| self.element(wanted, child, bindings, false))
+            && expected.children().zip(actual).all(|(wanted, child)| self.match_element(wanted, child, bindings, false))
     }
 
     /// Whether `child` is the stanza id from the recipient's archive (XEP-0359). Only transcripts that test this id spell it out.
-    fn is_own_id(self, child: &Element) -> bool {
-        child.is(ns::STANZA_ID, "stanza-id") && child.attribute("by").is_some_and(|by| self.is_own(by))
+    fn is_own_stanza_id(self, child: &Element) -> bool {
+        child.is(ns::STANZA_ID, "stanza-id") && child.attribute("by").is_some_and(|by| self.is_own_jid(by))
     }
 }
 
 impl Bindings {
-    fn text(&mut self, expected: &Element, actual: &Element, at_least: bool) -> bool {
+    fn match_text(&mut self, expected: &Element, actual: &Element, allows_extra: bool) -> bool {
         let (expected, actual) = (expected.text(), actual.text());
         let (expected, actual) = (expected.trim(), actual.trim());
-        (at_least && expected.is_empty()) || self.value(expected, actual)
+        (allows_extra && expected.is_empty()) || self.match_value(expected, actual)
     }
 }
 
@@ -120,9 +120,9 @@ impl Bindings {
 mod tests {
     use super::*;
 
-    fn compare(expected: &str, actual: &str, at_least: bool) -> bool {
+    fn compare(expected: &str, actual: &str, allows_extra: bool) -> bool {
         let parse = |xml: &str| Element::parse(xml.as_bytes()).expect("well-formed");
-        let comparison = Comparison { at_least, own: Some("a@b/c") };
+        let comparison = Comparison { allows_extra, own_jid: Some("a@b/c") };
         comparison.matches(&parse(expected), &parse(actual), &mut Bindings::default())
     }
 

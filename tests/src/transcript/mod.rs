@@ -47,13 +47,13 @@
 
 mod compare;
 mod parse;
-mod perform;
+mod runner;
 
 use std::path::Path;
 
 pub use compare::Bindings;
 pub use parse::Transcript;
-pub use perform::{continue_with, perform};
+pub use runner::{run_with_bindings, run_transcript};
 
 /// Loads all transcripts, sorted by name.
 ///

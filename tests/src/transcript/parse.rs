@@ -41,17 +41,17 @@ pub(super) enum Action {
     Connect,
     Open,
     Restart,
-    Secure,
+    StartTls,
     LogIn,
     ComeOnline,
-    AskForRoster,
+    RequestRoster,
     Send(String),
-    Receive(Vec<Element>, Manner),
+    Receive(Vec<Element>, MatchMode),
     ReceiveNothing,
     ReceiveHeader,
     ReceiveEnd,
-    Leave,
-    Vanish,
+    CloseStream,
+    DropConnection,
     /// The actor is subscribed to `other`, and vice versa if `mutual`.
     Subscribe {
         other: usize,
@@ -61,8 +61,8 @@ pub(super) enum Action {
 
 /// How received elements are compared with the expected ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Manner {
-    Equal,
+pub(super) enum MatchMode {
+    Exact,
     AnyOrder,
     AtLeast,
 }
@@ -87,45 +87,45 @@ impl Transcript {
             while let Some((_, xml)) = lines.next_if(|(_, line)| line.starts_with(' ')) {
                 block.push(xml.trim());
             }
-            transcript.add(line, sentence, &block).map_err(|error| format!("line {line}: {error}"))?;
+            transcript.parse_sentence(line, sentence, &block).map_err(|error| format!("line {line}: {error}"))?;
         }
         Ok(transcript)
     }
 
-    fn add(&mut self, line: usize, sentence: &str, block: &[&str]) -> Result<(), String> {
+    fn parse_sentence(&mut self, line: usize, sentence: &str, block: &[&str]) -> Result<(), String> {
         let (subject, rest) = sentence.split_once(' ').ok_or("no sentence")?;
         if let Some(name) = subject.strip_suffix(':') {
             self.actors.push(Actor { name: name.into(), address: rest.trim().into() });
             return Ok(());
         }
-        let actor = self.actor(subject)?;
+        let actor = self.actor_index(subject)?;
         let action = match (rest, block) {
             ("sends:", [_, ..]) => Action::Send(block.concat()),
-            ("receives:", [_, ..]) => Action::Receive(elements(block)?, Manner::Equal),
-            ("receives, in any order:", [_, ..]) => Action::Receive(elements(block)?, Manner::AnyOrder),
-            ("receives at least:", [_, ..]) => Action::Receive(elements(block)?, Manner::AtLeast),
-            (_, []) => self.plain_action(rest)?,
+            ("receives:", [_, ..]) => Action::Receive(parse_elements(block)?, MatchMode::Exact),
+            ("receives, in any order:", [_, ..]) => Action::Receive(parse_elements(block)?, MatchMode::AnyOrder),
+            ("receives at least:", [_, ..]) => Action::Receive(parse_elements(block)?, MatchMode::AtLeast),
+            (_, []) => self.parse_simple_action(rest)?,
             _ => return Err(format!("{sentence:?} and what is indented behind it make no sense")),
         };
         self.steps.push(Step { line, actor, action });
         Ok(())
     }
 
-    fn plain_action(&self, predicate: &str) -> Result<Action, String> {
-        let subscribe = |name: &str, mutual| Ok(Action::Subscribe { other: self.actor(name)?, mutual });
+    fn parse_simple_action(&self, predicate: &str) -> Result<Action, String> {
+        let subscribe = |name: &str, mutual| Ok(Action::Subscribe { other: self.actor_index(name)?, mutual });
         match predicate {
             "connects." => Ok(Action::Connect),
             "opens a stream." => Ok(Action::Open),
             "restarts the stream." => Ok(Action::Restart),
-            "asks for the roster." => Ok(Action::AskForRoster),
-            "secures the connection." => Ok(Action::Secure),
+            "asks for the roster." => Ok(Action::RequestRoster),
+            "secures the connection." => Ok(Action::StartTls),
             "logs in." => Ok(Action::LogIn),
             "comes online." => Ok(Action::ComeOnline),
             "receives nothing." => Ok(Action::ReceiveNothing),
             "receives the header of a stream." => Ok(Action::ReceiveHeader),
             "receives the end of the stream." => Ok(Action::ReceiveEnd),
-            "leaves." => Ok(Action::Leave),
-            "vanishes." => Ok(Action::Vanish),
+            "leaves." => Ok(Action::CloseStream),
+            "vanishes." => Ok(Action::DropConnection),
             other => {
                 let between = |before, after| other.strip_prefix(before).and_then(|rest| rest.strip_suffix(after));
                 if let Some(name) = between("and ", " are contacts.") {
@@ -139,7 +139,7 @@ impl Transcript {
         }
     }
 
-    fn actor(&self, name: &str) -> Result<usize, String> {
+    fn actor_index(&self, name: &str) -> Result<usize, String> {
         self.actors.iter().position(|actor| actor.name == name).ok_or_else(|| format!("who is {name}?"))
     }
 
@@ -154,7 +154,7 @@ impl Transcript {
 }
 
 /// Parses a block of XML as the children of a client's stream.
-fn elements(block: &[&str]) -> Result<Vec<Element>, String> {
+fn parse_elements(block: &[&str]) -> Result<Vec<Element>, String> {
     let stream = format!(
         "<stream:stream xmlns='{}' xmlns:stream='{}'>{}</stream:stream>",
         ns::CLIENT,
@@ -169,12 +169,12 @@ fn elements(block: &[&str]) -> Result<Vec<Element>, String> {
 mod tests {
     use super::*;
 
-    const GOOD: &str =
+    const VALID_TRANSCRIPT: &str =
         "# RFC 0 §1: something\nRomeo: romeo@vesta.example/a\n\nRomeo logs in.\nRomeo sends:\n  <a/>\n  <b/>\n";
 
     #[test]
     fn a_transcript_has_a_title_actors_and_steps() {
-        let transcript = Transcript::parse("rfc0_1", GOOD).expect("it is well formed");
+        let transcript = Transcript::parse("rfc0_1", VALID_TRANSCRIPT).expect("it is well formed");
         assert_eq!(transcript.title, "RFC 0 §1: something");
         assert_eq!(transcript.accounts(), ["romeo@rfc0-1.vesta.example"]);
         assert!(matches!(transcript.steps[0].action, Action::LogIn));
@@ -189,8 +189,8 @@ mod tests {
             ("# t\nRomeo: a@b/c\nRomeo sulks.", "line 3: nobody knows how to \"sulks.\""),
             ("# t\nRomeo: a@b/c\nRomeo receives:\n  <a>", "line 3: "),
         ] {
-            let said = Transcript::parse("t", text).expect_err("it is wrong");
-            assert!(said.starts_with(error), "{said}");
+            let message = Transcript::parse("t", text).expect_err("it is wrong");
+            assert!(message.starts_with(error), "{message}");
         }
     }
 }

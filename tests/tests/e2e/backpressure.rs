@@ -11,7 +11,7 @@ use vesta_tests::run;
 const ROUND_TRIP: Duration = Duration::from_millis(50);
 
 /// Sends `count` copies of a stanza at once and reads as many answers, in order. `enable` turns stream management on.
-async fn pipeline(access: &Access, enable: Option<&str>, count: usize, stanza: &str) {
+async fn check_pipelined_requests(access: &Access, enable: Option<&str>, count: usize, stanza: &str) {
     let mut player = Player::logged_in("romeo", access.client(&format!("romeo@{DOMAIN}/bot"), 0)).await;
     if let Some(attributes) = enable {
         player.send(&format!("<enable xmlns='{}' {attributes}/>", ns::STREAM_MANAGEMENT)).await;
@@ -31,34 +31,34 @@ async fn pipeline(access: &Access, enable: Option<&str>, count: usize, stanza: &
         assert!(is_answer, "after {received} answers: {element:?}");
         received += 1;
     }
-    player.leave().await;
+    player.close_stream().await;
 }
 
-async fn every_answer_arrives(access: &Access) {
+async fn assert_every_request_is_answered(access: &Access) {
     for (name, bytes) in [("romeo", 12_000), ("juliet", 120_000)] {
         access.add_user(&format!("{name}@{DOMAIN}")).await;
         let mut player = Player::logged_in(name, access.client(&format!("{name}@{DOMAIN}"), 0)).await;
         let card = format!("<vCard xmlns='vcard-temp'><DESC>{}</DESC></vCard>", "x".repeat(bytes));
-        assert_eq!(player.ask("type='set'", &card).await.attribute("type"), Some("result"));
-        player.leave().await;
+        assert_eq!(player.send_iq("type='set'", &card).await.attribute("type"), Some("result"));
+        player.close_stream().await;
     }
     let vcard =
         |name: &str| format!("<iq type='get' id='{{id}}' to='{name}@{DOMAIN}'><vCard xmlns='vcard-temp'/></iq>");
     for enable in [Some("resume='true'"), Some(""), None] {
-        pipeline(access, enable, 600, &vcard("romeo")).await;
-        pipeline(access, enable, 100, &vcard("juliet")).await;
+        check_pipelined_requests(access, enable, 600, &vcard("romeo")).await;
+        check_pipelined_requests(access, enable, 100, &vcard("juliet")).await;
     }
     // Request more answers than fit in the outbox.
-    pipeline(access, Some("resume='true'"), 2_500, "<iq type='get' id='{id}'><query xmlns='jabber:iq:roster'/></iq>")
+    check_pipelined_requests(access, Some("resume='true'"), 2_500, "<iq type='get' id='{id}'><query xmlns='jabber:iq:roster'/></iq>")
         .await;
 }
 
 #[test]
 fn pipelined_requests_are_all_answered_by_one_process() {
-    run(async { every_answer_arrives(&Single::start().await.access).await });
+    run(async { assert_every_request_is_answered(&Single::start().await.access).await });
 }
 
 #[test]
 fn pipelined_requests_are_all_answered_by_a_cluster() {
-    run(async { every_answer_arrives(&Cluster::start().await.access).await });
+    run(async { assert_every_request_is_answered(&Cluster::start().await.access).await });
 }

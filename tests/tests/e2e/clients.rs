@@ -11,11 +11,11 @@ use vesta_tests::{run, within};
 /// SASLprep changes the micro sign, the ligature and the fraction.
 const UNUSUAL_PASSWORD: &str = "5\u{b5}m-\u{fb01}ve \u{bd}";
 
-fn source(path: &str) -> PathBuf {
+fn test_source_path(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
 }
 
-async fn succeed(command: &mut Command) {
+async fn run_to_success(command: &mut Command) {
     let output = within("the program to end", command.kill_on_drop(true).output())
         .await
         .expect("tests/install has installed it");
@@ -24,15 +24,15 @@ async fn succeed(command: &mut Command) {
 
 /// Checks that an external client can send Juliet a message over STARTTLS and direct TLS, with each password. `client` builds the command
 /// from: whether TLS is direct, the port, the sender, the password and the body.
-async fn sends_to_juliet(access: &Access, client: impl Fn(bool, u16, &str, &str, &str) -> Command) {
+async fn assert_client_can_send(access: &Access, client: impl Fn(bool, u16, &str, &str, &str) -> Command) {
     access.add_user(&format!("juliet@{DOMAIN}")).await;
     let mut juliet = Player::online("juliet", access.client(&format!("juliet@{DOMAIN}/balcony"), 0)).await;
     for (name, password) in [("romeo", PASSWORD), ("tybalt", UNUSUAL_PASSWORD)] {
         let sender = format!("{name}@{DOMAIN}");
-        access.administer(&["user", "add", &sender], &format!("{password}\n")).await;
+        access.ctl_with_retry(&["user", "add", &sender], &format!("{password}\n")).await;
         for (is_direct, port) in [(false, access.starttls[0].port()), (true, access.direct_tls[0].port())] {
             let body = format!("from {name} by port {port}");
-            succeed(&mut client(is_direct, port, &sender, password, &body)).await;
+            run_to_success(&mut client(is_direct, port, &sender, password, &body)).await;
             let message = juliet.wait_for("the message", |it| it.name() == "message").await;
             assert_eq!(message.child(ns::CLIENT, "body").map(|it| it.text().trim().to_owned()), Some(body));
         }
@@ -53,7 +53,7 @@ fn go_sendxmpp_logs_in_and_sends() {
             command.args(is_direct.then_some("--tls")).arg(format!("juliet@{DOMAIN}"));
             command
         };
-        sends_to_juliet(&single.access, client).await;
+        assert_client_can_send(&single.access, client).await;
     });
 }
 
@@ -63,8 +63,8 @@ fn libstrophe_logs_in_and_sends() {
         let single = Single::start().await;
         let program = single.directory().join("send");
         let mut compiler = Command::new("cc");
-        compiler.args(["-Wall", "-Wextra", "-Werror"]).arg(source("libstrophe/send.c")).args(["-lstrophe", "-o"]);
-        succeed(compiler.arg(&program)).await;
+        compiler.args(["-Wall", "-Wextra", "-Werror"]).arg(test_source_path("libstrophe/send.c")).args(["-lstrophe", "-o"]);
+        run_to_success(compiler.arg(&program)).await;
         let client = |is_direct: bool, port: u16, sender: &str, password: &str, body: &str| {
             let mut command = Command::new(&program);
             command.args([if is_direct { "tls" } else { "starttls" }, &port.to_string()]);
@@ -76,7 +76,7 @@ fn libstrophe_logs_in_and_sends() {
             ]);
             command
         };
-        sends_to_juliet(&single.access, client).await;
+        assert_client_can_send(&single.access, client).await;
     });
 }
 
@@ -88,12 +88,12 @@ fn slixmpp_logs_in_with_every_password_that_is_accepted() {
             [UNUSUAL_PASSWORD, "\u{ff50}\u{ff41}ss\u{3000}x\u{b2}", "cafe\u{301}\u{a0}\u{2122} \u{1f511}", "שלום"];
         for (number, password) in passwords.into_iter().enumerate() {
             let account = format!("user{number}@{DOMAIN}");
-            single.access.administer(&["user", "add", &account], &format!("{password}\n")).await;
+            single.access.ctl_with_retry(&["user", "add", &account], &format!("{password}\n")).await;
             let mut command = Command::new(&python);
-            command.arg(source("slixmpp/login.py")).arg(single.access.starttls[0].port().to_string());
-            succeed(command.arg(&single.access.certificate.certificate).args([&account, password])).await;
+            command.arg(test_source_path("slixmpp/login.py")).arg(single.access.starttls[0].port().to_string());
+            run_to_success(command.arg(&single.access.certificate.certificate).args([&account, password])).await;
         }
         let refused = single.access.ctl(&["user", "add", &format!("mixed@{DOMAIN}")], "שלום123\n").await;
-        assert!(refused.errors.contains("SASLprep"), "{}", refused.errors);
+        assert!(refused.stderr.contains("SASLprep"), "{}", refused.stderr);
     });
 }

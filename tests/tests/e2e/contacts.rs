@@ -10,41 +10,41 @@ use vesta_tests::deployment::Cluster;
 use vesta_tests::player::Player;
 use vesta_tests::run;
 
-use crate::verona::{address, online};
+use crate::fixtures::{address, online};
 
 /// The number of users. They are arranged in a ring.
-const GUESTS: usize = 24;
+const USER_COUNT: usize = 24;
 
-fn guest(seat: usize) -> String {
-    format!("guest-{}", seat % GUESTS)
+fn user_name(index: usize) -> String {
+    format!("guest-{}", index % USER_COUNT)
 }
 
 #[test]
 fn subscriptions_complete_while_routers_are_stopped_and_killed() {
     run(async {
         let mut cluster = Cluster::start().await;
-        let mut guests = Vec::new();
-        for seat in 0..GUESTS {
-            cluster.access.add_user(&address(&guest(seat))).await;
-            let mut player = online(&cluster, &guest(seat), "hall", seat % 2).await;
-            player.ask("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
-            guests.push(player);
+        let mut users = Vec::new();
+        for index in 0..USER_COUNT {
+            cluster.access.add_user(&address(&user_name(index))).await;
+            let mut player = online(&cluster, &user_name(index), "hall", index % 2).await;
+            player.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
+            users.push(player);
         }
-        cluster.settled().await;
+        cluster.wait_until_settled().await;
         let stopped = async { assert!(cluster.routers[0].process.terminate().await.success()) };
-        all_subscribe(&mut guests, 1..GUESTS / 2, stopped).await;
+        subscribe_all(&mut users, 1..USER_COUNT / 2, stopped).await;
         cluster.routers[0].restart();
-        cluster.ready().await;
-        cluster.settled().await;
-        all_subscribe(&mut guests, GUESTS / 2..GUESTS, cluster.routers[1].process.kill()).await;
+        cluster.wait_until_ready().await;
+        cluster.wait_until_settled().await;
+        subscribe_all(&mut users, USER_COUNT / 2..USER_COUNT, cluster.routers[1].process.kill()).await;
     });
 }
 
 /// Each user subscribes to the users at `distances` ahead in the ring. The fault is injected when the first request is approved.
-async fn all_subscribe(guests: &mut [Player], distances: Range<usize>, fault: impl Future<Output = ()>) {
+async fn subscribe_all(users: &mut [Player], distances: Range<usize>, fault: impl Future<Output = ()>) {
     let approved = Notify::new();
     let all =
-        guests.iter_mut().enumerate().map(|(seat, player)| subscribes(player, seat, distances.clone(), &approved));
+        users.iter_mut().enumerate().map(|(index, player)| subscribe_and_confirm(player, index, distances.clone(), &approved));
     tokio::join!(join_all(all), async {
         approved.notified().await;
         fault.await;
@@ -53,27 +53,27 @@ async fn all_subscribe(guests: &mut [Player], distances: Range<usize>, fault: im
 
 /// Sends each subscription request once, approves all incoming requests, and reads until roster pushes and presence have confirmed them
 /// all.
-async fn subscribes(player: &mut Player, seat: usize, distances: Range<usize>, approved: &Notify) {
-    let mut open = BTreeSet::new();
+async fn subscribe_and_confirm(player: &mut Player, index: usize, distances: Range<usize>, approved: &Notify) {
+    let mut pending = BTreeSet::new();
     for distance in distances {
-        let [ahead, behind] = [seat + distance, seat + GUESTS - distance].map(|seat| address(&guest(seat)));
+        let [ahead, behind] = [index + distance, index + USER_COUNT - distance].map(|index| address(&user_name(index)));
         player.send(&format!("<presence type='subscribe' to='{ahead}'/>")).await;
-        open.extend([("presence", format!("{ahead}/hall")), ("to", ahead), ("from", behind)]);
+        pending.extend([("presence", format!("{ahead}/hall")), ("to", ahead), ("from", behind)]);
     }
-    while !open.is_empty() {
-        let stanza = player.wait_for(&format!("{open:?}"), |_| true).await;
+    while !pending.is_empty() {
+        let stanza = player.wait_for(&format!("{pending:?}"), |_| true).await;
         let from = stanza.attribute("from").unwrap_or_default().to_owned();
         match (stanza.name(), stanza.attribute("type")) {
             ("presence", Some("subscribe")) => {
                 player.send(&format!("<presence type='subscribed' to='{from}'/>")).await;
             }
             ("presence", Some("subscribed")) => approved.notify_one(),
-            ("presence", None) => drop(open.remove(&("presence", from))),
+            ("presence", None) => drop(pending.remove(&("presence", from))),
             ("iq", Some("set")) => {
                 let item = stanza.child(ns::ROSTER, "query").and_then(|query| query.child(ns::ROSTER, "item"));
                 let [contact, state] = ["jid", "subscription"].map(|name| item.and_then(|it| it.attribute(name)));
-                let is_told = |what| state == Some(what) || (state == Some("both") && what != "presence");
-                open.retain(|(what, whose)| contact != Some(whose) || !is_told(*what));
+                let is_confirmed = |kind| state == Some(kind) || (state == Some("both") && kind != "presence");
+                pending.retain(|(kind, jid)| contact != Some(jid) || !is_confirmed(*kind));
             }
             // Leadership may have moved while the roster was being requested.
             ("iq", Some("result")) => {}

@@ -7,7 +7,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 use tokio::net::TcpStream;
 use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
 use vesta_tests::postgres::{self, execute};
-use vesta_tests::process::{Output, Place, Process, system_program, vesta_with};
+use vesta_tests::process::{Output, ProcessOptions, Process, system_program, vesta_with};
 use vesta_tests::{run, until};
 
 async fn migrate(url: &str, variables: &[(&str, &str)]) -> Output {
@@ -15,12 +15,12 @@ async fn migrate(url: &str, variables: &[(&str, &str)]) -> Output {
 }
 
 /// Starts a server that is expected to refuse the database, and returns its error output.
-async fn refusal(url: &str) -> String {
+async fn startup_error(url: &str) -> String {
     let data = tempfile::tempdir().expect("a directory");
     let variables = [("VESTA_STORAGE_URL", url), ("VESTA_ADMINISTRATION_HTTP", "127.0.0.1:0")];
     let output = vesta_with(&variables, &["serve", "--data", data.path().to_str().expect("a plain path")], "").await;
     assert_eq!(output.code, Some(1), "{output:?}");
-    output.errors
+    output.stderr
 }
 
 async fn serve(url: &str) -> Single {
@@ -33,7 +33,7 @@ async fn write_server_file(url: &str, name: &str, text: &str) {
     execute(url, &format!("COPY ({lines}) TO PROGRAM 'umask 077; cat >{name}'")).await;
 }
 
-async fn pgbouncer(directory: &Path, server: SocketAddr, mode: &str) -> (Process, String) {
+async fn start_pgbouncer(directory: &Path, server: SocketAddr, mode: &str) -> (Process, String) {
     use std::os::unix::fs::MetadataExt;
     let (address, config) = (free_address(None), directory.join(format!("{mode}.ini")));
     // PgBouncer refuses to run as root.
@@ -50,7 +50,7 @@ async fn pgbouncer(directory: &Path, server: SocketAddr, mode: &str) -> (Process
     std::fs::write(&config, text).expect("a writable directory");
     let (arguments, log) = ([config.to_str().expect("a plain path")], directory.join(format!("{mode}.log")));
     let process =
-        Process::start_program("PgBouncer", &system_program("pgbouncer"), &arguments, &log, &Place::default());
+        Process::start_program("PgBouncer", &system_program("pgbouncer"), &arguments, &log, &ProcessOptions::default());
     until("PgBouncer to listen", async || TcpStream::connect(address).await.ok()).await;
     (process, format!("postgres://vesta@{address}/vesta_e2e"))
 }
@@ -59,11 +59,11 @@ async fn pgbouncer(directory: &Path, server: SocketAddr, mode: &str) -> (Process
 fn pgbouncer_keeps_the_timeouts_in_session_mode_and_is_refused_in_transaction_mode() {
     run(async {
         let ((database, url), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
-        let (_transaction, pooled) = pgbouncer(directory.path(), database.address().await, "transaction").await;
-        let error = refusal(&pooled).await;
+        let (_transaction, pooled) = start_pgbouncer(directory.path(), database.address().await, "transaction").await;
+        let error = startup_error(&pooled).await;
         assert!(error.contains("pool_mode = session"), "{error}");
 
-        let (_session, pooled) = pgbouncer(directory.path(), database.address().await, "session").await;
+        let (_session, pooled) = start_pgbouncer(directory.path(), database.address().await, "session").await;
         let server = serve(&pooled).await;
         let record_settings = "CREATE TABLE seen (settings text);
             CREATE FUNCTION record() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -77,7 +77,7 @@ fn pgbouncer_keeps_the_timeouts_in_session_mode_and_is_refused_in_transaction_mo
     });
 }
 
-fn certificate_authority(name: &str) -> CertifiedIssuer<'static, KeyPair> {
+fn new_ca(name: &str) -> CertifiedIssuer<'static, KeyPair> {
     let mut parameters = CertificateParams::default();
     parameters.distinguished_name.push(DnType::CommonName, name);
     parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -88,10 +88,10 @@ fn certificate_authority(name: &str) -> CertifiedIssuer<'static, KeyPair> {
 fn sslmode_and_sslrootcert_work_as_in_libpq() {
     run(async {
         let ((_database, url), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
-        let error = refusal(&format!("{url}?sslmode=require")).await;
+        let error = startup_error(&format!("{url}?sslmode=require")).await;
         assert!(error.contains("TLS error"), "{error}");
 
-        let (ca, key) = (certificate_authority("right"), KeyPair::generate().unwrap());
+        let (ca, key) = (new_ca("right"), KeyPair::generate().unwrap());
         let certificate = CertificateParams::new(["localhost".to_owned()]).unwrap().signed_by(&key, &ca).unwrap();
         write_server_file(&url, "server.crt", &certificate.pem()).await;
         write_server_file(&url, "server.key", &key.serialize_pem()).await;
@@ -99,28 +99,28 @@ fn sslmode_and_sslrootcert_work_as_in_libpq() {
         execute(&url, "SELECT pg_reload_conf()").await;
         until("TLS to be on", async || (execute(&url, "SHOW ssl").await == "on").then_some(())).await;
         let [right, wrong] =
-            [("right", ca.pem()), ("wrong", certificate_authority("wrong").pem())].map(|(name, pem)| {
+            [("right", ca.pem()), ("wrong", new_ca("wrong").pem())].map(|(name, pem)| {
                 let file = directory.path().join(name);
                 std::fs::write(&file, pem).unwrap();
                 file.display().to_string()
             });
-        let named = url.replace("127.0.0.1", "localhost");
+        let hostname_url = url.replace("127.0.0.1", "localhost");
         for (url, query, system_store, connects) in [
             (&url, "sslmode=require".to_owned(), &wrong, true),
             (&url, format!("sslmode=require&sslrootcert={right}"), &wrong, true),
             (&url, format!("sslmode=require&sslrootcert={wrong}"), &right, false),
             (&url, format!("sslmode=verify-ca&sslrootcert={right}"), &wrong, true),
             (&url, format!("sslmode=verify-full&sslrootcert={right}"), &right, false),
-            (&named, format!("sslmode=verify-full&sslrootcert={right}"), &wrong, true),
-            (&named, "sslmode=verify-full&sslrootcert=/missing".to_owned(), &right, false),
-            (&named, "sslmode=verify-full".to_owned(), &right, true),
-            (&named, "sslmode=verify-full".to_owned(), &wrong, false),
-            (&named, "sslrootcert=system".to_owned(), &right, true),
-            (&named, "sslrootcert=system".to_owned(), &wrong, false),
+            (&hostname_url, format!("sslmode=verify-full&sslrootcert={right}"), &wrong, true),
+            (&hostname_url, "sslmode=verify-full&sslrootcert=/missing".to_owned(), &right, false),
+            (&hostname_url, "sslmode=verify-full".to_owned(), &right, true),
+            (&hostname_url, "sslmode=verify-full".to_owned(), &wrong, false),
+            (&hostname_url, "sslrootcert=system".to_owned(), &right, true),
+            (&hostname_url, "sslrootcert=system".to_owned(), &wrong, false),
         ] {
             let output = migrate(&format!("{url}?{query}"), &[("SSL_CERT_FILE", system_store)]).await;
             assert_eq!(
-                (output.code == Some(0), output.errors.contains("TLS error")),
+                (output.code == Some(0), output.stderr.contains("TLS error")),
                 (connects, !connects),
                 "{query}: {output:?}"
             );
@@ -131,7 +131,7 @@ fn sslmode_and_sslrootcert_work_as_in_libpq() {
 #[test]
 fn sslpassword_is_never_logged() {
     run(async {
-        let url = postgres::database().await;
+        let url = postgres::create_database().await;
         let settings = format!("storage.url = '{url}?sslpassword=s3cret'\ntelemetry.log = 'debug'");
         let log = Single::start_with(&Options::with_overrides(&settings)).await.process.log();
         assert!(log.contains("sslpassword") && !log.contains("s3cret"), "{log}");
@@ -143,7 +143,7 @@ fn latin1_database_is_refused_at_start_up() {
     run(async {
         let (_database, url) = postgres::Server::start().await;
         execute(&url, "CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0").await;
-        let error = refusal(&url.replace("vesta_e2e", "latin")).await;
+        let error = startup_error(&url.replace("vesta_e2e", "latin")).await;
         assert!(error.contains("LATIN1") && error.contains("UTF8"), "{error}");
     });
 }
@@ -157,14 +157,14 @@ fn restricted_role_runs_on_a_migrated_schema_and_its_password_file_is_reloaded()
             ALTER DEFAULT PRIVILEGES GRANT USAGE ON SEQUENCES TO app";
         execute(&owner, role).await;
         let url = owner.replace("vesta@", "app@");
-        let error = refusal(&url).await;
+        let error = startup_error(&url).await;
         assert!(error.contains("permission denied") && error.contains("vesta migrate"), "{error}");
-        migrate(&owner, &[]).await.success();
+        migrate(&owner, &[]).await.expect_success();
 
         write_server_file(&owner, "pg_hba.conf", "host all app samenet scram-sha-256\nhost all vesta samenet trust")
             .await;
         execute(&owner, "SELECT pg_reload_conf()").await;
-        until("a password to be required", async || migrate(&url, &[]).await.errors.contains("password").then_some(()))
+        until("a password to be required", async || migrate(&url, &[]).await.stderr.contains("password").then_some(()))
             .await;
         let password = directory.path().join("password");
         std::fs::write(&password, "first/@ 1\n").unwrap();
@@ -174,9 +174,9 @@ fn restricted_role_runs_on_a_migrated_schema_and_its_password_file_is_reloaded()
 
         execute(&owner, "ALTER ROLE app PASSWORD 'second'").await;
         std::fs::write(&password, "second\r\n").unwrap();
-        server.process.logs("reloaded the database credentials").await;
+        server.process.wait_for_log("reloaded the database credentials").await;
         execute(&owner, "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = 'app'").await;
         server.access.add_user(&format!("romeo@{DOMAIN}")).await;
-        assert_eq!(server.access.administer(&["user", "list", DOMAIN], "").await.lines().count(), 2);
+        assert_eq!(server.access.ctl_with_retry(&["user", "list", DOMAIN], "").await.lines().count(), 2);
     });
 }

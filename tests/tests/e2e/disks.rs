@@ -8,23 +8,23 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use tokio::process::Command;
 use vesta_tests::deployment::{Cluster, Options};
-use vesta_tests::ledger::prove;
+use vesta_tests::ledger::wait_for_evidence;
 use vesta_tests::player::Player;
-use vesta_tests::process::Place;
+use vesta_tests::process::ProcessOptions;
 use vesta_tests::{postgres, run, sandbox};
 
-use crate::verona::{A, B, login_works, message_arrives, online, verona};
+use crate::fixtures::{MANAGER_A, MANAGER_B, retry_login, send_until_delivered, online, add_test_accounts};
 
 /// The router whose disk fails.
-pub const ROUTER: usize = 1;
+pub const FAULTY_ROUTER: usize = 1;
 
 /// Starts a cluster with its own database in the test's namespace, and logs in two users.
-pub async fn stage() -> (postgres::Server, Cluster, Player, Player) {
+pub async fn start_cluster_with_users() -> (postgres::Server, Cluster, Player, Player) {
     let (database, url) = postgres::Server::start().await;
-    let cluster = Cluster::start_on(&Options::default(), &url).await;
-    verona(&cluster).await;
-    let romeo = online(&cluster, "romeo", "orchard", A).await;
-    let juliet = online(&cluster, "juliet", "balcony", B).await;
+    let cluster = Cluster::start_on_database(&Options::default(), &url).await;
+    add_test_accounts(&cluster).await;
+    let romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
+    let juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
     (database, cluster, romeo, juliet)
 }
 
@@ -34,10 +34,10 @@ pub async fn shell(line: &str, arguments: &[&Path]) {
 }
 
 /// Makes fsync slow or failing in processes started with [`SyncFaults::environment`]. See `failing_disk.c`.
-struct Syncs(TempDir);
+struct SyncFaults(TempDir);
 
-impl Syncs {
-    async fn make() -> Self {
+impl SyncFaults {
+    async fn new() -> Self {
         let syncs = Self(tempfile::Builder::new().prefix("vesta-disk").tempdir().expect("a directory"));
         // PostgreSQL may run as another user.
         fs::set_permissions(syncs.0.path(), Permissions::from_mode(0o777)).expect("the directory is ours");
@@ -57,13 +57,13 @@ impl Syncs {
     }
 
     /// Sets the behaviour of further syncs: `fail`, an extra delay in milliseconds, or an empty string for normal operation.
-    fn tell(&self, how: &str) {
-        fs::write(self.file("syncs"), how).expect("a writable directory");
+    fn set_mode(&self, mode: &str) {
+        fs::write(self.file("syncs"), mode).expect("a writable directory");
     }
 
     /// Waits until a sync has been delayed.
-    async fn are_slow(&self) {
-        prove("something is written to a slow disk", async || self.file("syncs.felt").exists().then_some(())).await;
+    async fn wait_for_delayed_sync(&self) {
+        wait_for_evidence("something is written to a slow disk", async || self.file("syncs.felt").exists().then_some(())).await;
     }
 }
 
@@ -71,101 +71,101 @@ impl Syncs {
 #[test]
 fn f13_slow_disks_delay_only_operations_that_write_to_them() {
     run(async {
-        let (stored, logged) = (Syncs::make().await, Syncs::make().await);
-        let (_database, url) = postgres::Server::start_durable(stored.environment()).await;
+        let (database_disk, raft_disk) = (SyncFaults::new().await, SyncFaults::new().await);
+        let (_database, url) = postgres::Server::start_durable(database_disk.environment()).await;
         let place = |name: &str| {
-            let is_slow = name == format!("router-{ROUTER}");
-            Place { environment: if is_slow { logged.environment() } else { Vec::new() }, ..Place::default() }
+            let is_slow = name == format!("router-{FAULTY_ROUTER}");
+            ProcessOptions { environment: if is_slow { raft_disk.environment() } else { Vec::new() }, ..ProcessOptions::default() }
         };
-        let mut cluster = Cluster::start_at(3, &Options::default(), &url, place).await;
-        verona(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", B).await;
-        let mut tybalt = online(&cluster, "tybalt", "street", A).await;
+        let mut cluster = Cluster::start_with_placement(3, &Options::default(), &url, place).await;
+        add_test_accounts(&cluster).await;
+        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
+        let mut tybalt = online(&cluster, "tybalt", "street", MANAGER_A).await;
 
-        stored.tell("3000");
+        database_disk.set_mode("3000");
         let message = |id: &str, hint: &str| {
             format!("<message to='{}' type='chat' id='{id}'><body>Hark</body>{hint}</message>", juliet.address())
         };
-        let (lasting, fleeting) = (message("lasting", ""), message("fleeting", "<no-store xmlns='urn:xmpp:hints'/>"));
-        romeo.send(&lasting).await;
-        stored.are_slow().await;
-        let mut overtaken = 0;
+        let (stored_message, unstored_message) = (message("lasting", ""), message("fleeting", "<no-store xmlns='urn:xmpp:hints'/>"));
+        romeo.send(&stored_message).await;
+        database_disk.wait_for_delayed_sync().await;
+        let mut arrived_earlier = 0;
         loop {
-            tybalt.send(&fleeting).await;
+            tybalt.send(&unstored_message).await;
             tybalt.ping().await;
-            let came = juliet.wait_for("a message", |it| it.name() == "message").await;
-            if came.attribute("id") == Some("lasting") {
+            let received = juliet.wait_for("a message", |it| it.name() == "message").await;
+            if received.attribute("id") == Some("lasting") {
                 break;
             }
-            overtaken += 1;
+            arrived_earlier += 1;
         }
-        stored.tell("");
-        println!("{overtaken} messages that nobody stores came before one that had to be stored");
-        assert!(overtaken > 1, "the run is invalid, or everything waits for the database's disk");
+        database_disk.set_mode("");
+        println!("{arrived_earlier} messages that nobody stores came before one that had to be stored");
+        assert!(arrived_earlier > 1, "the run is invalid, or everything waits for the database's disk");
 
         // Each login writes an entry to a shard's Raft log.
-        logged.tell("300");
+        raft_disk.set_mode("300");
         for name in ["romeo", "juliet", "tybalt"] {
-            let mut elsewhere = login_works(&cluster, name, "elsewhere", B).await;
-            message_arrives(&mut elsewhere, &mut juliet).await;
+            let mut elsewhere = retry_login(&cluster, name, "elsewhere", MANAGER_B).await;
+            send_until_delivered(&mut elsewhere, &mut juliet).await;
         }
-        logged.are_slow().await;
-        message_arrives(&mut juliet, &mut romeo).await;
-        logged.tell("");
-        cluster.ready().await;
+        raft_disk.wait_for_delayed_sync().await;
+        send_until_delivered(&mut juliet, &mut romeo).await;
+        raft_disk.set_mode("");
+        cluster.wait_until_ready().await;
     });
 }
 
 /// Stops a router, moves its Raft log to a small dedicated disk, and restarts it. Returns the log's path.
 async fn move_to_small_disk(cluster: &mut Cluster) -> PathBuf {
-    let router = &mut cluster.routers[ROUTER];
+    let router = &mut cluster.routers[FAULTY_ROUTER];
     assert_eq!(router.process.terminate().await.code(), Some(0), "{}", router.process.log());
-    let log = router.data().join("raft");
+    let log = router.data_directory().join("raft");
     let line = "mv \"$1\" \"$1.old\"; mkdir \"$1\"; mount -t tmpfs -o size=16m none \"$1\"; cp -a --sparse=always \"$1.old/.\" \"$1\"";
     shell(line, &[&log]).await;
     router.restart();
-    cluster.ready().await;
+    cluster.wait_until_ready().await;
     log
 }
 
 /// Logs in repeatedly until the router exits on a failed write. Each login writes an entry to a shard's Raft log. Returns the router's
 /// diagnostic output.
-pub async fn ends_writing(cluster: &mut Cluster) -> String {
+pub async fn log_in_until_router_exits(cluster: &mut Cluster) -> String {
     let mut logins = 0;
-    while cluster.routers[ROUTER].process.runs() {
-        login_works(cluster, "tybalt", &format!("street-{logins}"), A).await.leave().await;
+    while cluster.routers[FAULTY_ROUTER].process.is_running() {
+        retry_login(cluster, "tybalt", &format!("street-{logins}"), MANAGER_A).await.close_stream().await;
         logins += 1;
     }
-    cluster.routers[ROUTER].process.log()
+    cluster.routers[FAULTY_ROUTER].process.log()
 }
 
 /// F14, and the part of F15 that a read-only mount can simulate.
 #[test]
 fn f14_router_exits_on_a_full_disk_and_recovers_once_space_is_freed() {
     sandbox::run(async {
-        let (_database, mut cluster, mut romeo, mut juliet) = stage().await;
+        let (_database, mut cluster, mut romeo, mut juliet) = start_cluster_with_users().await;
         let log = move_to_small_disk(&mut cluster).await;
 
         shell("cat /dev/zero >\"$1/filler\" 2>/dev/null || true", &[&log]).await;
-        let said = ends_writing(&mut cluster).await;
-        assert!(said.contains("the Raft log can't be written") && said.contains("No space left"), "{said}");
-        message_arrives(&mut romeo, &mut juliet).await;
+        let output = log_in_until_router_exits(&mut cluster).await;
+        assert!(output.contains("the Raft log can't be written") && output.contains("No space left"), "{output}");
+        send_until_delivered(&mut romeo, &mut juliet).await;
 
         fs::remove_file(log.join("filler")).expect("it is there");
         shell("mount -o remount,ro \"$1\"", &[&log]).await;
-        cluster.routers[ROUTER].restart();
-        assert_ne!(cluster.routers[ROUTER].process.ended().await.code(), Some(0));
-        let said = cluster.routers[ROUTER].process.log();
-        assert!(said.contains("Read-only file system"), "{said}");
+        cluster.routers[FAULTY_ROUTER].restart();
+        assert_ne!(cluster.routers[FAULTY_ROUTER].process.wait_for_exit().await.code(), Some(0));
+        let output = cluster.routers[FAULTY_ROUTER].process.log();
+        assert!(output.contains("Read-only file system"), "{output}");
 
         shell("mount -o remount,rw \"$1\"", &[&log]).await;
-        cluster.routers[ROUTER].restart();
-        cluster.ready().await;
+        cluster.routers[FAULTY_ROUTER].restart();
+        cluster.wait_until_ready().await;
         // The quorum now depends on the recovered router.
         cluster.routers[0].process.kill().await;
-        message_arrives(&mut romeo, &mut juliet).await;
-        message_arrives(&mut juliet, &mut romeo).await;
+        send_until_delivered(&mut romeo, &mut juliet).await;
+        send_until_delivered(&mut juliet, &mut romeo).await;
     });
 }
 
@@ -173,23 +173,23 @@ fn f14_router_exits_on_a_full_disk_and_recovers_once_space_is_freed() {
 #[test]
 fn f15_router_exits_immediately_when_fsync_fails() {
     sandbox::run(async {
-        let (_database, mut cluster, mut romeo, mut juliet) = stage().await;
-        let syncs = Syncs::make().await;
-        let router = &mut cluster.routers[ROUTER];
+        let (_database, mut cluster, mut romeo, mut juliet) = start_cluster_with_users().await;
+        let syncs = SyncFaults::new().await;
+        let router = &mut cluster.routers[FAULTY_ROUTER];
         router.place.environment = syncs.environment();
         router.process.terminate().await;
         router.restart();
-        cluster.ready().await;
+        cluster.wait_until_ready().await;
 
-        syncs.tell("fail");
-        let said = ends_writing(&mut cluster).await;
-        assert!(said.contains("the Raft log can't be written"), "{said}");
-        message_arrives(&mut romeo, &mut juliet).await;
+        syncs.set_mode("fail");
+        let output = log_in_until_router_exits(&mut cluster).await;
+        assert!(output.contains("the Raft log can't be written"), "{output}");
+        send_until_delivered(&mut romeo, &mut juliet).await;
 
-        syncs.tell("");
-        cluster.routers[ROUTER].restart();
-        cluster.ready().await;
-        message_arrives(&mut juliet, &mut romeo).await;
+        syncs.set_mode("");
+        cluster.routers[FAULTY_ROUTER].restart();
+        cluster.wait_until_ready().await;
+        send_until_delivered(&mut juliet, &mut romeo).await;
     });
 }
 
@@ -197,9 +197,9 @@ fn f15_router_exits_immediately_when_fsync_fails() {
 #[test]
 fn f17_router_with_a_corrupt_raft_log_refuses_to_start_and_others_continue() {
     sandbox::run(async {
-        let (_database, mut cluster, mut romeo, mut juliet) = stage().await;
-        cluster.routers[ROUTER].process.kill().await;
-        let log = cluster.routers[ROUTER].data().join("raft");
+        let (_database, mut cluster, mut romeo, mut juliet) = start_cluster_with_users().await;
+        cluster.routers[FAULTY_ROUTER].process.kill().await;
+        let log = cluster.routers[FAULTY_ROUTER].data_directory().join("raft");
         let journal = fs::read_dir(log.join("log")).expect("a directory").map(|file| file.expect("a file").path());
         let journal = journal.filter(|path| path.extension().is_some_and(|it| it == "jnl")).max().expect("a journal");
         let mut bytes = fs::read(&journal).expect("it can be read");
@@ -208,12 +208,12 @@ fn f17_router_with_a_corrupt_raft_log_refuses_to_start_and_others_continue() {
         fs::write(&journal, bytes).expect("it can be written");
 
         for _ in 0..2 {
-            cluster.routers[ROUTER].restart();
-            assert_ne!(cluster.routers[ROUTER].process.ended().await.code(), Some(0));
+            cluster.routers[FAULTY_ROUTER].restart();
+            assert_ne!(cluster.routers[FAULTY_ROUTER].process.wait_for_exit().await.code(), Some(0));
         }
-        let said = cluster.routers[ROUTER].process.log();
-        assert!(said.contains("move the directory away"), "{said}");
-        message_arrives(&mut romeo, &mut juliet).await;
-        message_arrives(&mut juliet, &mut romeo).await;
+        let output = cluster.routers[FAULTY_ROUTER].process.log();
+        assert!(output.contains("move the directory away"), "{output}");
+        send_until_delivered(&mut romeo, &mut juliet).await;
+        send_until_delivered(&mut juliet, &mut romeo).await;
     });
 }

@@ -15,81 +15,81 @@ use vesta_tests::network::Network;
 use vesta_tests::player::{Incoming, Player, subscribe};
 use vesta_tests::{http, postgres, run, sandbox, until};
 
-use crate::recovery::report;
-use crate::verona::{A, B, address, login_works, message_arrives, online, record, verona};
+use crate::recovery::report_durations;
+use crate::fixtures::{MANAGER_A, MANAGER_B, address, retry_login, send_until_delivered, online, start_timer, add_test_accounts};
 
 /// The message that a router logs when it loses a connection manager, whose sessions are then at risk.
-const LOST: &str = "connection manager lost";
+const MANAGER_LOST_LOG: &str = "connection manager lost";
 
 #[test]
 fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
     run(async {
         let mut cluster = Cluster::start().await;
-        verona(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", A).await;
-        let juliet = online(&cluster, "juliet", "balcony", B).await;
-        let mut tybalt = online(&cluster, "tybalt", "street", A).await;
+        add_test_accounts(&cluster).await;
+        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
+        let mut tybalt = online(&cluster, "tybalt", "street", MANAGER_A).await;
         let from_juliet = juliet.address().to_owned();
         romeo.wait_for("Juliet's presence", |it| it.attribute("from") == Some(&from_juliet)).await;
 
-        let told = record("until a contact sees sessions of a killed connection manager as unavailable");
-        cluster.managers[B].process.kill().await;
+        let stop_notice_timer = start_timer("until a contact sees sessions of a killed connection manager as unavailable");
+        cluster.managers[MANAGER_B].process.kill().await;
         romeo
             .wait_for("Juliet to be unavailable", |it| {
                 it.attribute("from") == Some(&from_juliet) && it.attribute("type") == Some("unavailable")
             })
             .await;
-        told();
-        let is_told_of = |node: &Node| node.process.log().contains(LOST);
-        assert!(cluster.routers.iter().any(is_told_of), "no router logged the loss");
+        stop_notice_timer();
+        let logged_loss = |node: &Node| node.process.log().contains(MANAGER_LOST_LOG);
+        assert!(cluster.routers.iter().any(logged_loss), "no router logged the loss");
 
         // Sessions on the other connection manager continue.
-        message_arrives(&mut romeo, &mut tybalt).await;
+        send_until_delivered(&mut romeo, &mut tybalt).await;
         // Juliet reconnects through the surviving manager.
-        let back = record("until a login works after a connection manager was killed");
-        let mut juliet = login_works(&cluster, "juliet", "balcony", A).await;
-        back();
+        let stop_login_timer = start_timer("until a login works after a connection manager was killed");
+        let mut juliet = retry_login(&cluster, "juliet", "balcony", MANAGER_A).await;
+        stop_login_timer();
         juliet.come_online().await;
         romeo.wait_for("Juliet's presence", |it| it.attribute("from") == Some(&from_juliet)).await;
-        message_arrives(&mut romeo, &mut juliet).await;
+        send_until_delivered(&mut romeo, &mut juliet).await;
 
         // The killed manager restarts.
-        cluster.managers[B].restart();
-        cluster.managers[B].ready().await;
-        let mut phone = online(&cluster, "juliet", "phone", B).await;
-        message_arrives(&mut romeo, &mut phone).await;
+        cluster.managers[MANAGER_B].restart();
+        cluster.managers[MANAGER_B].wait_until_ready().await;
+        let mut phone = online(&cluster, "juliet", "phone", MANAGER_B).await;
+        send_until_delivered(&mut romeo, &mut phone).await;
     });
 }
 
 #[test]
-fn f3_each_router_in_turn_is_killed_and_comes_back_and_sessions_stay_bound() {
+fn f3_sessions_survive_killing_and_restarting_each_router() {
     run(async {
         let mut cluster = Cluster::start().await;
-        verona(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", B).await;
+        add_test_accounts(&cluster).await;
+        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
         for number in 0..cluster.routers.len() {
             cluster.routers[number].process.kill().await;
-            let what = format!("until a message passes after {} was killed", cluster.routers[number].name);
-            let flows = record(&what);
-            message_arrives(&mut romeo, &mut juliet).await;
-            flows();
-            message_arrives(&mut juliet, &mut romeo).await;
-            let mut tybalt = login_works(&cluster, "tybalt", "street", number % 2).await;
-            message_arrives(&mut tybalt, &mut romeo).await;
-            tybalt.leave().await;
+            let label = format!("until a message passes after {} was killed", cluster.routers[number].name);
+            let stop_timer = start_timer(&label);
+            send_until_delivered(&mut romeo, &mut juliet).await;
+            stop_timer();
+            send_until_delivered(&mut juliet, &mut romeo).await;
+            let mut tybalt = retry_login(&cluster, "tybalt", "street", number % 2).await;
+            send_until_delivered(&mut tybalt, &mut romeo).await;
+            tybalt.close_stream().await;
             cluster.routers[number].restart();
-            cluster.ready().await;
+            cluster.wait_until_ready().await;
         }
         // These are still the original sessions: no user was logged out.
         romeo.ping().await;
         juliet.ping().await;
-        message_arrives(&mut romeo, &mut juliet).await;
+        send_until_delivered(&mut romeo, &mut juliet).await;
     });
 }
 
 /// Pings the server in a loop and counts the responses.
-async fn keep_asking(mut player: Player, answers: Arc<AtomicUsize>) {
+async fn ping_in_loop(mut player: Player, answers: Arc<AtomicUsize>) {
     loop {
         player.try_send("<iq type='get' id='still'><ping xmlns='urn:xmpp:ping'/></iq>").await;
         match player.receive().await {
@@ -101,75 +101,75 @@ async fn keep_asking(mut player: Player, answers: Arc<AtomicUsize>) {
 
 #[test]
 fn f6_partitioned_minority_stops_serving_and_the_majority_continues() {
-    sandbox::run(cut_minority_off(1));
+    sandbox::run(partition_minority(1));
 }
 
 /// Partitions a router and a connection manager from all other nodes, `times` times, and reports how soon they stop answering clients.
-pub async fn cut_minority_off(times: usize) {
+pub async fn partition_minority(times: usize) {
     /// Enough clients that each router leads the shard of at least one.
-    const ASKING: usize = 12;
+    const PINGING_CLIENTS: usize = 12;
     let mut network = Network::build();
-    let (_database, url) = postgres::Server::start_on(network.host("database")).await;
-    let mut cluster = Cluster::start_across(&mut network, &Options::default(), &url).await;
-    verona(&cluster).await;
-    let mut romeo = online(&cluster, "romeo", "orchard", A).await;
-    let mut juliet = online(&cluster, "juliet", "balcony", A).await;
-    let guards: Vec<_> = (0..ASKING).map(|number| address(&format!("guard-{number}"))).collect();
-    for guard in &guards {
-        cluster.access.add_user(guard).await;
+    let (_database, url) = postgres::Server::start_on(network.add_host("database")).await;
+    let mut cluster = Cluster::start_on_network(&mut network, &Options::default(), &url).await;
+    add_test_accounts(&cluster).await;
+    let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
+    let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_A).await;
+    let accounts: Vec<_> = (0..PINGING_CLIENTS).map(|number| address(&format!("guard-{number}"))).collect();
+    for pinger in &accounts {
+        cluster.access.add_user(pinger).await;
     }
     let mut silent_after = Vec::new();
     for _ in 0..times {
-        cluster.settled().await;
-        let (answers, mut asking) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
-        for guard in &guards {
-            let guard = Player::logged_in(guard, cluster.access.client(guard, B)).await;
-            asking.spawn(keep_asking(guard, answers.clone()));
+        cluster.wait_until_settled().await;
+        let (answers, mut ping_tasks) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
+        for pinger in &accounts {
+            let pinger = Player::logged_in(pinger, cluster.access.client(pinger, MANAGER_B)).await;
+            ping_tasks.spawn(ping_in_loop(pinger, answers.clone()));
         }
         let answered = || answers.load(Relaxed);
-        until("answers", async || (answered() > 10 * ASKING).then_some(())).await;
+        until("answers", async || (answered() > 10 * PINGING_CLIENTS).then_some(())).await;
 
-        let places =
-            [&cluster.routers[0], &cluster.managers[B]].map(|node| node.place.host.clone().expect("it has one"));
-        network.cut_off(&places.each_ref());
-        let (cut, mut last, mut so_far) = (Instant::now(), Instant::now(), answered());
+        let hosts =
+            [&cluster.routers[0], &cluster.managers[MANAGER_B]].map(|node| node.place.host.clone().expect("it has one"));
+        network.isolate(&hosts.each_ref());
+        let (partitioned_at, mut last_answer_at, mut answer_count) = (Instant::now(), Instant::now(), answered());
         until("the majority to lead every shard", async || {
-            if answered() > so_far {
-                (last, so_far) = (Instant::now(), answered());
+            if answered() > answer_count {
+                (last_answer_at, answer_count) = (Instant::now(), answered());
             }
-            cluster.led_without(0).await.then_some(())
+            cluster.others_lead_all_shards(0).await.then_some(())
         })
         .await;
-        println!("the majority led after {:?}", cut.elapsed());
-        silent_after.push(last - cut);
+        println!("the majority led after {:?}", partitioned_at.elapsed());
+        silent_after.push(last_answer_at - partitioned_at);
         let before = answered();
         for _ in 0..20 {
-            message_arrives(&mut romeo, &mut juliet).await;
+            send_until_delivered(&mut romeo, &mut juliet).await;
         }
         assert_eq!(answered(), before, "a minority answers while the majority leads");
 
         network.heal();
-        cluster.ready().await;
-        let mut tybalt = login_works(&cluster, "tybalt", "street", B).await;
-        message_arrives(&mut tybalt, &mut romeo).await;
-        message_arrives(&mut romeo, &mut tybalt).await;
+        cluster.wait_until_ready().await;
+        let mut tybalt = retry_login(&cluster, "tybalt", "street", MANAGER_B).await;
+        send_until_delivered(&mut tybalt, &mut romeo).await;
+        send_until_delivered(&mut romeo, &mut tybalt).await;
     }
-    report("a minority's last answer came after", silent_after, Duration::from_secs(5));
+    report_durations("a minority's last answer came after", silent_after, Duration::from_secs(5));
 }
 
 #[test]
 fn f9_cluster_tolerates_a_router_that_pauses_and_resumes() {
     run(async {
         let mut cluster = Cluster::start().await;
-        verona(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", B).await;
+        add_test_accounts(&cluster).await;
+        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
         cluster.routers[1].process.signal("STOP").await;
-        message_arrives(&mut romeo, &mut juliet).await;
-        message_arrives(&mut juliet, &mut romeo).await;
+        send_until_delivered(&mut romeo, &mut juliet).await;
+        send_until_delivered(&mut juliet, &mut romeo).await;
         cluster.routers[1].process.signal("CONT").await;
-        cluster.ready().await;
-        message_arrives(&mut romeo, &mut juliet).await;
+        cluster.wait_until_ready().await;
+        send_until_delivered(&mut romeo, &mut juliet).await;
         romeo.ping().await;
         juliet.ping().await;
     });
@@ -179,14 +179,14 @@ fn f9_cluster_tolerates_a_router_that_pauses_and_resumes() {
 fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
     run(async {
         let (database, url) = postgres::Server::start().await;
-        let mut cluster = Cluster::start_on(&Options::with_overrides("storage.patience = '1 s'"), &url).await;
-        verona(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", B).await;
+        let mut cluster = Cluster::start_on_database(&Options::with_overrides("storage.patience = '1 s'"), &url).await;
+        add_test_accounts(&cluster).await;
+        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
         database.crash().await;
 
         // A request that needs the database gets a temporary error.
-        let answer = romeo.ask("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
+        let answer = romeo.send_iq("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
         assert_eq!(answer.attribute("type"), Some("error"), "{answer:?}");
         let error = answer.children().find(|child| child.name() == "error").expect("an error");
         assert_eq!(error.attribute("type"), Some("wait"), "{answer:?}");
@@ -203,19 +203,19 @@ fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
         juliet.wait_for("a message that nobody stores", |it| it.attribute("id") == Some("fleeting")).await;
         romeo.ping().await;
         for node in cluster.routers.iter_mut().chain(&mut cluster.managers) {
-            assert!(node.process.runs(), "{} has ended", node.name);
+            assert!(node.process.is_running(), "{} has ended", node.name);
         }
 
         database.restart().await;
         until("an answer from the database", async || {
             let answer =
-                romeo.ask("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
+                romeo.send_iq("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
             (answer.attribute("type") == Some("result")).then_some(())
         })
         .await;
-        let mut tybalt = login_works(&cluster, "tybalt", "street", B).await;
-        message_arrives(&mut tybalt, &mut juliet).await;
-        cluster.ready().await;
+        let mut tybalt = retry_login(&cluster, "tybalt", "street", MANAGER_B).await;
+        send_until_delivered(&mut tybalt, &mut juliet).await;
+        cluster.wait_until_ready().await;
     });
 }
 
@@ -223,23 +223,23 @@ fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
 fn f11_requests_wait_out_a_short_database_outage() {
     run(async {
         let (database, url) = postgres::Server::start().await;
-        let cluster = Cluster::start_on(&Options::default(), &url).await;
-        verona(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", A).await;
+        let cluster = Cluster::start_on_database(&Options::default(), &url).await;
+        add_test_accounts(&cluster).await;
+        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
         database.crash().await;
 
-        let kept = romeo.ask("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'>b</a></query>");
-        let away = async {
+        let store_request = romeo.send_iq("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'>b</a></query>");
+        let outage = async {
             until("a router to miss its database", async || {
                 http::get(cluster.routers[0].http, "/readyz").await.filter(|(status, _)| *status != 200)
             })
             .await;
             database.restart().await;
         };
-        let (kept, tybalt, ()) = tokio::join!(kept, online(&cluster, "tybalt", "street", B), away);
-        assert_eq!(kept.attribute("type"), Some("result"), "{kept:?}");
+        let (store_request, tybalt, ()) = tokio::join!(store_request, online(&cluster, "tybalt", "street", MANAGER_B), outage);
+        assert_eq!(store_request.attribute("type"), Some("result"), "{store_request:?}");
         assert!(tybalt.is_bound());
-        let read = romeo.ask("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
+        let read = romeo.send_iq("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
         assert_eq!(read.attribute("type"), Some("result"), "{read:?}");
     });
 }
@@ -249,38 +249,38 @@ fn f11_requests_wait_out_a_short_database_outage() {
 fn message_flood_to_one_account_does_not_block_other_accounts() {
     /// The number of senders to the one account, and how many unacked messages each may have.
     const WRITERS: usize = 8;
-    const OPEN: usize = 256;
+    const UNACKED_PER_WRITER: usize = 256;
     run(async {
-        let roomy = Options::with_overrides("modules.offline.messages_max = 1_000_000");
-        let cluster = Cluster::start_with(&roomy).await;
-        verona(&cluster).await;
+        let large_quota = Options::with_overrides("modules.offline.messages_max = 1_000_000");
+        let cluster = Cluster::start_with(&large_quota).await;
+        add_test_accounts(&cluster).await;
         let (mut romeo, mut juliet) =
-            (online(&cluster, "romeo", "orchard", A).await, online(&cluster, "juliet", "balcony", B).await);
-        let (handled, mut storm) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
+            (online(&cluster, "romeo", "orchard", MANAGER_A).await, online(&cluster, "juliet", "balcony", MANAGER_B).await);
+        let (handled, mut flood_tasks) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
         for number in 0..WRITERS {
             let name = address(&format!("writer-{number}"));
             cluster.access.add_user(&name).await;
             let (client, events) = Client::connect(cluster.access.client(&name, number)).await.expect("it is let in");
-            storm.spawn(write_without_end(client, address("tybalt")));
-            storm.spawn(count(events, handled.clone()));
+            flood_tasks.spawn(send_in_loop(client, address("tybalt")));
+            flood_tasks.spawn(count_acks(events, handled.clone()));
         }
-        let reaches = async |count| until("the storm", async || (handled.load(Relaxed) >= count).then_some(())).await;
-        reaches(WRITERS * OPEN).await;
-        let mut overtaken = 0;
+        let wait_for_count = async |count| until("the storm", async || (handled.load(Relaxed) >= count).then_some(())).await;
+        wait_for_count(WRITERS * UNACKED_PER_WRITER).await;
+        let mut not_blocked = 0;
         for _ in 0..20 {
             let before = handled.load(Relaxed);
-            message_arrives(&mut romeo, &mut juliet).await;
-            let meanwhile = handled.load(Relaxed) - before;
-            println!("{meanwhile} messages of the storm were handled while one to somebody else was under way");
-            overtaken += usize::from(meanwhile < WRITERS * OPEN);
-            reaches(before + 1).await;
+            send_until_delivered(&mut romeo, &mut juliet).await;
+            let handled_meanwhile = handled.load(Relaxed) - before;
+            println!("{handled_meanwhile} messages of the storm were handled while one to somebody else was under way");
+            not_blocked += usize::from(handled_meanwhile < WRITERS * UNACKED_PER_WRITER);
+            wait_for_count(before + 1).await;
         }
-        assert!(overtaken > 10, "only {overtaken} of 20 messages overtook the backlog of the flood");
-        storm.shutdown().await;
+        assert!(not_blocked > 10, "only {not_blocked} of 20 messages overtook the backlog of the flood");
+        flood_tasks.shutdown().await;
     });
 }
 
-async fn write_without_end(client: Client, to: String) {
+async fn send_in_loop(client: Client, to: String) {
     let to = Jid::parse(&to).expect("an address");
     for number in 0.. {
         let message = stanza::message(MessageType::Chat, to.clone(), &format!("{number}"));
@@ -288,7 +288,7 @@ async fn write_without_end(client: Client, to: String) {
     }
 }
 
-async fn count(mut events: Events, counted: Arc<AtomicUsize>) {
+async fn count_acks(mut events: Events, counted: Arc<AtomicUsize>) {
     while let Some(event) = events.next().await {
         // The message was stored, or refused because too many are in flight for the account.
         if let Event::Acknowledged(_) = event {
@@ -301,15 +301,15 @@ async fn count(mut events: Events, counted: Arc<AtomicUsize>) {
 fn every_role_shuts_down_gracefully_on_sigterm() {
     run(async {
         let mut cluster = Cluster::start().await;
-        verona(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", B).await;
+        add_test_accounts(&cluster).await;
+        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
 
-        let status = cluster.managers[B].process.terminate().await;
-        assert_eq!(status.code(), Some(0), "{}", cluster.managers[B].process.log());
-        let last = juliet.receive_the_rest().await;
-        let told = last.iter().any(|it| it.children().any(|child| child.name() == "system-shutdown"));
-        assert!(told, "Juliet was told {last:?}");
+        let status = cluster.managers[MANAGER_B].process.terminate().await;
+        assert_eq!(status.code(), Some(0), "{}", cluster.managers[MANAGER_B].process.log());
+        let last = juliet.receive_until_closed().await;
+        let got_shutdown_error = last.iter().any(|it| it.children().any(|child| child.name() == "system-shutdown"));
+        assert!(got_shutdown_error, "Juliet was told {last:?}");
         romeo
             .wait_for("Juliet to be unavailable", |it| {
                 it.attribute("from") == Some(&format!("{}/balcony", address("juliet")))
@@ -318,16 +318,16 @@ fn every_role_shuts_down_gracefully_on_sigterm() {
             .await;
 
         for router in &cluster.routers {
-            assert!(!router.process.log().contains(LOST), "{}", router.process.log());
+            assert!(!router.process.log().contains(MANAGER_LOST_LOG), "{}", router.process.log());
         }
 
         let status = cluster.routers[0].process.terminate().await;
         assert_eq!(status.code(), Some(0), "{}", cluster.routers[0].process.log());
-        let mut tybalt = login_works(&cluster, "tybalt", "street", A).await;
-        message_arrives(&mut romeo, &mut tybalt).await;
+        let mut tybalt = retry_login(&cluster, "tybalt", "street", MANAGER_A).await;
+        send_until_delivered(&mut romeo, &mut tybalt).await;
 
-        let status = cluster.managers[A].process.terminate().await;
-        assert_eq!(status.code(), Some(0), "{}", cluster.managers[A].process.log());
+        let status = cluster.managers[MANAGER_A].process.terminate().await;
+        assert_eq!(status.code(), Some(0), "{}", cluster.managers[MANAGER_A].process.log());
         for number in [1, 2] {
             let status = cluster.routers[number].process.terminate().await;
             assert_eq!(status.code(), Some(0), "{}", cluster.routers[number].process.log());
@@ -342,12 +342,12 @@ fn single_process_keeps_data_after_a_kill_and_shuts_down_gracefully() {
         for name in ["romeo", "juliet"] {
             single.access.add_user(&address(name)).await;
         }
-        let (romeo, juliet) = (single.access.client(&address("romeo"), A), single.access.client(&address("juliet"), A));
+        let (romeo, juliet) = (single.access.client(&address("romeo"), MANAGER_A), single.access.client(&address("juliet"), MANAGER_A));
         subscribe(&romeo, &juliet, true).await;
         single.process.kill().await;
         single.restart().await;
         let mut player = Player::logged_in("romeo", romeo).await;
-        let roster = player.ask("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
+        let roster = player.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
         let item = roster.children().next().and_then(|query| query.children().next()).expect("a contact");
         assert_eq!(item.attribute("subscription"), Some("both"), "{roster:?}");
         assert_eq!(single.process.terminate().await.code(), Some(0), "{}", single.process.log());

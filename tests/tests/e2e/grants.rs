@@ -4,9 +4,9 @@ use vesta_tests::deployment::{Access, Cluster, Single};
 use vesta_tests::player::Player;
 use vesta_tests::run;
 
-use crate::login::text;
+use crate::login::to_xml;
 use crate::plugins::ctl;
-use crate::verona::address;
+use crate::fixtures::address;
 
 const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
 /// PEP nodes, each named after its access model. The last one is open, but bans the user under test.
@@ -17,61 +17,61 @@ async fn new_user(access: &Access, name: &str) -> Player {
     Player::online(name, access.client(&address(name), 0)).await
 }
 
-async fn set(player: &mut Player, attributes: &str, request: &str) {
-    let answer = player.ask(&format!("type='set' {attributes}"), request).await;
-    assert_eq!(answer.attribute("type"), Some("result"), "{}", text(&answer));
+async fn send_iq_set(player: &mut Player, attributes: &str, request: &str) {
+    let answer = player.send_iq(&format!("type='set' {attributes}"), request).await;
+    assert_eq!(answer.attribute("type"), Some("result"), "{}", to_xml(&answer));
 }
 
-async fn readable(reader: &mut Player) -> Vec<&'static str> {
+async fn readable_nodes(reader: &mut Player) -> Vec<&'static str> {
     let mut nodes = Vec::new();
     for node in NODES {
         let request = format!("<pubsub xmlns='{PUBSUB}'><items node='{node}'/></pubsub>");
-        let answer = reader.ask(&format!("type='get' to='{}'", address("ann")), &request).await;
+        let answer = reader.send_iq(&format!("type='get' to='{}'", address("ann")), &request).await;
         nodes.extend((answer.attribute("type") == Some("result")).then_some(node));
     }
     nodes
 }
 
-async fn personal_grants_end(access: &Access) {
+async fn assert_removal_revokes_pep_grants(access: &Access) {
     let (mut ann, mut ben, name) = (new_user(access, "ann").await, new_user(access, "ben").await, address("ben"));
     for model in NODES {
         let fields = format!(
             "<field var='pubsub#access_model'><value>{model}</value></field><field var='pubsub#roster_groups_allowed'><value>Friends</value></field>"
         );
         let form = format!("<configure><x xmlns='jabber:x:data' type='submit'>{fields}</x></configure>");
-        set(&mut ann, "", &format!("<pubsub xmlns='{PUBSUB}'><create node='{model}'/>{form}</pubsub>")).await;
+        send_iq_set(&mut ann, "", &format!("<pubsub xmlns='{PUBSUB}'><create node='{model}'/>{form}</pubsub>")).await;
     }
     for (node, affiliation) in [("whitelist", "member"), ("open", "outcast")] {
         let list = format!(
             "<affiliations node='{node}'><affiliation jid='{name}' affiliation='{affiliation}'/></affiliations>"
         );
-        set(&mut ann, "", &format!("<pubsub xmlns='{PUBSUB}#owner'>{list}</pubsub>")).await;
+        send_iq_set(&mut ann, "", &format!("<pubsub xmlns='{PUBSUB}#owner'>{list}</pubsub>")).await;
     }
     // This subscription exists only in Ann's roster, not in Ben's.
     ctl(access, &format!("user set-contact {} {name} --subscription from --groups Friends", address("ann"))).await;
-    assert_eq!(readable(&mut ben).await, NODES[..3]);
+    assert_eq!(readable_nodes(&mut ben).await, NODES[..3]);
 
     ctl(access, &format!("user remove {name}")).await;
-    assert_eq!(readable(&mut new_user(access, "ben").await).await, [""; 0]);
+    assert_eq!(readable_nodes(&mut new_user(access, "ben").await).await, [""; 0]);
 }
 
 #[test]
-fn whitelists_roster_groups_and_subscriptions_end_and_bans_stay() {
+fn account_removal_revokes_pep_access_and_keeps_bans() {
     run(async {
-        personal_grants_end(&Single::start().await.access).await;
-        personal_grants_end(&Cluster::start().await.access).await;
+        assert_removal_revokes_pep_grants(&Single::start().await.access).await;
+        assert_removal_revokes_pep_grants(&Cluster::start().await.access).await;
     });
 }
 
 #[test]
-fn grants_also_end_and_bans_stay_while_their_module_is_disabled() {
+fn account_removal_revokes_grants_and_keeps_bans_of_a_disabled_module() {
     run(async {
         let server = Single::start().await;
         let (access, room) = (&server.access, "den@rooms.vesta.example");
         let mut ben = new_user(access, "ben").await;
         ben.send(&format!("<presence to='{room}/ben'><x xmlns='http://jabber.org/protocol/muc'/></presence>")).await;
         let form = "<x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_persistentroom'><value>1</value></field></x>";
-        set(
+        send_iq_set(
             &mut ben,
             &format!("to='{room}'"),
             &format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>"),
@@ -86,11 +86,11 @@ fn grants_also_end_and_bans_stay_while_their_module_is_disabled() {
 
         ctl(access, "setting set modules.muc.enabled false").await;
         ctl(access, &format!("user remove {}", address("ben"))).await;
-        let mut heir = new_user(access, "ben").await;
+        let mut recreated = new_user(access, "ben").await;
         ctl(access, "setting reset modules.muc.enabled").await;
         let answer =
-            heir.ask(&format!("type='get' to='{room}'"), "<query xmlns='http://jabber.org/protocol/muc#owner'/>").await;
-        assert!(text(&answer).contains("<forbidden"), "{}", text(&answer));
+            recreated.send_iq(&format!("type='get' to='{room}'"), "<query xmlns='http://jabber.org/protocol/muc#owner'/>").await;
+        assert!(to_xml(&answer).contains("<forbidden"), "{}", to_xml(&answer));
         assert!(ctl(access, &format!("room affiliations {hall}")).await.contains("ben@vesta.example\toutcast"));
     });
 }

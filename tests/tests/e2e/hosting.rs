@@ -6,7 +6,7 @@ use std::path::Path;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
-use vesta_tests::process::{Place, Process, binary, system_program};
+use vesta_tests::process::{ProcessOptions, Process, binary, system_program};
 use vesta_tests::{http, run, until, within};
 
 /// Opens a stream from the loopback address `127.0.0.HOST`. `None` if the connection is closed without a stream header.
@@ -40,7 +40,7 @@ fn limits_apply_to_the_client_behind_haproxy() {
             .unwrap();
         let (arguments, log) = (["-db", "-f", config.to_str().unwrap()], server.directory().join("haproxy.log"));
         let _haproxy =
-            Process::start_program("HAProxy", &system_program("haproxy"), &arguments, &log, &Place::default());
+            Process::start_program("HAProxy", &system_program("haproxy"), &arguments, &log, &ProcessOptions::default());
         until("HAProxy to forward", async || open_stream(v2, 2, "").await).await;
 
         let mut open = Vec::new();
@@ -60,9 +60,9 @@ fn limits_apply_to_the_client_behind_haproxy() {
         // All of the smoke test's connections come from one address.
         let arguments: Vec<_> = smoke.iter().map(String::as_str).chain([certificate]).collect();
         drop(open);
-        let passes = async || server.access.ctl(&arguments, "").await.out.contains("passed").then_some(());
+        let passes = async || server.access.ctl(&arguments, "").await.stdout.contains("passed").then_some(());
         until("the smoke test to pass through HAProxy", passes).await;
-        assert_eq!(server.access.administer(&["user", "list", DOMAIN], "").await, "", "its accounts are removed");
+        assert_eq!(server.access.ctl_with_retry(&["user", "list", DOMAIN], "").await, "", "its accounts are removed");
     });
 }
 
@@ -77,8 +77,8 @@ fn low_limit_on_open_files_is_raised_and_health_checks_keep_a_reserve() {
             binary().display()
         );
         let log = server.directory().join("limited.log");
-        let mut limited = Process::start_program("vesta", Path::new("sh"), &["-c", &script], &log, &Place::default());
-        limited.logs("clients can connect").await;
+        let mut limited = Process::start_program("vesta", Path::new("sh"), &["-c", &script], &log, &ProcessOptions::default());
+        limited.wait_for_log("clients can connect").await;
         let mut open = Vec::new();
         for _ in 0..600 {
             open.extend(open_stream(server.access.starttls[0], 1, "").await);
@@ -96,12 +96,12 @@ fn sighup_reloads_the_log_level_and_survives_an_invalid_file() {
         let original = std::fs::read_to_string(&file).unwrap();
         std::fs::write(&file, "not TOML").unwrap();
         server.process.signal("HUP").await;
-        server.process.logs("the configuration is invalid").await;
+        server.process.wait_for_log("the configuration is invalid").await;
 
         std::fs::write(&file, original.replace("\"warn\"", "\"info\"").replace("20000", "7")).unwrap();
         server.process.signal("HUP").await;
-        server.process.logs("reloaded the log level").await;
-        server.process.logs("only after a restart keys=\"limits.connections_per_address\"").await;
+        server.process.wait_for_log("reloaded the log level").await;
+        server.process.wait_for_log("only after a restart keys=\"limits.connections_per_address\"").await;
         assert_eq!(server.process.terminate().await.code(), Some(0));
     });
 }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// The components of a file's path, without `.rs`. For `mod.rs` and `lib.rs`, the last component is `mod`.
-type File = Vec<String>;
+type ModulePath = Vec<String>;
 
 /// Reads every source file below `directory` into `sources`, without comments and tests.
-fn read_sources(directory: &Path, prefix: &[String], sources: &mut BTreeMap<File, String>) {
+fn read_sources(directory: &Path, prefix: &[String], sources: &mut BTreeMap<ModulePath, String>) {
     for entry in std::fs::read_dir(directory).expect("a directory") {
         let path = entry.expect("an entry").path();
         let name = path.file_stem().and_then(|it| it.to_str()).expect("a name");
@@ -25,12 +25,12 @@ fn read_sources(directory: &Path, prefix: &[String], sources: &mut BTreeMap<File
 }
 
 /// Parses one path or `use` tree from the start of `text` into `paths`. Returns the remaining text.
-fn read_tree<'a>(mut text: &'a str, mut path: Vec<&'a str>, paths: &mut Vec<Vec<&'a str>>) -> &'a str {
+fn parse_use_tree<'a>(mut text: &'a str, mut path: Vec<&'a str>, paths: &mut Vec<Vec<&'a str>>) -> &'a str {
     loop {
         text = text.trim_start();
         if let Some(mut rest) = text.strip_prefix('{') {
             while !rest.starts_with('}') {
-                rest = read_tree(rest, path.clone(), paths);
+                rest = parse_use_tree(rest, path.clone(), paths);
                 rest = rest[rest.find([',', '}']).expect("a closed tree")..].trim_start_matches([',', ' ']);
             }
             return &rest[1..];
@@ -49,12 +49,12 @@ fn read_tree<'a>(mut text: &'a str, mut path: Vec<&'a str>, paths: &mut Vec<Vec<
 }
 
 /// The files that a file imports from.
-fn imports(file: &File, sources: &BTreeMap<File, String>) -> BTreeSet<File> {
+fn imports(file: &ModulePath, sources: &BTreeMap<ModulePath, String>) -> BTreeSet<ModulePath> {
     let (code, mut paths) = (&sources[file], Vec::new());
     let own: Vec<&str> = file.iter().map(String::as_str).filter(|name| *name != "mod").collect();
     for start in ["crate::", "super::", "use "] {
         for (at, _) in code.match_indices(start).filter(|(at, _)| !code[..*at].ends_with("::")) {
-            read_tree(code[at..].trim_start_matches("use "), own.clone(), &mut paths);
+            parse_use_tree(code[at..].trim_start_matches("use "), own.clone(), &mut paths);
         }
     }
     // Paths into a child module have no `crate::` or `super::` prefix.
@@ -63,11 +63,11 @@ fn imports(file: &File, sources: &BTreeMap<File, String>) -> BTreeSet<File> {
     for child in BTreeSet::from_iter(children.map(|it| it[own.len()].as_str())) {
         let is_start = |at: usize| !code[..at].ends_with(|it: char| it.is_alphanumeric() || ":_".contains(it));
         for (at, _) in code.match_indices(&format!("{child}::")).filter(|(at, _)| is_start(*at)) {
-            read_tree(&code[at..], own.clone(), &mut paths);
+            parse_use_tree(&code[at..], own.clone(), &mut paths);
         }
     }
     let resolve = |path: Vec<&str>| {
-        let mut module = File::new();
+        let mut module = ModulePath::new();
         for name in path {
             match name {
                 "crate" => module.clear(),
@@ -83,39 +83,39 @@ fn imports(file: &File, sources: &BTreeMap<File, String>) -> BTreeSet<File> {
 }
 
 /// The folders that are part of an import cycle with sibling files or folders.
-fn entangled(sources: &BTreeMap<File, String>) -> BTreeSet<String> {
-    let mut edges: BTreeMap<File, BTreeSet<File>> = BTreeMap::new();
+fn cyclic_folders(sources: &BTreeMap<ModulePath, String>) -> BTreeSet<String> {
+    let mut edges: BTreeMap<ModulePath, BTreeSet<ModulePath>> = BTreeMap::new();
     for (from, to) in sources.keys().flat_map(|from| imports(from, sources).into_iter().map(move |to| (from, to))) {
         let shared = from.iter().zip(&to).take_while(|(one, other)| one == other).count();
         if let (Some(from), Some(to)) = (from.get(..=shared), to.get(..=shared)) {
             edges.entry(from.to_vec()).or_default().insert(to.to_vec());
         }
     }
-    let is_on_cycle = |start: &&File| {
+    let is_on_cycle = |start: &&ModulePath| {
         let (mut seen, mut open) = (BTreeSet::new(), vec![*start]);
         while let Some(node) = open.pop() {
             open.extend(edges.get(node).into_iter().flatten().filter(|next| seen.insert(*next)));
         }
         seen.contains(start)
     };
-    let is_folder = |node: &&File| sources.keys().any(|file| file.len() > node.len() && file.starts_with(node));
+    let is_folder = |node: &&ModulePath| sources.keys().any(|file| file.len() > node.len() && file.starts_with(node));
     edges.keys().filter(is_folder).filter(is_on_cycle).map(|folder| folder.join("/")).collect()
 }
 
-fn entangled_in(name: &str) -> BTreeSet<String> {
+fn cyclic_folders_in_crate(name: &str) -> BTreeSet<String> {
     let mut sources = BTreeMap::new();
     read_sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../src").join(name).join("src"), &[], &mut sources);
-    entangled(&sources)
+    cyclic_folders(&sources)
 }
 
 #[test]
 fn no_import_cycle_crosses_a_folder_of_the_engine() {
-    assert_eq!(entangled_in("engine"), BTreeSet::new());
+    assert_eq!(cyclic_folders_in_crate("engine"), BTreeSet::new());
 }
 
 #[test]
 fn no_import_cycle_crosses_a_folder_of_the_router() {
-    assert_eq!(entangled_in("router"), BTreeSet::new());
+    assert_eq!(cyclic_folders_in_crate("router"), BTreeSet::new());
 }
 
 #[test]
@@ -129,5 +129,5 @@ fn a_cycle_between_folders_is_found() {
         source("d/mod", "struct Whole(e::Part);"),
         source("d/e/mod", "use super::Whole;"),
     ]);
-    assert_eq!(entangled(&sources), BTreeSet::from(["a".into(), "b".into(), "d/e".into()]));
+    assert_eq!(cyclic_folders(&sources), BTreeSet::from(["a".into(), "b".into(), "d/e".into()]));
 }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use vesta_tests::deployment::{Certificate, DOMAIN};
 use vesta_tests::kubernetes::{Release, start_postgres};
 use vesta_tests::ledger::check::{Archives, check, summary};
-use vesta_tests::ledger::crew::{Crew, Plan};
+use vesta_tests::ledger::clients::{Clients, Workload};
 use vesta_tests::player::Player;
 use vesta_tests::{http, run};
 
@@ -32,22 +32,22 @@ fn trial_needs_only_a_domain_and_keeps_its_accounts() {
 }
 
 /// Prints each step's duration and slowest message.
-struct Steps<'a> {
+struct StepReporter<'a> {
     release: &'a Release,
-    crew: &'a Crew,
+    workload: &'a Clients,
     started: Instant,
-    moved: usize,
+    disconnections: usize,
 }
 
-impl Steps<'_> {
-    async fn done(&mut self, step: &str, routers: usize, managers: usize) {
-        self.release.settle(routers, managers).await;
-        self.crew.goes_on(100).await;
-        let moved = self.crew.disconnections() - std::mem::replace(&mut self.moved, self.crew.disconnections());
-        let slowest = self.crew.times().into_iter().max().unwrap_or_default();
+impl StepReporter<'_> {
+    async fn finish_step(&mut self, step: &str, routers: usize, managers: usize) {
+        self.release.wait_until_settled(routers, managers).await;
+        self.workload.wait_for_progress(100).await;
+        let moved = self.workload.disconnections() - std::mem::replace(&mut self.disconnections, self.workload.disconnections());
+        let slowest = self.workload.take_latencies().into_iter().max().unwrap_or_default();
         println!("{step}: {:.0?}, slowest message {slowest:.2?}, {moved} clients moved", self.started.elapsed());
         self.started = Instant::now();
-        assert_eq!(self.crew.new_sessions(), 0, "a client could not resume: {step}");
+        assert_eq!(self.workload.new_sessions(), 0, "a client could not resume: {step}");
         assert!(moved == 0 || !step.starts_with("routers"), "a client noticed: {step}");
         for pod in [self.release.pods("router").await, self.release.pods("manager").await].concat() {
             assert_eq!(
@@ -94,7 +94,7 @@ async fn rotate_certificates(release: &Release, certificate: &Certificate) {
     release.set_certificate(&file, &certificate.key).await;
     release.upgrade("internalTls.rotation=1").await;
     release
-        .until("the new certificates", async || {
+        .wait_until("the new certificates", async || {
             all().await.iter().zip(&before).all(|(new, old)| new.is_some() && new != old)
         })
         .await;
@@ -105,7 +105,7 @@ async fn rotate_certificates(release: &Release, certificate: &Certificate) {
 fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
     run(async {
         let (release, directory) = (Release::prepare("cluster").await, tempfile::tempdir().unwrap());
-        let certificate = Certificate::make(directory.path());
+        let certificate = Certificate::generate(directory.path());
         release.set_certificate(&certificate.certificate, &certificate.key).await;
         release.kubectl(&format!("create secret generic database --from-literal uri={}", start_postgres().await)).await;
         // One thread per pod, because all pods share this machine's cores.
@@ -113,13 +113,13 @@ fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
                       routers.zoneAware=true,managers.podDeletionCost=true,managers.autoscaling.maxReplicas=2,tests.deletePod=true";
         let started = Instant::now();
         release.install(values).await;
-        release.settle(3, 2).await;
+        release.wait_until_settled(3, 2).await;
         let access = release.access(&certificate).await;
-        let plan = Plan { pairs: 8, away: 0, pace: Duration::from_millis(400) };
-        let mut crew = Crew::assemble(plan, "kubernetes", &access, access.clone()).await;
-        crew.write();
-        let mut steps = Steps { release: &release, crew: &crew, started, moved: 0 };
-        steps.done("install", 3, 2).await;
+        let plan = Workload { pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(400) };
+        let mut workload = Clients::start(plan, "kubernetes", &access, access.clone()).await;
+        workload.start_sending();
+        let mut steps = StepReporter { release: &release, workload: &workload, started, disconnections: 0 };
+        steps.finish_step("install", 3, 2).await;
         assert!(release.status().await["routers"][0]["zone"].as_str().unwrap().starts_with("zone-"));
         let has_cost =
             |pod: &Value| pod["metadata"]["annotations"]["controller.kubernetes.io/pod-deletion-cost"].is_string();
@@ -127,42 +127,42 @@ fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
 
         for routers in [5, 3] {
             release.upgrade(&format!("routers.replicas={routers}")).await;
-            steps.done(&format!("routers to {routers} by helm upgrade"), routers, 2).await;
+            steps.finish_step(&format!("routers to {routers} by helm upgrade"), routers, 2).await;
         }
         // The two added routers reuse their volumes from the previous scale-up.
         for routers in [5, 3] {
             release.kubectl(&format!("scale statefulset vesta-router --replicas {routers}")).await;
-            steps.done(&format!("routers to {routers} by kubectl scale"), routers, 2).await;
+            steps.finish_step(&format!("routers to {routers} by kubectl scale"), routers, 2).await;
         }
         for managers in [4, 2] {
             release.upgrade(&format!("managers.replicas={managers},managers.autoscaling.maxReplicas={managers}")).await;
-            steps.done(&format!("managers to {managers}"), 3, managers).await;
+            steps.finish_step(&format!("managers to {managers}"), 3, managers).await;
         }
         release.upgrade("image.tag=second").await;
-        steps.done("rolling upgrade", 3, 2).await;
+        steps.finish_step("rolling upgrade", 3, 2).await;
         release.helm("rollback vesta").await;
-        release.rolled_out().await;
-        steps.done("rollback", 3, 2).await;
+        release.wait_for_rollout().await;
+        steps.finish_step("rollback", 3, 2).await;
         assert_eq!(release.pods("router").await[0]["spec"]["containers"][0]["image"], "localhost/vesta:first");
 
         release.kubectl("drain node2 --ignore-daemonsets --force --timeout 5m").await;
-        steps.done("node drain", 3, 2).await;
+        steps.finish_step("node drain", 3, 2).await;
         release.kubectl("uncordon node2").await;
         release.kubectl("delete pvc/data-vesta-router-1 pod/vesta-router-1").await;
-        steps.done("pod and volume deleted", 3, 2).await;
+        steps.finish_step("pod and volume deleted", 3, 2).await;
         rotate_certificates(&release, &certificate).await;
-        steps.done("certificates rotated", 3, 2).await;
+        steps.finish_step("certificates rotated", 3, 2).await;
         // `helm test` deletes a connection manager, so the replacement pod and the clients connect with the new certificates.
         let renewed = release.helm("test vesta --logs").await;
         assert!(renewed.contains("The smoke test passed"), "{renewed}");
-        steps.done("helm test", 3, 2).await;
+        steps.finish_step("helm test", 3, 2).await;
 
-        crew.quiet().await;
-        let history = crew.history(Archives::Kept).await;
-        let seen = summary(&history);
-        println!("{seen:#?}");
+        workload.stop_and_drain().await;
+        let history = workload.into_history(Archives::Enabled).await;
+        let stats = summary(&history);
+        println!("{stats:#?}");
         assert_eq!(check(&history), []);
-        assert!(seen.resumptions > 0 && (seen.refused, seen.new_sessions) == (0, 0));
+        assert!(stats.resumptions > 0 && (stats.bounced, stats.new_sessions) == (0, 0));
 
         for (step, setting) in [("with the kept volumes", "false"), ("with new volumes", "true")] {
             let started = Instant::now();
@@ -171,7 +171,7 @@ fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
                 release.kubectl("delete pvc --all").await;
             }
             release.install(&format!("{values},routers.autoRecover={setting}")).await;
-            release.settle(3, 2).await;
+            release.wait_until_settled(3, 2).await;
             let member = release.access(&certificate).await.client(&format!("member-0@{DOMAIN}/again"), 0);
             Player::online("a user of the first installation", member).await.ping().await;
             println!("uninstall and reinstall {step}: {:.0?}", started.elapsed());

@@ -14,24 +14,24 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 use vesta_client::Config;
 use vesta_tests::deployment::{Cluster, DOMAIN, Node, Options};
-use vesta_tests::ledger::nemesis::{Elections, Scene};
-use vesta_tests::ledger::{prove, setting};
+use vesta_tests::ledger::nemesis::{ElectionMonitor, Testbed};
+use vesta_tests::ledger::{wait_for_evidence, number_from_env};
 use vesta_tests::player::Player;
 use vesta_tests::{http, postgres, run, sandbox, until, within};
 
-use crate::disks::{ROUTER, ends_writing, shell, stage};
-use crate::ledger::{BETWEEN, PACE, live_through, scene};
-use crate::verona::{A, B, address, message_arrives, online, verona};
+use crate::disks::{FAULTY_ROUTER, log_in_until_router_exits, shell, start_cluster_with_users};
+use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, run_with_faults, build_scene};
+use crate::fixtures::{MANAGER_A, MANAGER_B, address, send_until_delivered, online, add_test_accounts};
 
 /// Restarts a node with a clock that the returned file can skew: see `wrong_clock.c`.
-async fn give_clock(node: &mut Node, library: &Path) -> PathBuf {
+async fn restart_with_fake_clock(node: &mut Node, library: &Path) -> PathBuf {
     let clock = library.with_file_name(format!("clock-of-{}", node.name));
     for (name, value) in [("LD_PRELOAD", library), ("WRONG_CLOCK", &clock)] {
         node.place.environment.push((name.into(), value.to_str().expect("a plain path").into()));
     }
     node.process.terminate().await;
     node.restart();
-    node.ready().await;
+    node.wait_until_ready().await;
     clock
 }
 
@@ -41,44 +41,44 @@ async fn give_clock(node: &mut Node, library: &Path) -> PathBuf {
 fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
     run(async {
         let (database, url) = postgres::Server::start().await;
-        let mut cluster = Cluster::start_on(&Options::default(), &url).await;
+        let mut cluster = Cluster::start_on_database(&Options::default(), &url).await;
         let library = cluster.directory().join("clock.so");
-        shell("cc -shared -fPIC -o \"$1\" \"$2\"", &[&library, &source("wrong_clock.c")]).await;
+        shell("cc -shared -fPIC -o \"$1\" \"$2\"", &[&library, &test_source_path("wrong_clock.c")]).await;
         let mut clocks = Vec::new();
         for node in cluster.routers.iter_mut().chain(&mut cluster.managers) {
-            clocks.push(give_clock(node, &library).await);
+            clocks.push(restart_with_fake_clock(node, &library).await);
         }
-        cluster.ready().await;
-        cluster.settled().await;
+        cluster.wait_until_ready().await;
+        cluster.wait_until_settled().await;
         // Offsets each clock by `seconds` and makes it run `percent` too fast. Every second clock is skewed in the opposite direction.
-        let go_wrong = async |scene: &mut Scene, (seconds, percent): (i64, i64)| {
-            let before = (scene.crew.disconnections(), scene.cluster.status().await.terms);
+        let skew_clocks = async |scene: &mut Testbed, (seconds, percent): (i64, i64)| {
+            let before = (scene.clients.disconnections(), scene.cluster.status().await.terms);
             let directions = || [1, -1].into_iter().cycle();
             for (clock, direction) in clocks.iter().zip(directions()) {
-                let how = format!("{} {}", seconds * direction, percent * direction);
-                fs::write(clock, how).expect("a writable directory");
+                let skew = format!("{} {}", seconds * direction, percent * direction);
+                fs::write(clock, skew).expect("a writable directory");
             }
             for ((node, clock), direction) in scene.cluster.nodes().zip(&clocks).zip(directions()) {
-                let told = clock.with_extension("told");
-                let sign = async || {
+                let offset_file = clock.with_extension("told");
+                let is_skewed = async || {
                     // Every HTTP response has a date, so the request makes the node read its clock.
                     http::get(node.http, "/healthz").await?;
-                    let off: i64 = fs::read_to_string(&told).ok()?.parse().ok()?;
+                    let offset: i64 = fs::read_to_string(&offset_file).ok()?.parse().ok()?;
                     // Expect at least ten seconds' worth of drift. It may be more, because other nodes were checked first.
-                    (percent / 10..60).contains(&(off * direction - seconds)).then_some(())
+                    (percent / 10..60).contains(&(offset * direction - seconds)).then_some(())
                 };
-                prove(&format!("the clock of {} goes wrong as it should", node.name), sign).await;
+                wait_for_evidence(&format!("the clock of {} goes wrong as it should", node.name), is_skewed).await;
             }
-            scene.crew.goes_on(BETWEEN).await;
-            let after = (scene.crew.disconnections(), scene.cluster.status().await.terms);
+            scene.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
+            let after = (scene.clients.disconnections(), scene.cluster.status().await.terms);
             assert_eq!(after, before, "a client disconnected or a leader changed");
         };
-        let wrongs = [(3600, 0), (0, 0), (-3600, 0), (0, 10)];
-        live_through(scene(cluster, database, url, PACE).await, &wrongs, go_wrong).await;
+        let skews = [(3600, 0), (0, 0), (-3600, 0), (0, 10)];
+        run_with_faults(build_scene(cluster, database, url, SEND_INTERVAL).await, &skews, skew_clocks).await;
     });
 }
 
-fn source(name: &str) -> PathBuf {
+fn test_source_path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(name)
 }
 
@@ -94,23 +94,23 @@ fn starve(process: u32) -> Child {
 #[test]
 fn f23_cpu_starved_router_does_not_block_clients_permanently() {
     /// Enough messages to last several leader leases.
-    const MEANWHILE: usize = 6 * BETWEEN;
+    const MESSAGES_WHILE_STARVED: usize = 6 * MESSAGES_BETWEEN_FAULTS;
     run(async {
         let (database, url) = postgres::Server::start().await;
-        let cluster = Cluster::start_on(&Options::default(), &url).await;
-        let suffer = async |scene: &mut Scene, _| {
-            let elections = Elections::watch(&scene.cluster).await;
+        let cluster = Cluster::start_on_database(&Options::default(), &url).await;
+        let inject = async |scene: &mut Testbed, _| {
+            let elections = ElectionMonitor::start(&scene.cluster).await;
             let router = scene.busiest_router().await;
             let process = scene.cluster.routers[router].process.id();
             let starving = starve(process);
-            scene.crew.goes_on(MEANWHILE).await;
+            scene.clients.wait_for_progress(MESSAGES_WHILE_STARVED).await;
             drop(starving);
             // The last signal may have been SIGSTOP.
             scene.cluster.routers[router].process.signal("CONT").await;
-            scene.cluster.ready().await;
-            elections.judge(&scene.cluster).await;
+            scene.cluster.wait_until_ready().await;
+            elections.assert_no_storm(&scene.cluster).await;
         };
-        live_through(scene(cluster, database, url, PACE).await, &["starvation"; 2], suffer).await;
+        run_with_faults(build_scene(cluster, database, url, SEND_INTERVAL).await, &["starvation"; 2], inject).await;
     });
 }
 
@@ -118,55 +118,55 @@ fn f23_cpu_starved_router_does_not_block_clients_permanently() {
 /// keep working meanwhile. `VESTA_CROWD` sets the number of clients.
 #[test]
 fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
-    let crowd = setting("VESTA_CROWD", 1_000) as usize;
+    let client_count = number_from_env("VESTA_CROWD", 1_000) as usize;
     // The new clients need a multi-threaded runtime. Otherwise they would delay the existing clients within the test process itself.
     Runtime::new().expect("a runtime").block_on(async {
         // Raise the limit on open files, because each client has a connection.
         shell("prlimit --pid \"$PPID\" --nofile=\"$(ulimit -Hn)\":", &[]).await;
-        let database = postgres::database().await;
-        let cluster = Cluster::start_on(&Options::default(), &database).await;
-        verona(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", B).await;
+        let database = postgres::create_database().await;
+        let cluster = Cluster::start_on_database(&Options::default(), &database).await;
+        add_test_accounts(&cluster).await;
+        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
         cluster.access.add_user(&address("guest-0")).await;
-        postgres::copy_account(&database, "guest", DOMAIN, crowd).await;
+        postgres::copy_account(&database, "guest", DOMAIN, client_count).await;
 
-        let (inside, mut coming) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
-        for guest in 1..=crowd {
-            let config = cluster.access.client(&address(&format!("guest-{guest}")), A);
-            coming.spawn(get_in(config, inside.clone()));
+        let (logged_in, mut logins) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
+        for guest in 1..=client_count {
+            let config = cluster.access.client(&address(&format!("guest-{guest}")), MANAGER_A);
+            logins.spawn(log_in_with_retries(config, logged_in.clone()));
         }
-        let crowded = prove("some wait for their turn", async || {
-            let most = http::metric(cluster.managers[A].http, "xmpp_server_logins_waiting_peak").await;
-            most.filter(|most| *most > 0)
+        let login_queue_peak = wait_for_evidence("some wait for their turn", async || {
+            let peak = http::metric(cluster.managers[MANAGER_A].http, "xmpp_server_logins_waiting_peak").await;
+            peak.filter(|most| *most > 0)
         });
-        let others_go_on = async {
+        let existing_traffic = async {
             let mut messages = 0;
             loop {
-                let before = inside.load(Relaxed);
-                if before == crowd {
+                let before = logged_in.load(Relaxed);
+                if before == client_count {
                     break messages;
                 }
-                message_arrives(&mut romeo, &mut juliet).await;
+                send_until_delivered(&mut romeo, &mut juliet).await;
                 messages += 1;
-                until("somebody else to get in", async || (inside.load(Relaxed) > before).then_some(())).await;
+                until("somebody else to get in", async || (logged_in.load(Relaxed) > before).then_some(())).await;
             }
         };
-        let (most, messages) = tokio::join!(crowded, others_go_on);
-        println!("{messages} messages of others came through while {crowd} clients came; {most} waited at once");
-        coming.shutdown().await;
+        let (peak, messages) = tokio::join!(login_queue_peak, existing_traffic);
+        println!("{messages} messages of others came through while {client_count} clients came; {peak} waited at once");
+        logins.shutdown().await;
     });
 }
 
 /// Retries until the login succeeds, and returns the connected client.
-async fn get_in(config: Config, inside: Arc<AtomicUsize>) -> Player {
+async fn log_in_with_retries(config: Config, logged_in: Arc<AtomicUsize>) -> Player {
     /// The delay before a retry, as in a client that is told to try again later.
-    const PAUSE: Duration = Duration::from_secs(1);
+    const RETRY_DELAY: Duration = Duration::from_secs(1);
     let mut guest = Player::new("a guest", config);
     while guest.try_log_in().await.is_err() {
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
-    inside.fetch_add(1, Relaxed);
+    logged_in.fetch_add(1, Relaxed);
     guest
 }
 
@@ -175,28 +175,28 @@ async fn get_in(config: Config, inside: Arc<AtomicUsize>) -> Player {
 #[test]
 fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
     /// Memory headroom, more than the first sessions need.
-    const ROOM: u64 = 4 * 1024 * 1024;
+    const HEADROOM: u64 = 4 * 1024 * 1024;
     /// The sessions are divided among several accounts, because an account may have at most 64.
-    const GUESTS: usize = 20;
+    const ACCOUNTS: usize = 20;
     run(async {
         let mut cluster = Cluster::start().await;
-        verona(&cluster).await;
-        let manager = &mut cluster.managers[A];
-        let most = (manager.process.own_bytes() + ROOM) / 9 * 10;
-        manager.place.environment.push(("VESTA_LIMITS_MEMORY".into(), format!("{most} B")));
+        add_test_accounts(&cluster).await;
+        let manager = &mut cluster.managers[MANAGER_A];
+        let memory_limit = (manager.process.anonymous_bytes() + HEADROOM) / 9 * 10;
+        manager.place.environment.push(("VESTA_LIMITS_MEMORY".into(), format!("{memory_limit} B")));
         manager.process.terminate().await;
         manager.restart();
-        manager.ready().await;
-        let mut romeo = online(&cluster, "romeo", "orchard", A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", A).await;
+        manager.wait_until_ready().await;
+        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_A).await;
 
-        for guest in 0..GUESTS {
+        for guest in 0..ACCOUNTS {
             cluster.access.add_user(&address(&format!("guest-{guest}"))).await;
         }
         let mut guests = Vec::new();
         let refusal = loop {
-            let account = address(&format!("guest-{}", guests.len() % GUESTS));
-            let config = cluster.access.client(&format!("{account}/{}", guests.len()), A);
+            let account = address(&format!("guest-{}", guests.len() % ACCOUNTS));
+            let config = cluster.access.client(&format!("{account}/{}", guests.len()), MANAGER_A);
             let mut guest = Player::new("a guest", config);
             match guest.try_log_in().await {
                 Ok(()) => guests.push(guest),
@@ -205,25 +205,25 @@ fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
         };
         println!("after {} guests: {refusal}", guests.len());
         assert!(refusal.contains("resource-constraint"), "{refusal}");
-        let refused = http::metric(cluster.managers[A].http, "xmpp_server_limits_total{limit=\"Memory\"}").await;
+        let refused = http::metric(cluster.managers[MANAGER_A].http, "xmpp_server_limits_total{limit=\"Memory\"}").await;
         assert!(refused > Some(0), "it was refused for another reason");
-        message_arrives(&mut romeo, &mut juliet).await;
-        message_arrives(guests.last_mut().expect("some were let in"), &mut juliet).await;
-        let mut elsewhere = online(&cluster, "tybalt", "street", B).await;
-        message_arrives(&mut elsewhere, &mut juliet).await;
+        send_until_delivered(&mut romeo, &mut juliet).await;
+        send_until_delivered(guests.last_mut().expect("some were let in"), &mut juliet).await;
+        let mut elsewhere = online(&cluster, "tybalt", "street", MANAGER_B).await;
+        send_until_delivered(&mut elsewhere, &mut juliet).await;
     });
 }
 
 /// Limits a process to the memory that it already has, so that the kernel kills it when it allocates more. Returns its new control group.
-fn allow_no_more_memory(process: u32) -> PathBuf {
+fn cap_memory_at_current_use(process: u32) -> PathBuf {
     // The paths for cgroup v1 and v2.
     let [first, second] = ["/sys/fs/cgroup/memory", "/sys/fs/cgroup"].map(Path::new);
     let (groups, limit) = if first.exists() { (first, "memory.limit_in_bytes") } else { (second, "memory.max") };
     let group = groups.join("vesta-test");
     fs::create_dir_all(&group).expect("the run is invalid: no control group can be made");
     // Memory that the process already has stays charged to its previous control group.
-    for (file, what) in [(limit, "4096"), ("cgroup.procs", &process.to_string())] {
-        fs::write(group.join(file), what).expect("the run is invalid: memory can't be limited");
+    for (file, value) in [(limit, "4096"), ("cgroup.procs", &process.to_string())] {
+        fs::write(group.join(file), value).expect("the run is invalid: memory can't be limited");
     }
     group
 }
@@ -233,37 +233,37 @@ fn allow_no_more_memory(process: u32) -> PathBuf {
 #[ignore = "makes a control group on this machine: by hand"]
 fn f22_cluster_continues_after_a_router_runs_out_of_memory() {
     sandbox::run(async {
-        let (_database, mut cluster, mut romeo, mut juliet) = stage().await;
-        let group = allow_no_more_memory(cluster.routers[ROUTER].process.id());
-        let said = within("a router to run out of memory", Box::pin(ends_writing(&mut cluster))).await;
-        let status = cluster.routers[ROUTER].process.ended().await;
-        assert!(status.signal().is_some(), "{status}: {said}");
+        let (_database, mut cluster, mut romeo, mut juliet) = start_cluster_with_users().await;
+        let group = cap_memory_at_current_use(cluster.routers[FAULTY_ROUTER].process.id());
+        let output = within("a router to run out of memory", Box::pin(log_in_until_router_exits(&mut cluster))).await;
+        let status = cluster.routers[FAULTY_ROUTER].process.wait_for_exit().await;
+        assert!(status.signal().is_some(), "{status}: {output}");
         fs::remove_dir(group).expect("nobody is in it any more");
-        message_arrives(&mut romeo, &mut juliet).await;
+        send_until_delivered(&mut romeo, &mut juliet).await;
 
-        cluster.routers[ROUTER].restart();
-        cluster.ready().await;
+        cluster.routers[FAULTY_ROUTER].restart();
+        cluster.wait_until_ready().await;
         // After this kill, a quorum needs the restarted router.
         cluster.routers[0].process.kill().await;
-        message_arrives(&mut juliet, &mut romeo).await;
+        send_until_delivered(&mut juliet, &mut romeo).await;
     });
 }
 
 /// A file system in an image file, for simulating power loss.
 struct Disk {
     image: PathBuf,
-    place: PathBuf,
+    mount_point: PathBuf,
 }
 
 impl Disk {
     /// Moves the Raft log of a stopped router onto a new disk.
-    async fn put_under(router: &Node) -> Self {
-        let (place, image) = (router.data().join("raft"), router.data().join("disk"));
+    async fn create_for_router(router: &Node) -> Self {
+        let (mount_point, image) = (router.data_directory().join("raft"), router.data_directory().join("disk"));
         let line = "truncate -s 256M \"$2\"; mkfs.ext4 -q -F \"$2\"; mv \"$1\" \"$1.old\"; mkdir \"$1\"";
-        shell(line, &[&place, &image]).await;
-        let disk = Self { image, place };
+        shell(line, &[&mount_point, &image]).await;
+        let disk = Self { image, mount_point };
         disk.mount().await;
-        shell("cp -a --sparse=always \"$1.old/.\" \"$1\"; sync --file-system \"$1\"", &[&disk.place]).await;
+        shell("cp -a --sparse=always \"$1.old/.\" \"$1\"; sync --file-system \"$1\"", &[&disk.mount_point]).await;
         disk
     }
 
@@ -271,7 +271,7 @@ impl Disk {
     /// written out.
     async fn mount(&self) {
         let line = "mount \"$(losetup --find --show --direct-io=on \"$2\")\" \"$1\"";
-        shell(line, &[&self.place, &self.image]).await;
+        shell(line, &[&self.mount_point, &self.image]).await;
     }
 
     /// Remounts the disk with the contents that it had when the power failed. Its router must already be killed.
@@ -279,7 +279,7 @@ impl Disk {
         // Copy the image while the newest writes are still only in memory, because unmounting would flush them.
         let line = "cp --sparse=always \"$2\" \"$2.kept\"; device=$(findmnt -no SOURCE \"$1\"); umount \"$1\"; losetup -d \"$device\"; \
                     mv \"$2.kept\" \"$2\"";
-        shell(line, &[&self.place, &self.image]).await;
+        shell(line, &[&self.mount_point, &self.image]).await;
         self.mount().await;
     }
 }
@@ -289,27 +289,27 @@ impl Disk {
 fn f16_nothing_acknowledged_is_lost_when_the_power_fails() {
     sandbox::run(async {
         let (database, url) = postgres::Server::start().await;
-        let mut cluster = Cluster::start_on(&Options::default(), &url).await;
+        let mut cluster = Cluster::start_on_database(&Options::default(), &url).await;
         let mut disks = Vec::new();
         for router in &mut cluster.routers {
             router.process.terminate().await;
-            disks.push(Disk::put_under(router).await);
+            disks.push(Disk::create_for_router(router).await);
             router.restart();
-            router.ready().await;
+            router.wait_until_ready().await;
         }
-        cluster.ready().await;
-        let fail = async |scene: &mut Scene, routers: usize| {
+        cluster.wait_until_ready().await;
+        let fail = async |scene: &mut Testbed, routers: usize| {
             let without_power = scene.cluster.routers.iter_mut().zip(&disks).take(routers);
-            let mut dark = without_power.collect::<Vec<_>>();
-            for (router, _) in &mut dark {
+            let mut powered_off = without_power.collect::<Vec<_>>();
+            for (router, _) in &mut powered_off {
                 router.process.kill().await;
             }
-            for (router, disk) in dark {
+            for (router, disk) in powered_off {
                 disk.lose_power().await;
                 router.restart();
             }
-            scene.cluster.ready().await;
+            scene.cluster.wait_until_ready().await;
         };
-        live_through(scene(cluster, database, url, PACE).await, &[1, 3], fail).await;
+        run_with_faults(build_scene(cluster, database, url, SEND_INTERVAL).await, &[1, 3], fail).await;
     });
 }

@@ -37,5 +37,5 @@ mod threats;
 mod tidy;
 mod traces;
 mod transcripts;
-mod verona;
+mod fixtures;
 mod web;

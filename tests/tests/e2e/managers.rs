@@ -11,7 +11,7 @@ fn address(name: &str) -> String {
 }
 
 /// Waits until a connection manager's metrics report the expected state of limit sharing.
-async fn shares(node: &Node, is_shared: bool) {
+async fn wait_for_limit_sharing(node: &Node, is_shared: bool) {
     let wanted = format!("\nxmpp_server_limits_shared {}\n", u8::from(is_shared));
     until(&format!("{} to say{wanted}", node.name), async || {
         http::get(node.http, "/metrics").await.filter(|(_, metrics)| metrics.contains(&wanted))
@@ -29,33 +29,33 @@ fn f24_limits_are_shared_through_redis_and_managers_tolerate_its_outage() {
         cluster.access.add_user(&address("romeo")).await;
         let log_in = async |manager: usize| {
             let config = cluster.access.client(&address("romeo"), manager);
-            Player::logged_in("romeo", config).await.leave().await;
+            Player::logged_in("romeo", config).await.close_stream().await;
         };
         for node in &cluster.managers {
-            shares(node, true).await;
+            wait_for_limit_sharing(node, true).await;
         }
 
         redis.process.signal("STOP").await;
         log_in(0).await;
         for node in &cluster.managers {
-            shares(node, false).await;
+            wait_for_limit_sharing(node, false).await;
         }
         log_in(1).await;
         redis.process.signal("CONT").await;
         for node in &cluster.managers {
-            shares(node, true).await;
+            wait_for_limit_sharing(node, true).await;
         }
         redis.process.kill().await;
         log_in(0).await;
         for node in &cluster.managers {
-            shares(node, false).await;
+            wait_for_limit_sharing(node, false).await;
         }
         log_in(1).await;
         redis.restart().await;
         for node in &cluster.managers {
-            shares(node, true).await;
-            let told = node.process.log().matches("limits apply per connection manager").count();
-            assert_eq!(told, 2, "once for each time: {}", node.process.log());
+            wait_for_limit_sharing(node, true).await;
+            let warnings = node.process.log().matches("limits apply per connection manager").count();
+            assert_eq!(warnings, 2, "once for each time: {}", node.process.log());
         }
 
         // A client that guesses passwords at one connection manager is banned at the other as well.
@@ -65,24 +65,24 @@ fn f24_limits_are_shared_through_redis_and_managers_tolerate_its_outage() {
             config.password = "wrong".into();
             assert!(Player::new("guesser", config).try_log_in().await.is_err());
         }
-        let is_let_in = async || {
+        let is_admitted = async || {
             let mut newcomer = Player::new("newcomer", cluster.access.client(&address("romeo"), 1));
             newcomer.connect().await;
-            newcomer.try_send(&vesta_tests::player::header(DOMAIN)).await;
+            newcomer.try_send(&vesta_tests::player::stream_header(DOMAIN)).await;
             newcomer.receive().await != Incoming::ConnectionEnd
         };
-        until("a ban to hold at the other connection manager", async || (!is_let_in().await).then_some(())).await;
+        until("a ban to hold at the other connection manager", async || (!is_admitted().await).then_some(())).await;
         romeo.ping().await;
-        let config = cluster.managers[0].data().with_file_name("vesta.toml");
+        let config = cluster.managers[0].data_directory().with_file_name("vesta.toml");
         let ban = async |arguments: &[&str]| {
             let config = config.to_str().expect("a plain path");
-            vesta(&[&["ctl", "ban", "--config", config], arguments].concat(), "").await.success()
+            vesta(&[&["ctl", "ban", "--config", config], arguments].concat(), "").await.expect_success()
         };
         assert!(ban(&["list"]).await.starts_with("127.0.0.1\t"));
         ban(&["lift", "127.0.0.1"]).await;
-        until("a ban that was lifted to end", async || is_let_in().await.then_some(())).await;
+        until("a ban that was lifted to end", async || is_admitted().await.then_some(())).await;
         ban(&["add", "127.0.0.1", "--for", "2 h"]).await;
-        until("an operator's ban to hold", async || (!is_let_in().await).then_some(())).await;
+        until("an operator's ban to hold", async || (!is_admitted().await).then_some(())).await;
     });
 }
 

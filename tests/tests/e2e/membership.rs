@@ -7,7 +7,7 @@ use vesta_tests::process::vesta;
 use vesta_tests::{http, postgres, run, until};
 
 async fn status(cluster: &Cluster) -> Value {
-    serde_json::from_str(&cluster.access.administer(&["cluster", "status", "--json"], "").await).expect("JSON")
+    serde_json::from_str(&cluster.access.ctl_with_retry(&["cluster", "status", "--json"], "").await).expect("JSON")
 }
 
 async fn restart_with(node: &mut Node, variables: &[(&str, &str)]) {
@@ -16,7 +16,7 @@ async fn restart_with(node: &mut Node, variables: &[(&str, &str)]) {
     node.restart();
 }
 
-async fn not_ready_because(node: &Node, reason: &str) {
+async fn wait_until_not_ready(node: &Node, reason: &str) {
     until(&format!("{} to report {reason:?}", node.name), async || {
         http::get(node.http, "/readyz").await.filter(|(status, body)| *status == 503 && body.contains(reason))
     })
@@ -37,7 +37,7 @@ async fn chat(cluster: &Cluster, account: &str) {
 fn one_certificate_per_role_serves_all_nodes_and_managers_write_nothing() {
     run(async {
         let mut cluster = Cluster::start().await;
-        let directory = cluster.certificates.authority().parent().unwrap().display().to_string();
+        let directory = cluster.certificates.ca_certificate().parent().unwrap().display().to_string();
         let Cluster { routers, managers, .. } = &mut cluster;
         for (role, nodes) in [("session-router", routers), ("connection-manager", managers)] {
             vesta(
@@ -45,21 +45,21 @@ fn one_certificate_per_role_serves_all_nodes_and_managers_write_nothing() {
                 "",
             )
             .await
-            .success();
+            .expect_success();
             let (certificate, key) = (format!("{directory}/{role}.pem"), format!("{directory}/{role}.key"));
             let mut variables = vec![("VESTA_CLUSTER_CERTIFICATE", certificate.as_str()), ("VESTA_CLUSTER_KEY", &key)];
             // Without a configured name, both connection managers use the machine's host name.
             variables.extend((role == "connection-manager").then_some(("VESTA_NAME", "")));
             for node in nodes {
                 restart_with(node, &variables).await;
-                node.ready().await;
+                node.wait_until_ready().await;
             }
         }
         cluster.access.add_user(&format!("juliet@{DOMAIN}")).await;
         chat(&cluster, "juliet").await;
         let host_name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
         assert_eq!(status(&cluster).await["connection_managers"][1]["name"], host_name.trim());
-        assert!(cluster.managers.iter().all(|manager| !manager.data().exists()));
+        assert!(cluster.managers.iter().all(|manager| !manager.data_directory().exists()));
 
         let expiry = async |kind| {
             let series = format!("vesta_certificate_expiry_timestamp_seconds{{kind=\"{kind}\"}}");
@@ -75,12 +75,12 @@ fn unreachable_router_is_not_ready_and_all_routers_can_change_address_at_once() 
     run(async {
         let mut cluster = Cluster::start().await;
         cluster.access.add_user(&format!("juliet@{DOMAIN}")).await;
-        let nowhere = free_address(None).to_string();
-        restart_with(&mut cluster.routers[2], &[("VESTA_CLUSTER_ADDRESS", &nowhere)]).await;
-        not_ready_because(&cluster.routers[2], &nowhere).await;
+        let unreachable_address = free_address(None).to_string();
+        restart_with(&mut cluster.routers[2], &[("VESTA_CLUSTER_ADDRESS", &unreachable_address)]).await;
+        wait_until_not_ready(&cluster.routers[2], &unreachable_address).await;
         let text = until("the status to name the address", async || {
-            let text = cluster.access.administer(&["cluster", "status"], "").await;
-            text.lines().any(|line| line.contains("router-2 is not ready") && line.contains(&nowhere)).then_some(text)
+            let text = cluster.access.ctl_with_retry(&["cluster", "status"], "").await;
+            text.lines().any(|line| line.contains("router-2 is not ready") && line.contains(&unreachable_address)).then_some(text)
         });
         assert!(!text.await.contains("every shard is in its place"));
         assert_eq!(status(&cluster).await["settled"], false);
@@ -95,7 +95,7 @@ fn unreachable_router_is_not_ready_and_all_routers_can_change_address_at_once() 
         for manager in &mut cluster.managers {
             restart_with(manager, &[]).await;
         }
-        cluster.ready().await;
+        cluster.wait_until_ready().await;
         chat(&cluster, "juliet").await;
     });
 }
@@ -104,27 +104,27 @@ fn unreachable_router_is_not_ready_and_all_routers_can_change_address_at_once() 
 fn surplus_router_hands_over_despite_sigterm_and_then_waits_or_rejoins() {
     run(async {
         let mut cluster = Cluster::start().await;
-        cluster.access.administer(&["cluster", "size", "1"], "").await;
+        cluster.access.ctl_with_retry(&["cluster", "size", "1"], "").await;
         for router in &mut cluster.routers[1..] {
             // Kubernetes signals all surplus pods at once. A router that has already left the cluster has exited and needs no signal.
-            if router.process.runs() {
+            if router.process.is_running() {
                 router.process.signal("TERM").await;
             }
         }
-        let waited = cluster.access.administer(&["cluster", "size", "1", "--wait", "--timeout", "45s"], "").await;
+        let waited = cluster.access.ctl_with_retry(&["cluster", "size", "1", "--wait", "--timeout", "45s"], "").await;
         assert!(waited.ends_with("1 routers of at most 1, every shard is in its place\n"), "{waited}");
         for router in &mut cluster.routers[1..] {
-            assert_eq!(router.process.ended().await.code(), Some(0));
+            assert_eq!(router.process.wait_for_exit().await.code(), Some(0));
         }
 
         cluster.routers[1].restart();
-        not_ready_because(&cluster.routers[1], "set cluster.rejoin").await;
+        wait_until_not_ready(&cluster.routers[1], "set cluster.rejoin").await;
         restart_with(&mut cluster.routers[1], &[("VESTA_CLUSTER_REJOIN", "true")]).await;
-        cluster.routers[1].process.logs("reached its size limit").await;
+        cluster.routers[1].process.wait_for_log("reached its size limit").await;
         let timed_out = cluster.access.ctl(&["cluster", "size", "3", "--wait", "--timeout", "1s"], "").await;
-        assert!(timed_out.code == Some(1) && timed_out.errors.contains("timed out"), "{timed_out:?}");
-        cluster.access.administer(&["cluster", "size", "2", "--wait"], "").await;
-        cluster.routers[1].ready().await;
+        assert!(timed_out.code == Some(1) && timed_out.stderr.contains("timed out"), "{timed_out:?}");
+        cluster.access.ctl_with_retry(&["cluster", "size", "2", "--wait"], "").await;
+        cluster.routers[1].wait_until_ready().await;
         let status = status(&cluster).await;
         assert_eq!((&status["settled"], &status["routers"][1]["name"]), (&true.into(), &"router-1".into()));
     });
@@ -133,16 +133,16 @@ fn surplus_router_hands_over_despite_sigterm_and_then_waits_or_rejoins() {
 #[test]
 fn auto_recover_takes_over_a_database_only_after_its_cluster_is_gone() {
     run(async {
-        let url = postgres::database().await;
-        let mut cluster = Cluster::start_of(1, &Options::with_overrides("cluster.auto_recover = true"), &url).await;
+        let url = postgres::create_database().await;
+        let mut cluster = Cluster::start_with_routers(1, &Options::with_overrides("cluster.auto_recover = true"), &url).await;
         cluster.access.add_user(&format!("juliet@{DOMAIN}")).await;
         let first = status(&cluster).await["cluster"].clone();
 
         // Start a second installation on the same database. Its `cluster.join` does not point to the first.
         cluster.add_router().await;
         cluster.routers[1].process.kill().await;
-        cluster.access.administer(&["cluster", "size", "1", "--wait"], "").await;
-        let data = cluster.routers[1].data();
+        cluster.access.ctl_with_retry(&["cluster", "size", "1", "--wait"], "").await;
+        let data = cluster.routers[1].data_directory();
         assert!(!data.exists() || std::fs::remove_dir_all(&data).is_ok());
         let own = cluster.routers[1].internal.unwrap().to_string();
         cluster.routers[1].place.environment = vec![("VESTA_CLUSTER_JOIN".into(), own.clone())];
@@ -154,16 +154,16 @@ fn auto_recover_takes_over_a_database_only_after_its_cluster_is_gone() {
             (seen.len() > 7).then_some(())
         })
         .await;
-        not_ready_because(&cluster.routers[1], "waiting to join").await;
+        wait_until_not_ready(&cluster.routers[1], "waiting to join").await;
 
         cluster.routers[0].process.kill().await;
-        cluster.routers[1].ready().await;
-        cluster.access.administered = data;
+        cluster.routers[1].wait_until_ready().await;
+        cluster.access.admin_data_directory = data;
         assert_ne!(status(&cluster).await["cluster"], first);
         for manager in &mut cluster.managers {
             restart_with(manager, &[("VESTA_CLUSTER_JOIN", &own)]).await;
         }
-        cluster.ready().await;
+        cluster.wait_until_ready().await;
         chat(&cluster, "juliet").await;
     });
 }

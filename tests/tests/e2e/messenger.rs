@@ -6,7 +6,7 @@ use tokio::process::Command;
 use vesta_client::xmpp::{Element, ns};
 use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single, free_address};
 use vesta_tests::player::Player;
-use vesta_tests::process::{Place, Process, system_program};
+use vesta_tests::process::{ProcessOptions, Process, system_program};
 use vesta_tests::{postgres, run, until};
 
 const SERVICE: &str = "pubsub.vesta.example";
@@ -20,18 +20,18 @@ async fn new_user(access: &Access, name: &str, manager: usize) -> Player {
     log_in(access, name, manager).await
 }
 
-fn text(element: &Element) -> String {
+fn to_xml(element: &Element) -> String {
     String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
 }
 
 /// Waits for a stanza that contains all of these words.
-async fn sees(player: &mut Player, words: &str) -> Element {
-    player.wait_for(words, |it| words.split(' ').all(|word| text(it).contains(word))).await
+async fn expect_stanza(player: &mut Player, words: &str) -> Element {
+    player.wait_for(words, |it| words.split(' ').all(|word| to_xml(it).contains(word))).await
 }
 
 async fn pubsub(player: &mut Player, kind: &str, request: &str) -> Element {
     player
-        .ask(&format!("type='{kind}' to='{SERVICE}'"), &format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB))
+        .send_iq(&format!("type='{kind}' to='{SERVICE}'"), &format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB))
         .await
 }
 
@@ -41,7 +41,7 @@ fn publish(node: usize, id: usize) -> String {
 
 #[track_caller]
 fn assert_result(answer: &Element) {
-    assert_eq!(answer.attribute("type"), Some("result"), "{}", text(answer));
+    assert_eq!(answer.attribute("type"), Some("result"), "{}", to_xml(answer));
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn acknowledged_items_and_subscriptions_survive_the_kill_of_a_leader() {
             let items = answer.children().flat_map(Element::children).flat_map(Element::children);
             stored.extend(items.filter_map(|item| item.attribute("id").map(str::to_owned)));
             assert_result(&pubsub(&mut juliet, "set", &publish(node, ITEMS)).await);
-            sees(&mut romeo, &format!("node='n{node}' id='{ITEMS}'")).await;
+            expect_stanza(&mut romeo, &format!("node='n{node}' id='{ITEMS}'")).await;
         }
         stored.sort();
         assert_eq!(stored, Vec::from_iter(acknowledged));
@@ -97,7 +97,7 @@ fn detached_session_is_notified_of_a_room_message_and_a_call() {
             (new_user(access, "juliet", 0).await, new_user(access, "romeo", 1).await, new_user(access, "app", 1).await);
         assert_result(
             &juliet
-                .ask("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='phone'/>", app.address()))
+                .send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='phone'/>", app.address()))
                 .await,
         );
         for player in [&mut romeo, &mut juliet] {
@@ -108,19 +108,19 @@ fn detached_session_is_notified_of_a_room_message_and_a_call() {
                     ns::MUC
                 ))
                 .await;
-            sees(player, "<subject").await;
+            expect_stanza(player, "<subject").await;
             let open = format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER);
-            player.ask(&format!("type='set' to='ball@rooms.{DOMAIN}'"), &open).await;
+            player.send_iq(&format!("type='set' to='ball@rooms.{DOMAIN}'"), &open).await;
         }
         juliet.send(&format!("<enable xmlns='{}' resume='true'/>", ns::STREAM_MANAGEMENT)).await;
-        sees(&mut juliet, "<enabled").await;
-        juliet.vanish();
+        expect_stanza(&mut juliet, "<enabled").await;
+        juliet.drop_connection();
         romeo.send(&format!("<message type='groupchat' to='ball@rooms.{DOMAIN}'><body>Dance</body></message>")).await;
-        sees(&mut app, "node='phone' <notification").await;
+        expect_stanza(&mut app, "node='phone' <notification").await;
         let mut desktop = Player::online("desktop", access.client(&format!("juliet@{DOMAIN}/desktop"), 1)).await;
         romeo.send(&format!("<message type='chat' to='juliet@{DOMAIN}'><propose xmlns='urn:xmpp:jingle-message:0' id='call'/></message>")).await;
-        sees(&mut desktop, "<propose").await;
-        sees(&mut app, "node='phone' <notification").await;
+        expect_stanza(&mut desktop, "<propose").await;
+        expect_stanza(&mut app, "node='phone' <notification").await;
     });
 }
 
@@ -140,7 +140,7 @@ fn coturn_accepts_the_credentials_and_refuses_others() {
             "--use-auth-secret",
             "--static-auth-secret=shared secret",
         ];
-        let place = [
+        let listen_arguments = [
             "-r",
             DOMAIN,
             "-L",
@@ -159,9 +159,9 @@ fn coturn_accepts_the_credentials_and_refuses_others() {
         let _coturn = Process::start_program(
             "coturn",
             &system_program("turnserver"),
-            &[&arguments[..], &place].concat(),
+            &[&arguments[..], &listen_arguments].concat(),
             &directory.path().join("log"),
-            &Place::default(),
+            &ProcessOptions::default(),
         );
         until("coturn to listen", async || tokio::net::TcpStream::connect(turn).await.ok()).await;
         let config =
@@ -169,7 +169,7 @@ fn coturn_accepts_the_credentials_and_refuses_others() {
         let single = Single::start_with(&Options::with_overrides(&config)).await;
         let answer = new_user(&single.access, "juliet", 0)
             .await
-            .ask(&format!("type='get' to='{DOMAIN}'"), "<services xmlns='urn:xmpp:extdisco:2'/>")
+            .send_iq(&format!("type='get' to='{DOMAIN}'"), "<services xmlns='urn:xmpp:extdisco:2'/>")
             .await;
         let service = answer.children().flat_map(Element::children).next().unwrap();
         let [username, password, port, host] =
@@ -190,8 +190,8 @@ fn coturn_accepts_the_credentials_and_refuses_others() {
 #[test]
 fn group_of_5000_takes_effect_on_all_nodes_without_roster_rows() {
     run(async {
-        let database = postgres::database().await;
-        let cluster = Cluster::start_on(&Options::default(), &database).await;
+        let database = postgres::create_database().await;
+        let cluster = Cluster::start_on_database(&Options::default(), &database).await;
         let access = &cluster.access;
         let (mut juliet, mut romeo) = (new_user(access, "juliet", 0).await, new_user(access, "romeo", 1).await);
         let copies = format!(
@@ -199,28 +199,28 @@ fn group_of_5000_takes_effect_on_all_nodes_without_roster_rows() {
         );
         postgres::execute(&database, &copies).await;
         let group = async |verb, rest: &[&str], input: &str| {
-            access.administer(&[&["group", verb, DOMAIN, "All <staff>"], rest].concat(), input).await
+            access.ctl_with_retry(&[&["group", verb, DOMAIN, "All <staff>"], rest].concat(), input).await
         };
         group("create", &[], "").await;
         let file: String = (1..=4_998).map(|number| format!("u{number}\r\n")).collect();
         assert!(group("add", &["juliet", "--file", "-"], &format!("\u{feff}# Staff\r\n{file}")).await.contains("4999"));
         group("add", &["romeo"], "").await;
-        sees(&mut juliet, "<presence from='romeo@").await;
-        sees(&mut romeo, "<presence from='juliet@").await;
-        let roster = romeo.ask("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
+        expect_stanza(&mut juliet, "<presence from='romeo@").await;
+        expect_stanza(&mut romeo, "<presence from='juliet@").await;
+        let roster = romeo.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
         assert_eq!(roster.children().flat_map(Element::children).count(), 4_999);
         assert_eq!(postgres::execute(&database, "SELECT count(*) FROM roster_items").await, "0");
-        romeo.leave().await;
-        sees(&mut juliet, "unavailable from='romeo@").await;
+        romeo.close_stream().await;
+        expect_stanza(&mut juliet, "unavailable from='romeo@").await;
         let mut romeo = log_in(access, "romeo", 0).await;
-        sees(&mut juliet, "<presence from='romeo@").await;
-        romeo.ask("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
+        expect_stanza(&mut juliet, "<presence from='romeo@").await;
+        romeo.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
         group("remove", &["juliet"], "").await;
-        sees(&mut romeo, "'remove' juliet@").await;
-        sees(&mut juliet, "unavailable from='romeo@").await;
-        assert_eq!(access.administer(&["group", "list", DOMAIN], "").await, "All <staff>\n");
+        expect_stanza(&mut romeo, "'remove' juliet@").await;
+        expect_stanza(&mut juliet, "unavailable from='romeo@").await;
+        assert_eq!(access.ctl_with_retry(&["group", "list", DOMAIN], "").await, "All <staff>\n");
         group("delete", &[], "").await;
-        assert!(access.ctl(&["group", "show", DOMAIN, "All <staff>"], "").await.errors.contains("there is no group"));
+        assert!(access.ctl(&["group", "show", DOMAIN, "All <staff>"], "").await.stderr.contains("there is no group"));
     });
 }
 
@@ -230,7 +230,7 @@ fn invitation_registers_one_account() {
         let cluster =
             Cluster::start_with(&Options::with_overrides("modules.invitations.accounts = 'administrators'")).await;
         let access = &cluster.access;
-        let link = access.administer(&["invite", "create", DOMAIN], "").await;
+        let link = access.ctl_with_retry(&["invite", "create", DOMAIN], "").await;
         let preauth = format!(
             "<preauth xmlns='{}' token='{}'/>",
             ns::PREAUTH,
@@ -239,22 +239,22 @@ fn invitation_registers_one_account() {
         for (name, expected) in [("romeo", Some("result")), ("paris", Some("error"))] {
             let mut player = Player::new(name, access.client(&format!("{name}@{DOMAIN}"), 0));
             player.connect().await;
-            player.secure().await;
-            player.open().await;
-            sees(&mut player, "urn:xmpp:ibr-token:0").await;
+            player.start_tls().await;
+            player.open_stream().await;
+            expect_stanza(&mut player, "urn:xmpp:ibr-token:0").await;
             let query = format!(
                 "<query xmlns='jabber:iq:register'><username>{name}</username><password>{PASSWORD}</password></query>"
             );
             for request in [&preauth, &query] {
-                assert_eq!(player.ask("type='set'", request).await.attribute("type"), expected, "{request}");
+                assert_eq!(player.send_iq("type='set'", request).await.attribute("type"), expected, "{request}");
             }
         }
         log_in(access, "romeo", 1).await;
-        access.administer(&["invite", "create", &format!("paris@{DOMAIN}")], "").await;
-        let list = access.administer(&["invite", "list", DOMAIN], "").await;
+        access.ctl_with_retry(&["invite", "create", &format!("paris@{DOMAIN}")], "").await;
+        let list = access.ctl_with_retry(&["invite", "list", DOMAIN], "").await;
         assert!(list.lines().count() == 1 && list.contains("paris"), "{list}");
-        access.administer(&["invite", "revoke", DOMAIN, list.split('\t').next().unwrap()], "").await;
-        assert_eq!(access.administer(&["invite", "list", DOMAIN], "").await, "");
+        access.ctl_with_retry(&["invite", "revoke", DOMAIN, list.split('\t').next().unwrap()], "").await;
+        assert_eq!(access.ctl_with_retry(&["invite", "list", DOMAIN], "").await, "");
     });
 }
 
@@ -265,30 +265,30 @@ fn administrator_manages_nodes_and_reads_reports() {
         let access = &single.access;
         let mut juliet = new_user(access, "juliet", 0).await;
         let node = async |verb, rest: &[&str]| access.ctl(&[&["pubsub", verb, SERVICE, "n1"], rest].concat(), "").await;
-        assert!(node("create", &["titel=News"]).await.errors.contains("no setting \"titel\""));
-        node("create", &["title=News", "access_model=whitelist"]).await.success();
-        node("affiliation", &[&format!("juliet@{DOMAIN}"), "publisher"]).await.success();
-        node("configure", &["max_items=max"]).await.success();
+        assert!(node("create", &["titel=News"]).await.stderr.contains("no setting \"titel\""));
+        node("create", &["title=News", "access_model=whitelist"]).await.expect_success();
+        node("affiliation", &[&format!("juliet@{DOMAIN}"), "publisher"]).await.expect_success();
+        node("configure", &["max_items=max"]).await.expect_success();
         assert_result(&pubsub(&mut juliet, "set", &publish(1, 1)).await);
-        let shown = node("show", &[]).await.success();
+        let shown = node("show", &[]).await.expect_success();
         assert!(shown.contains("max_items=max") && shown.contains("publisher\tjuliet@"), "{shown}");
-        assert_eq!(access.administer(&["pubsub", "list", SERVICE], "").await, "n1\tNews\n");
-        node("purge", &[]).await.success();
-        assert!(!text(&pubsub(&mut juliet, "get", "<items node='n1'/>").await).contains("<entry"));
-        node("delete", &[]).await.success();
-        assert!(node("show", &[]).await.errors.contains("there is no node"));
+        assert_eq!(access.ctl_with_retry(&["pubsub", "list", SERVICE], "").await, "n1\tNews\n");
+        node("purge", &[]).await.expect_success();
+        assert!(!to_xml(&pubsub(&mut juliet, "get", "<items node='n1'/>").await).contains("<entry"));
+        node("delete", &[]).await.expect_success();
+        assert!(node("show", &[]).await.stderr.contains("there is no node"));
 
         let report =
             "<report xmlns='urn:xmpp:reporting:1' reason='urn:xmpp:reporting:spam'><text>two\nlines</text></report>";
         assert_result(
             &juliet
-                .ask(
+                .send_iq(
                     "type='set'",
                     &format!("<block xmlns='urn:xmpp:blocking'><item jid='spam.example'>{report}</item></block>"),
                 )
                 .await,
         );
-        let reports = access.administer(&["report", "list", DOMAIN], "").await;
+        let reports = access.ctl_with_retry(&["report", "list", DOMAIN], "").await;
         assert!(reports.contains("\tspam.example\tspam\tjuliet@") && reports.ends_with("two\\nlines\n"), "{reports}");
     });
 }

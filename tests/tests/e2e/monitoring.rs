@@ -9,15 +9,15 @@ use std::time::Duration;
 use rcgen::{CertificateParams, KeyPair};
 use serde_json::Value;
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, free_address};
-use vesta_tests::ledger::crew::{Crew, Plan};
+use vesta_tests::ledger::clients::{Clients, Workload};
 use vesta_tests::ledger::rooms::Rooms;
 use vesta_tests::otlp::Receiver;
-use vesta_tests::process::{Place, Process};
-use vesta_tests::prometheus::{Prometheus, deployed};
+use vesta_tests::process::{ProcessOptions, Process};
+use vesta_tests::prometheus::{Prometheus, monitoring_path};
 use vesta_tests::{http, postgres, run, until};
 
 /// Series that must be positive under this load. The other checks would miss a metric that is registered but never updated.
-const POSITIVE: [&str; 17] = [
+const POSITIVE_SERIES: [&str; 17] = [
     "xmpp_server_delivery_duration_seconds_sum{kind='direct'}",
     "xmpp_server_delivery_duration_seconds_sum{kind='room'}",
     "xmpp_server_ack_duration_seconds_sum",
@@ -39,32 +39,32 @@ const POSITIVE: [&str; 17] = [
 
 /// The queries of all panels, and of all annotations, with Grafana's variables set to "All".
 fn dashboard_queries() -> [Vec<String>; 2] {
-    let files = std::fs::read_dir(deployed("dashboards")).expect("the dashboards");
+    let files = std::fs::read_dir(monitoring_path("dashboards")).expect("the dashboards");
     let read =
         |file: std::io::Result<std::fs::DirEntry>| std::fs::read(file.expect("an entry").path()).expect("a file");
-    let boards: Vec<Value> = files.map(|file| serde_json::from_slice(&read(file)).expect("JSON")).collect();
+    let dashboards: Vec<Value> = files.map(|file| serde_json::from_slice(&read(file)).expect("JSON")).collect();
     let list = |value: &Value| value.as_array().expect("a list").clone();
     let query = |target: Value| {
         let text =
             target["expr"].as_str().expect("a query").replace("$__rate_interval", "1m").replace("$__range", "1h");
         ["$namespace", "$job", "$instance"].iter().fold(text, |text, variable| text.replace(variable, ".*"))
     };
-    let targets = boards.iter().flat_map(|it| list(&it["panels"])).flat_map(|panel| list(&panel["targets"]));
-    [targets.map(query).collect(), boards.iter().flat_map(|it| list(&it["annotations"]["list"])).map(query).collect()]
+    let targets = dashboards.iter().flat_map(|it| list(&it["panels"])).flat_map(|panel| list(&panel["targets"]));
+    [targets.map(query).collect(), dashboards.iter().flat_map(|it| list(&it["annotations"]["list"])).map(query).collect()]
 }
 
 /// Puts the cluster under load, and checks that every query is valid and has data. Counters are exported from zero, so every query must
 /// have data, even for events that never happened.
 async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
-    let plan = Plan { pairs: 2, away: 0, pace: Duration::from_millis(100) };
-    let mut crew = Crew::assemble(plan, "monitoring", &cluster.access, cluster.access.clone()).await;
+    let plan = Workload { pairs: 2, offline_accounts: 0, message_interval: Duration::from_millis(100) };
+    let mut workload = Clients::start(plan, "monitoring", &cluster.access, cluster.access.clone()).await;
     for number in 0..3 {
         cluster.access.add_user(&format!("occupant-{number}@{DOMAIN}")).await;
     }
-    let mut rooms = Rooms::fill(1, 3, "monitoring", &cluster.access).await;
-    crew.write();
-    rooms.talk(Duration::from_millis(200));
-    for series in POSITIVE {
+    let mut rooms = Rooms::populate(1, 3, "monitoring", &cluster.access).await;
+    workload.start_sending();
+    rooms.start_sending(Duration::from_millis(200));
+    for series in POSITIVE_SERIES {
         let query = format!("max(max_over_time({series}[5m])) > 0");
         until(&query, async || prometheus.values(&query).await.pop()).await;
     }
@@ -84,12 +84,12 @@ async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
         found[0]["exemplars"][0]["labels"]["trace_id"].as_str().map(str::len)
     };
     assert_eq!(until("an exemplar", exemplar).await, 32);
-    crew.quiet().await;
-    assert_eq!(rooms.judge().await, []);
+    workload.stop_and_drain().await;
+    assert_eq!(rooms.stop_and_check().await, []);
 }
 
 /// Checks that an alert's expression is false, causes the fault, and waits until it is true.
-async fn fires(prometheus: &Prometheus, alert: &str, fault: impl Future<Output = ()>) {
+async fn assert_alert_fires(prometheus: &Prometheus, alert: &str, fault: impl Future<Output = ()>) {
     let (_, expression) = prometheus.alerts().await.into_iter().find(|(name, _)| name == alert).expect("the alert");
     assert_eq!(prometheus.values(&expression).await, [0.0; 0], "{alert} is true in a healthy cluster");
     fault.await;
@@ -109,8 +109,8 @@ fn every_query_has_data_and_faults_raise_their_alerts() {
         let (receiver, (database, url)) = (Receiver::start().await, postgres::Server::start().await);
         let settings =
             format!("[telemetry]\notlp = 'http://{}'\nprotocol = 'http/protobuf'\ntrace_ratio = 0.5", receiver.http);
-        let mut cluster = Cluster::start_on(&Options::with_overrides(&settings), &url).await;
-        let prometheus = Prometheus::scraping(cluster.nodes().map(|node| node.http)).await;
+        let mut cluster = Cluster::start_on_database(&Options::with_overrides(&settings), &url).await;
+        let prometheus = Prometheus::start_scraping(cluster.nodes().map(|node| node.http)).await;
         check_queries(&cluster, &prometheus).await;
         for node in cluster.nodes() {
             assert_passes_promtool(&http::get(node.http, "/metrics").await.unwrap().1);
@@ -119,7 +119,7 @@ fn every_query_has_data_and_faults_raise_their_alerts() {
         }
 
         let files = &cluster.access.certificate;
-        fires(&prometheus, "VestaCertificateExpiresSoon", async {
+        assert_alert_fires(&prometheus, "VestaCertificateExpiresSoon", async {
             let key = KeyPair::from_pem(&std::fs::read_to_string(&files.key).unwrap()).unwrap();
             let mut expiring = CertificateParams::new([DOMAIN.to_owned()]).unwrap();
             let now = prometheus.values("vector(time())").await[0];
@@ -127,9 +127,9 @@ fn every_query_has_data_and_faults_raise_their_alerts() {
             std::fs::write(&files.certificate, expiring.self_signed(&key).unwrap().pem()).unwrap();
         })
         .await;
-        fires(&prometheus, "VestaDatabaseDown", database.kill()).await;
-        fires(&prometheus, "VestaQuorumAtRisk", cluster.routers[2].process.kill()).await;
-        fires(&prometheus, "VestaShardWithoutLeader", cluster.routers[1].process.kill()).await;
+        assert_alert_fires(&prometheus, "VestaDatabaseDown", database.kill()).await;
+        assert_alert_fires(&prometheus, "VestaQuorumAtRisk", cluster.routers[2].process.kill()).await;
+        assert_alert_fires(&prometheus, "VestaShardWithoutLeader", cluster.routers[1].process.kill()).await;
     });
 }
 
@@ -140,7 +140,7 @@ fn metrics_keep_their_names_through_the_collector() {
         let (receiver, directory) = (Receiver::start().await, tempfile::tempdir().unwrap());
         let [grpc, http, scraped] = [(); 3].map(|()| free_address(None));
         let arguments = [
-            &format!("--config={}", deployed("collector.yaml").display()),
+            &format!("--config={}", monitoring_path("collector.yaml").display()),
             &format!("--set=receivers.otlp.protocols.grpc.endpoint={grpc}"),
             &format!("--set=receivers.otlp.protocols.http.endpoint={http}"),
             &format!("--set=exporters.prometheus.endpoint={scraped}"),
@@ -149,8 +149,8 @@ fn metrics_keep_their_names_through_the_collector() {
             "--set=service.telemetry.metrics.level=none",
         ];
         let (program, log) = (std::env::var("VESTA_TEST_COLLECTOR").unwrap(), directory.path().join("log"));
-        let mut collector = Process::start_program("otelcol", Path::new(&program), &arguments, &log, &Place::default());
-        collector.logs("Everything is ready").await;
+        let mut collector = Process::start_program("otelcol", Path::new(&program), &arguments, &log, &ProcessOptions::default());
+        collector.wait_for_log("Everything is ready").await;
 
         // Routers export over gRPC, and connection managers over HTTP.
         let place = |name: &str| {
@@ -164,11 +164,11 @@ fn metrics_keep_their_names_through_the_collector() {
                 ("OTEL_TRACES_SAMPLER", "always_on"),
             ]
             .map(|(name, value)| (name.to_owned(), value.to_owned()));
-            Place { environment: variables.into(), ..Place::default() }
+            ProcessOptions { environment: variables.into(), ..ProcessOptions::default() }
         };
-        let cluster = Cluster::start_at(3, &Options::default(), &postgres::database().await, place).await;
+        let cluster = Cluster::start_with_placement(3, &Options::default(), &postgres::create_database().await, place).await;
         let (exported, direct) =
-            (Prometheus::scraping([scraped]).await, Prometheus::scraping(cluster.nodes().map(|it| it.http)).await);
+            (Prometheus::start_scraping([scraped]).await, Prometheus::start_scraping(cluster.nodes().map(|it| it.http)).await);
         check_queries(&cluster, &exported).await;
 
         let names = async |prometheus: &Prometheus| -> BTreeSet<String> {

@@ -51,7 +51,7 @@ fn blocked_log_output_does_not_stall_the_server() {
         single.access.add_user(&address("romeo")).await;
         let mut romeo = Player::online("romeo", single.access.client(&address("romeo"), 0)).await;
         romeo.ping().await;
-        romeo.leave().await;
+        romeo.close_stream().await;
         assert_eq!(single.process.terminate().await.code(), Some(0));
     });
 }
@@ -66,16 +66,16 @@ fn accounts_and_sessions_are_administered_by_ctl() {
         ctl.add_user(&address("juliet")).await;
         let again = ctl.ctl(&["user", "add", &romeo], "secret\n").await;
         assert_ne!(again.code, Some(0), "{again:?}");
-        assert!(again.errors.contains("exists"), "{again:?}");
-        let list = ctl.ctl(&["user", "list", DOMAIN], "").await.success();
+        assert!(again.stderr.contains("exists"), "{again:?}");
+        let list = ctl.ctl(&["user", "list", DOMAIN], "").await.expect_success();
         assert_eq!(list, format!("{}\n{romeo}\n", address("juliet")));
 
         let mut player = Player::online("romeo", ctl.client(&format!("{romeo}/orchard"), 0)).await;
-        let sessions = ctl.ctl(&["session", "list"], "").await.success();
+        let sessions = ctl.ctl(&["session", "list"], "").await.expect_success();
         assert!(sessions.starts_with(player.address()) && sessions.contains("priority 0"), "{sessions}");
-        ctl.ctl(&["session", "close", player.address()], "").await.success();
-        player.receive_the_rest().await;
-        assert_eq!(ctl.ctl(&["session", "list"], "").await.success(), "");
+        ctl.ctl(&["session", "close", player.address()], "").await.expect_success();
+        player.receive_until_closed().await;
+        assert_eq!(ctl.ctl(&["session", "list"], "").await.expect_success(), "");
 
         for (arguments, input, code) in [
             (&["user", "add", "no account"][..], "secret\n", 64),
@@ -85,10 +85,10 @@ fn accounts_and_sessions_are_administered_by_ctl() {
         ] {
             let refused = ctl.ctl(arguments, input).await;
             assert_eq!(refused.code, Some(code), "{refused:?}");
-            assert!(refused.errors.starts_with("vesta: "), "{refused:?}");
+            assert!(refused.stderr.starts_with("vesta: "), "{refused:?}");
         }
-        ctl.ctl(&["user", "remove", &romeo], "").await.success();
-        assert_eq!(ctl.ctl(&["user", "list", DOMAIN], "").await.success(), format!("{}\n", address("juliet")));
+        ctl.ctl(&["user", "remove", &romeo], "").await.expect_success();
+        assert_eq!(ctl.ctl(&["user", "list", DOMAIN], "").await.expect_success(), format!("{}\n", address("juliet")));
     });
 }
 
@@ -100,27 +100,27 @@ fn rooms_are_administered_by_ctl() {
         let (romeo, juliet) = (address("romeo"), address("juliet"));
         ctl.add_user(&romeo).await;
         let (service, room) = (format!("rooms.{DOMAIN}"), format!("balcony@rooms.{DOMAIN}"));
-        assert_eq!(ctl.ctl(&["room", "list", &service], "").await.success(), "");
+        assert_eq!(ctl.ctl(&["room", "list", &service], "").await.expect_success(), "");
         let create = ["room", "create", &room, "--owner", &juliet, "roomname=The balcony", "membersonly=1"];
-        ctl.ctl(&create, "").await.success();
-        assert_eq!(ctl.ctl(&["room", "list", &service], "").await.success(), format!("{room}\tThe balcony\n"));
+        ctl.ctl(&create, "").await.expect_success();
+        assert_eq!(ctl.ctl(&["room", "list", &service], "").await.expect_success(), format!("{room}\tThe balcony\n"));
         let again = ctl.ctl(&create, "").await;
-        assert!(again.code != Some(0) && again.errors.contains("is there already"), "{again:?}");
+        assert!(again.code != Some(0) && again.stderr.contains("is there already"), "{again:?}");
 
         let mut player = Player::online("romeo", ctl.client(&format!("{romeo}/orchard"), 0)).await;
-        let enter = format!("<presence to='{room}/romeo'><x xmlns='http://jabber.org/protocol/muc'/></presence>");
-        player.send(&enter).await;
+        let join_presence = format!("<presence to='{room}/romeo'><x xmlns='http://jabber.org/protocol/muc'/></presence>");
+        player.send(&join_presence).await;
         let refused = player.wait_for("the refusal", |it| it.attribute("type") == Some("error")).await;
         assert!(
             refused
                 .child(ns::CLIENT, "error")
                 .is_some_and(|it| it.child(ns::STANZA_ERRORS, "registration-required").is_some())
         );
-        ctl.ctl(&["room", "affiliation", &room, &romeo, "member"], "").await.success();
-        player.send(&enter).await;
+        ctl.ctl(&["room", "affiliation", &room, &romeo, "member"], "").await.expect_success();
+        player.send(&join_presence).await;
         player.wait_for("the subject", |it| it.child(ns::CLIENT, "subject").is_some()).await;
 
-        let shown = ctl.ctl(&["room", "show", &room], "").await.success();
+        let shown = ctl.ctl(&["room", "show", &room], "").await.expect_success();
         for line in [
             "membersonly=1".to_owned(),
             "roomname=The balcony".into(),
@@ -130,31 +130,31 @@ fn rooms_are_administered_by_ctl() {
         ] {
             assert!(shown.lines().any(|it| it == line), "{line:?} is not in\n{shown}");
         }
-        ctl.ctl(&["room", "configure", &room, "roomname=The garden"], "").await.success();
+        ctl.ctl(&["room", "configure", &room, "roomname=The garden"], "").await.expect_success();
         player.wait_for("what has changed", |it| it.child(ns::MUC_USER, "x").is_some()).await;
-        ctl.ctl(&["room", "kick", &room, "romeo", "--reason", "It is day"], "").await.success();
+        ctl.ctl(&["room", "kick", &room, "romeo", "--reason", "It is day"], "").await.expect_success();
         let kicked = player.wait_for("the farewell", |it| it.attribute("type") == Some("unavailable")).await;
         assert!(format!("{kicked:?}").contains("It is day"), "{kicked:?}");
-        player.send(&enter).await;
+        player.send(&join_presence).await;
         player.wait_for("the subject", |it| it.child(ns::CLIENT, "subject").is_some()).await;
 
-        ctl.ctl(&["room", "close", &room, "--reason", "Banished"], "").await.success();
+        ctl.ctl(&["room", "close", &room, "--reason", "Banished"], "").await.expect_success();
         let closed = player.wait_for("the end", |it| it.attribute("type") == Some("unavailable")).await;
         assert!(format!("{closed:?}").contains("Banished"), "{closed:?}");
-        assert_eq!(ctl.ctl(&["room", "list", &service], "").await.success(), "");
-        let gone = ctl.ctl(&["room", "show", &room], "").await;
-        assert!(gone.code == Some(1) && gone.errors.starts_with("vesta: "), "{gone:?}");
+        assert_eq!(ctl.ctl(&["room", "list", &service], "").await.expect_success(), "");
+        let missing = ctl.ctl(&["room", "show", &room], "").await;
+        assert!(missing.code == Some(1) && missing.stderr.starts_with("vesta: "), "{missing:?}");
     });
 }
 
 /// Runs `vesta ctl` over the network, with a client certificate.
-async fn remote(cluster: &Cluster, name: &str, router: usize, arguments: &[&str]) -> Output {
+async fn remote_ctl(cluster: &Cluster, name: &str, router: usize, arguments: &[&str]) -> Output {
     let text = |path: &Path| path.to_str().expect("a plain path").to_owned();
-    let (authority, certificate) =
-        (text(&cluster.certificates.authority()), text(&cluster.certificates.certificate(name)));
+    let (ca, certificate) =
+        (text(&cluster.certificates.ca_certificate()), text(&cluster.certificates.certificate(name)));
     let key = text(&cluster.certificates.key(name));
     let at = cluster.routers[router].internal.expect("routers listen").to_string();
-    let options = ["ctl", "--address", &at, "--authority", &authority, "--certificate", &certificate, "--key", &key];
+    let options = ["ctl", "--address", &at, "--authority", &ca, "--certificate", &certificate, "--key", &key];
     vesta(&[&options, arguments].concat(), "secret\n").await
 }
 
@@ -163,34 +163,34 @@ fn t58_a_cluster_is_administered_over_mutual_tls_by_administrators_alone() {
     run(async {
         let cluster = Cluster::start().await;
         cluster.certificates.issue("administrator", "operator").await;
-        remote(&cluster, "operator", 1, &["user", "add", &address("romeo")]).await.success();
+        remote_ctl(&cluster, "operator", 1, &["user", "add", &address("romeo")]).await.expect_success();
         // Another router gives the same answer.
-        let list = remote(&cluster, "operator", 2, &["user", "list", DOMAIN]).await.success();
+        let list = remote_ctl(&cluster, "operator", 2, &["user", "list", DOMAIN]).await.expect_success();
         assert_eq!(list, format!("{}\n", address("romeo")));
-        let status = remote(&cluster, "operator", 0, &["cluster", "status"]).await.success();
+        let status = remote_ctl(&cluster, "operator", 0, &["cluster", "status"]).await.expect_success();
         for name in
             ["router-0", "router-1", "router-2", "manager-0", "manager-1", "meta", "shard 0", "database answers"]
         {
             assert!(status.contains(name), "no {name} in {status}");
         }
-        remote(&cluster, "operator", 1, &["cluster", "size", "3"]).await.success();
+        remote_ctl(&cluster, "operator", 1, &["cluster", "size", "3"]).await.expect_success();
         until("another router to know how large the cluster may be", async || {
-            let status = remote(&cluster, "operator", 2, &["cluster", "status"]).await.success();
+            let status = remote_ctl(&cluster, "operator", 2, &["cluster", "status"]).await.expect_success();
             status.contains("3 routers of at most 3").then_some(())
         })
         .await;
         for (size, code) in [("0", 1), ("many", 64)] {
-            let refused = remote(&cluster, "operator", 0, &["cluster", "size", size]).await;
+            let refused = remote_ctl(&cluster, "operator", 0, &["cluster", "size", size]).await;
             assert_eq!(refused.code, Some(code), "{refused:?}");
         }
         // A connection manager faces the Internet, so its certificate does not authorize administration.
         for arguments in
             [&["user", "list", DOMAIN][..], &["user", "add", "tybalt@vesta.example"], &["cluster", "status"]]
         {
-            let refused = remote(&cluster, "manager-0", 1, arguments).await;
+            let refused = remote_ctl(&cluster, "manager-0", 1, arguments).await;
             assert_ne!(refused.code, Some(0), "{refused:?}");
         }
-        let list = remote(&cluster, "operator", 0, &["user", "list", DOMAIN]).await.success();
+        let list = remote_ctl(&cluster, "operator", 0, &["user", "list", DOMAIN]).await.expect_success();
         assert_eq!(list, format!("{}\n", address("romeo")));
     });
 }

@@ -28,7 +28,7 @@ fn script() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../loadtest/peers/prosody")
 }
 
-async fn output(command: &mut Command) -> String {
+async fn run_for_output(command: &mut Command) -> String {
     let output = within("a command to end", command.output()).await.expect("it runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).into_owned()
@@ -37,8 +37,8 @@ async fn output(command: &mut Command) -> String {
 /// SHA-256 of a certificate.
 pub async fn fingerprint(certificate: &Path) -> [u8; 32] {
     let mut openssl = Command::new("openssl");
-    let said = output(openssl.args(["x509", "-noout", "-fingerprint", "-sha256", "-in"]).arg(certificate)).await;
-    let digits = said.trim().rsplit('=').next().unwrap_or_default().split(':');
+    let printed = run_for_output(openssl.args(["x509", "-noout", "-fingerprint", "-sha256", "-in"]).arg(certificate)).await;
+    let digits = printed.trim().rsplit('=').next().unwrap_or_default().split(':');
     let bytes: Vec<u8> = digits.map(|pair| u8::from_str_radix(pair, 16).expect("hexadecimal digits")).collect();
     bytes.try_into().expect("32 bytes")
 }
@@ -46,22 +46,22 @@ pub async fn fingerprint(certificate: &Path) -> [u8; 32] {
 impl Prosody {
     async fn start() -> Self {
         let directory = tempfile::Builder::new().prefix("vesta-peer").tempdir().expect("a directory");
-        let facts = output(Command::new(script()).arg("start").arg(directory.path()).arg("--archive")).await;
-        let address = facts.split_whitespace().find_map(|fact| fact.strip_prefix("starttls="));
+        let script_output = run_for_output(Command::new(script()).arg("start").arg(directory.path()).arg("--archive")).await;
+        let address = script_output.split_whitespace().find_map(|fact| fact.strip_prefix("starttls="));
         let address = address.and_then(|address| address.parse().ok()).expect("it prints where it listens");
         let fingerprint = fingerprint(&directory.path().join("clients.pem")).await;
         let prosody = Self { directory, address, fingerprint };
         for name in ["romeo", "juliet"] {
             let config = prosody.directory.path().join("prosody.cfg.lua");
             let mut register = Command::new("prosodyctl");
-            output(register.arg("--config").arg(config).args(["register", name, "localhost", PASSWORD])).await;
+            run_for_output(register.arg("--config").arg(config).args(["register", name, "localhost", PASSWORD])).await;
         }
         prosody
     }
 
     /// Restarts Prosody with the same data.
     async fn restart(&self) {
-        output(Command::new(script()).arg("restart").arg(self.directory.path())).await;
+        run_for_output(Command::new(script()).arg("restart").arg(self.directory.path())).await;
     }
 }
 
@@ -99,8 +99,8 @@ impl Prosody {
 }
 
 impl Player {
-    async fn wait_for<T>(&mut self, what: &str, mut wanted: impl FnMut(Event) -> Option<T>) -> T {
-        within(what, async {
+    async fn wait_for<T>(&mut self, description: &str, mut wanted: impl FnMut(Event) -> Option<T>) -> T {
+        within(description, async {
             loop {
                 let event = self.events.next().await.expect("the client lives");
                 self.resumptions += u32::from(matches!(event, Event::Resumed));
@@ -216,10 +216,10 @@ fn client_pages_through_prosodys_archive() {
         let mut backwards = read_all(archive().backwards(None)).await;
         backwards.reverse();
         assert_eq!(backwards, numbered(1..=25));
-        let mut walk = archive().catch_up(None);
+        let mut pages = archive().catch_up(None);
         let mut tenth = None;
         for _ in 0..10 {
-            tenth = walk.next().await.expect("an archive");
+            tenth = pages.next().await.expect("an archive");
         }
         let tenth = tenth.expect("ten messages");
         assert_eq!(read_all(archive().catch_up(Some(&tenth.id))).await, numbered(11..=25));

@@ -7,7 +7,7 @@ use vesta_tests::http::metric;
 use vesta_tests::player::Player;
 use vesta_tests::{run, until};
 
-use crate::login::{opened, text};
+use crate::login::{open_tls_stream, to_xml};
 
 const ROOM: &str = "garden@rooms.vesta.example";
 
@@ -21,33 +21,33 @@ fn has_body(body: &str) -> impl Fn(&Element) -> bool {
 
 /// Joins Romeo and Juliet's phone to a room, enables push and resumption on the phone, and drops its connection. Returns Romeo's client,
 /// which also acts as the push app server, and the phone's resumption id.
-async fn fall_asleep(access: &Access, manager: usize) -> (Player, String) {
+async fn set_up_sleeping_phone(access: &Access, manager: usize) -> (Player, String) {
     for name in ["romeo", "juliet"] {
         access.add_user(&format!("{name}@{DOMAIN}")).await;
     }
     let (mut romeo, mut phone) = (online(access, "romeo@/pc", manager).await, online(access, "juliet@/phone", 0).await);
-    phone.ask("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", romeo.address())).await;
+    phone.send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", romeo.address())).await;
     for (player, nick) in [(&mut romeo, "romeo"), (&mut phone, "juliet")] {
         player.send(&format!("<presence to='{ROOM}/{nick}'><x xmlns='{}'/></presence>", ns::MUC)).await;
         player.wait_for("the subject", |it| it.child(ns::CLIENT, "subject").is_some()).await;
         let open = format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER);
-        player.ask(&format!("type='set' to='{ROOM}'"), &open).await;
+        player.send_iq(&format!("type='set' to='{ROOM}'"), &open).await;
     }
     phone.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
     let enabled = phone.wait_for("stream management", |it| it.name() == "enabled").await;
     (romeo, enabled.attribute("id").expect("an id").to_owned())
 }
 
-async fn is_pushed(romeo: &mut Player, to: &str, kind: &str, body: &str) {
+async fn send_and_expect_push(romeo: &mut Player, to: &str, kind: &str, body: &str) {
     romeo.send(&format!("<message type='{kind}' to='{to}'><body>{body}</body></message>")).await;
-    romeo.wait_for("a notification", |it| text(it).contains("urn:xmpp:push:0")).await;
+    romeo.wait_for("a notification", |it| to_xml(it).contains("urn:xmpp:push:0")).await;
 }
 
 #[test]
 fn sleeping_phone_stays_in_its_room_while_every_node_restarts() {
     run(async {
         let mut cluster = Cluster::start_with(&Options::with_overrides("clients.resume_timeout = '1 s'")).await;
-        let (mut romeo, id) = fall_asleep(&cluster.access, 1).await;
+        let (mut romeo, id) = set_up_sleeping_phone(&cluster.access, 1).await;
         until("the session to hibernate", async || {
             let mut sum = 0;
             for router in &cluster.routers {
@@ -56,24 +56,24 @@ fn sleeping_phone_stays_in_its_room_while_every_node_restarts() {
             (sum == 1).then_some(())
         })
         .await;
-        is_pushed(&mut romeo, ROOM, "groupchat", "before").await;
+        send_and_expect_push(&mut romeo, ROOM, "groupchat", "before").await;
         cluster.managers[0].process.kill().await;
         cluster.managers[0].restart();
         for router in 0..cluster.routers.len() {
             cluster.routers[router].process.terminate().await;
             cluster.routers[router].restart();
-            cluster.ready().await;
+            cluster.wait_until_ready().await;
         }
-        cluster.settled().await;
-        is_pushed(&mut romeo, ROOM, "groupchat", "after").await;
+        cluster.wait_until_settled().await;
+        send_and_expect_push(&mut romeo, ROOM, "groupchat", "after").await;
 
-        let (mut phone, _) = opened(cluster.access.client(&format!("juliet@{DOMAIN}"), 0)).await;
+        let (mut phone, _) = open_tls_stream(cluster.access.client(&format!("juliet@{DOMAIN}"), 0)).await;
         let plain = encode_base64(format!("\0juliet\0{PASSWORD}").as_bytes());
         let resume =
             format!("<initial-response>{plain}</initial-response><resume xmlns='urn:xmpp:sm:3' h='0' previd='{id}'/>");
         phone.send(&format!("<authenticate xmlns='{}' mechanism='PLAIN'>{resume}</authenticate>", ns::SASL2)).await;
         let success = phone.receive_element().await;
-        assert!(success.child(ns::STREAM_MANAGEMENT, "resumed").is_some(), "{}", text(&success));
+        assert!(success.child(ns::STREAM_MANAGEMENT, "resumed").is_some(), "{}", to_xml(&success));
         for body in ["before", "after"] {
             phone.wait_for(body, has_body(body)).await;
         }
@@ -84,8 +84,8 @@ fn sleeping_phone_stays_in_its_room_while_every_node_restarts() {
 fn messages_for_a_sleeping_phone_become_offline_messages_when_the_single_process_stops() {
     run(async {
         let mut server = Single::start_with(&Options::with_overrides("modules.archive.enabled = false")).await;
-        let (mut romeo, _) = fall_asleep(&server.access, 0).await;
-        is_pushed(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", "Good night").await;
+        let (mut romeo, _) = set_up_sleeping_phone(&server.access, 0).await;
+        send_and_expect_push(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", "Good night").await;
         server.process.terminate().await;
         server.restart().await;
         let mut phone = Player::logged_in("juliet", server.access.client(&format!("juliet@{DOMAIN}"), 0)).await;
@@ -95,7 +95,7 @@ fn messages_for_a_sleeping_phone_become_offline_messages_when_the_single_process
 }
 
 #[test]
-fn offline_message_comes_once_to_a_bot_that_quits_at_once() {
+fn offline_message_is_delivered_once_to_a_bot_that_quits_immediately() {
     run(async {
         let cluster = Cluster::start().await;
         let (access, address) = (&cluster.access, format!("bot@{DOMAIN}"));
@@ -111,8 +111,8 @@ fn offline_message_comes_once_to_a_bot_that_quits_at_once() {
             let mut bot = Player::logged_in("bot", access.client(&address, 0)).await;
             bot.send("<presence/>").await;
             let first = bot.wait_for("a message", |it| it.name() == "message").await;
-            bot.leave().await;
-            assert!(has_body(&round.to_string())(&first), "round {round}: {}", text(&first));
+            bot.close_stream().await;
+            assert!(has_body(&round.to_string())(&first), "round {round}: {}", to_xml(&first));
         }
     });
 }

@@ -8,18 +8,18 @@ use std::time::Duration;
 use vesta_tests::deployment::{Cluster, Options};
 use vesta_tests::{postgres, run, sandbox};
 
-use crate::faults::cut_minority_off;
-use crate::ledger::{BETWEEN, PACE, scene};
+use crate::faults::partition_minority;
+use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, build_scene};
 
 /// The number of repetitions of each failure.
-const TIMES: usize = 5;
+const REPETITIONS: usize = 5;
 
 /// Prints the measured durations, and whether their median meets `target`.
-pub fn report(what: &str, mut times: Vec<Duration>, asked: Duration) {
+pub fn report_durations(label: &str, mut times: Vec<Duration>, target: Duration) {
     times.sort_unstable();
     let median = times[times.len() / 2];
-    let verdict = if median <= asked { "met" } else { "MISSED" };
-    println!("{what}: {times:?}, median {median:?}; at most {asked:?} are asked for: {verdict}");
+    let verdict = if median <= target { "met" } else { "MISSED" };
+    println!("{label}: {times:?}, median {median:?}; at most {target:?} are asked for: {verdict}");
 }
 
 /// Kills the router that leads a third of the shards. All clients send continuously, so the slowest message measures the outage.
@@ -28,28 +28,28 @@ pub fn report(what: &str, mut times: Vec<Duration>, asked: Duration) {
 fn messages_flow_again_after_a_leader_was_killed() {
     run(async {
         let (database, url) = postgres::Server::start().await;
-        let cluster = Cluster::start_on(&Options::default(), &url).await;
-        let mut scene = scene(cluster, database, url, PACE).await;
-        scene.crew.write();
-        scene.crew.goes_on(BETWEEN).await;
+        let cluster = Cluster::start_on_database(&Options::default(), &url).await;
+        let mut scene = build_scene(cluster, database, url, SEND_INTERVAL).await;
+        scene.clients.start_sending();
+        scene.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
         let mut times = Vec::new();
-        for _ in 0..TIMES {
+        for _ in 0..REPETITIONS {
             let router = scene.busiest_router().await;
-            scene.crew.times();
+            scene.clients.take_latencies();
             scene.cluster.routers[router].process.kill().await;
-            scene.others_lead(router).await;
-            scene.crew.goes_on(BETWEEN).await;
-            times.extend(scene.crew.slowest_of_pairs().pop());
+            scene.wait_for_leader_failover(router).await;
+            scene.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
+            times.extend(scene.clients.max_latency_per_pair().pop());
             scene.cluster.routers[router].restart();
-            scene.cluster.ready().await;
-            scene.cluster.settled().await;
+            scene.cluster.wait_until_ready().await;
+            scene.cluster.wait_until_settled().await;
         }
-        report("messages flowed again after a leader was killed", times, Duration::from_secs(3));
+        report_durations("messages flowed again after a leader was killed", times, Duration::from_secs(3));
     });
 }
 
 #[test]
 #[ignore = "a benchmark: tests/run --full large"]
 fn partitioned_minority_stops_answering_clients() {
-    sandbox::run(cut_minority_off(TIMES));
+    sandbox::run(partition_minority(REPETITIONS));
 }

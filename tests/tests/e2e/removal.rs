@@ -28,7 +28,7 @@ async fn join(player: &mut Player, room: &str) -> Element {
     player.wait_for("the room's answer", |it| it.name() == "presence" && it.attribute("from") == Some(&occupant)).await
 }
 
-async fn owner_of_closed_rooms(access: &Access, name: &str) -> Player {
+async fn owner_of_members_only_rooms(access: &Access, name: &str) -> Player {
     let mut owner = new_user(access, name).await;
     let fields = ["persistentroom", "membersonly"]
         .map(|it| format!("<field var='muc#roomconfig_{it}'><value>1</value></field>"));
@@ -39,12 +39,12 @@ async fn owner_of_closed_rooms(access: &Access, name: &str) -> Player {
     );
     for room in (0..ROOMS).map(|number| room(name, number)) {
         join(&mut owner, &room).await;
-        assert_eq!(owner.ask(&format!("type='set' to='{room}'"), &form).await.attribute("type"), Some("result"));
+        assert_eq!(owner.send_iq(&format!("type='set' to='{room}'"), &form).await.attribute("type"), Some("result"));
     }
     owner
 }
 
-async fn assert_newcomer_is_shut_out(access: &Access, name: &str) {
+async fn assert_recreated_account_cannot_join(access: &Access, name: &str) {
     let mut newcomer = new_user(access, name).await;
     for room in (0..ROOMS).map(|number| room(name, number)) {
         let answer = join(&mut newcomer, &room).await;
@@ -56,7 +56,7 @@ async fn assert_newcomer_is_shut_out(access: &Access, name: &str) {
 fn removal_revokes_affiliations_and_stores_no_unacked_message() {
     run(async {
         let cluster = Cluster::start_with(&Options::with_overrides("modules.registration.enabled = true")).await;
-        let mut juliet = owner_of_closed_rooms(&cluster.access, "juliet").await;
+        let mut juliet = owner_of_members_only_rooms(&cluster.access, "juliet").await;
         juliet.send(&format!("<enable xmlns='{}'/>", ns::STREAM_MANAGEMENT)).await;
         juliet.wait_for("<enabled/>", |it| it.name() == "enabled").await;
         let mut romeo = new_user(&cluster.access, "romeo").await;
@@ -65,10 +65,10 @@ fn removal_revokes_affiliations_and_stores_no_unacked_message() {
         romeo.send(&(1..=1_000).map(message).collect::<String>()).await;
         juliet.wait_for("the last message", |it| it.attribute("id") == Some("1000")).await;
 
-        let answer = juliet.ask("type='set'", "<query xmlns='jabber:iq:register'><remove/></query>").await;
+        let answer = juliet.send_iq("type='set'", "<query xmlns='jabber:iq:register'><remove/></query>").await;
         assert_eq!(answer.attribute("type"), Some("result"), "{answer:?}");
-        juliet.receive_the_rest().await;
-        assert_newcomer_is_shut_out(&cluster.access, "juliet").await;
+        juliet.receive_until_closed().await;
+        assert_recreated_account_cannot_join(&cluster.access, "juliet").await;
         for router in &cluster.routers {
             let log = router.process.log();
             assert!(!log.contains("database write failed") && log.matches("does not exist").count() <= 1, "{log}");
@@ -80,9 +80,9 @@ fn removal_revokes_affiliations_and_stores_no_unacked_message() {
 #[test]
 fn an_interrupted_removal_is_finished_by_another_router() {
     run(async {
-        let database = postgres::database().await;
-        let mut cluster = Cluster::start_on(&Options::default(), &database).await;
-        owner_of_closed_rooms(&cluster.access, "juliet").await.leave().await;
+        let database = postgres::create_database().await;
+        let mut cluster = Cluster::start_on_database(&Options::default(), &database).await;
+        owner_of_members_only_rooms(&cluster.access, "juliet").await.close_stream().await;
         let account = address("juliet");
         let sql = format!(
             "DELETE FROM accounts WHERE account = '{account}'; INSERT INTO pending_removals VALUES ('{account}')"
@@ -95,6 +95,6 @@ fn an_interrupted_removal_is_finished_by_another_router() {
             (postgres::execute(&database, &affiliations).await == "0").then_some(())
         })
         .await;
-        assert_newcomer_is_shut_out(&cluster.access, "juliet").await;
+        assert_recreated_account_cannot_join(&cluster.access, "juliet").await;
     });
 }

@@ -7,30 +7,30 @@ use std::time::Duration;
 use tokio::time::Instant;
 use vesta_tests::deployment::{Cluster, DOMAIN, INTERNAL_PORT, Node, Options, SHARDS};
 use vesta_tests::ledger::check::{Archives, check, summary};
-use vesta_tests::ledger::crew::{Crew, Plan};
+use vesta_tests::ledger::clients::{Clients, Workload};
 use vesta_tests::ledger::visitors::Visitors;
 use vesta_tests::network::Network;
 use vesta_tests::player::Player;
-use vesta_tests::process::{Place, vesta};
+use vesta_tests::process::{ProcessOptions, vesta};
 use vesta_tests::{postgres, run, sandbox, until};
 
 /// The number of messages that must be delivered after each change.
-const BETWEEN: usize = 100;
+const MESSAGES_BETWEEN_CHANGES: usize = 100;
 
 /// No client is refused or loses its session. At most, a client is told to resume at another connection manager.
 #[test]
 fn routers_and_connection_managers_scale_without_losing_a_session() {
     /// A delay that users would notice. The test asserts nothing about it, because machines differ.
-    const LATE: Duration = Duration::from_secs(2);
+    const NOTICEABLE_DELAY: Duration = Duration::from_secs(2);
     run(async {
         let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
-        let mut cluster = Cluster::start_of(1, &options, &postgres::database().await).await;
-        let everywhere = cluster.everywhere();
-        let plan = Plan { pairs: 8, away: 0, pace: Duration::from_millis(200) };
-        let visitors = Visitors::begin(2, Duration::from_millis(500), &cluster.access, &everywhere).await;
-        let mut crew = Crew::assemble(plan, "scaling", &cluster.access, everywhere).await;
-        crew.write();
-        crew.goes_on(BETWEEN).await;
+        let mut cluster = Cluster::start_with_routers(1, &options, &postgres::create_database().await).await;
+        let all_managers = cluster.access_with_future_managers();
+        let plan = Workload { pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(200) };
+        let visitors = Visitors::start(2, Duration::from_millis(500), &cluster.access, &all_managers).await;
+        let mut workload = Clients::start(plan, "scaling", &cluster.access, all_managers).await;
+        workload.start_sending();
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         for (routers, managers) in [(3, 4), (5, 6)] {
             while cluster.routers.len() < routers {
                 cluster.add_router().await;
@@ -38,55 +38,55 @@ fn routers_and_connection_managers_scale_without_losing_a_session() {
             while cluster.managers.len() < managers {
                 cluster.add_manager().await;
             }
-            cluster.ready().await;
-            cluster.settled().await;
+            cluster.wait_until_ready().await;
+            cluster.wait_until_settled().await;
             println!("{routers} routers: {:?}", cluster.status().await.routers);
-            crew.goes_on(BETWEEN).await;
+            workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         }
         // Restart the routers one by one, as in a rolling upgrade.
         for router in 0..cluster.routers.len() {
             assert_eq!(cluster.routers[router].process.terminate().await.code(), Some(0));
             cluster.routers[router].restart();
-            cluster.routers[router].ready().await;
-            crew.goes_on(BETWEEN).await;
+            cluster.routers[router].wait_until_ready().await;
+            workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         }
         // The original nodes are among those that leave: the bootstrap router, and every connection manager that the clients have used so
         // far.
-        cluster.access.administered = cluster.routers[1].data();
+        cluster.access.admin_data_directory = cluster.routers[1].data_directory();
         for leaving in 0..4 {
             let status = cluster.managers[leaving].process.terminate().await;
             assert_eq!(status.code(), Some(0), "{}", cluster.managers[leaving].process.log());
-            crew.goes_on(BETWEEN).await;
+            workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         }
         for leaving in [0, 3] {
             let name = cluster.routers[leaving].name.clone();
-            cluster.access.administer(&["cluster", "decommission", &name], "").await;
-            let status = cluster.routers[leaving].process.ended().await;
+            cluster.access.ctl_with_retry(&["cluster", "decommission", &name], "").await;
+            let status = cluster.routers[leaving].process.wait_for_exit().await;
             assert_eq!(status.code(), Some(0), "{}", cluster.routers[leaving].process.log());
-            crew.goes_on(BETWEEN).await;
+            workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         }
-        cluster.settled().await;
+        cluster.wait_until_settled().await;
         let status = cluster.status().await;
         assert_eq!((status.routers.len(), status.shards.len()), (3, SHARDS as usize));
-        assert!(status.unevenness(|it| it.leads) <= 1, "{status:?}");
+        assert!(status.imbalance(|it| it.leader_count) <= 1, "{status:?}");
 
-        let visits = visitors.end().await;
+        let visits = visitors.finish().await;
         println!("{visits:#?}");
         assert!(visits.answered > 0 && visits.errors.is_empty(), "{visits:#?}");
-        crew.quiet().await;
-        let times = crew.times();
-        let late = times.iter().filter(|time| **time > LATE).count();
-        let history = crew.history(Archives::Kept).await;
-        let seen = summary(&history);
-        println!("{seen:#?}");
+        workload.stop_and_drain().await;
+        let times = workload.take_latencies();
+        let late = times.iter().filter(|time| **time > NOTICEABLE_DELAY).count();
+        let history = workload.into_history(Archives::Enabled).await;
+        let stats = summary(&history);
+        println!("{stats:#?}");
         println!(
-            "{late} of {} messages took longer than {LATE:?}, the slowest one {:?}",
+            "{late} of {} messages took longer than {NOTICEABLE_DELAY:?}, the slowest one {:?}",
             times.len(),
             times.iter().max()
         );
         assert_eq!(check(&history), []);
-        assert!(seen.resumptions > 0, "the run is invalid: nobody had to move");
-        assert_eq!((seen.refused, seen.new_sessions), (0, 0));
+        assert!(stats.resumptions > 0, "the run is invalid: nobody had to move");
+        assert_eq!((stats.bounced, stats.new_sessions), (0, 0));
     });
 }
 
@@ -94,24 +94,24 @@ fn routers_and_connection_managers_scale_without_losing_a_session() {
 #[test]
 fn short_run_of_scaling() {
     run(async {
-        let mut cluster = Cluster::start_of(1, &Options::default(), &postgres::database().await).await;
-        let plan = Plan { pairs: 8, away: 0, pace: Duration::from_millis(200) };
-        let mut crew = Crew::assemble(plan, "short", &cluster.access, cluster.access.clone()).await;
-        crew.write();
+        let mut cluster = Cluster::start_with_routers(1, &Options::default(), &postgres::create_database().await).await;
+        let plan = Workload { pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(200) };
+        let mut workload = Clients::start(plan, "short", &cluster.access, cluster.access.clone()).await;
+        workload.start_sending();
         cluster.add_router().await;
         cluster.add_router().await;
-        cluster.ready().await;
-        cluster.settled().await;
-        crew.goes_on(BETWEEN).await;
-        cluster.access.administered = cluster.routers[1].data();
-        cluster.access.administer(&["cluster", "decommission", &cluster.routers[0].name], "").await;
-        assert_eq!(cluster.routers[0].process.ended().await.code(), Some(0));
-        crew.goes_on(BETWEEN).await;
-        crew.quiet().await;
-        let history = crew.history(Archives::Kept).await;
+        cluster.wait_until_ready().await;
+        cluster.wait_until_settled().await;
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+        cluster.access.admin_data_directory = cluster.routers[1].data_directory();
+        cluster.access.ctl_with_retry(&["cluster", "decommission", &cluster.routers[0].name], "").await;
+        assert_eq!(cluster.routers[0].process.wait_for_exit().await.code(), Some(0));
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+        workload.stop_and_drain().await;
+        let history = workload.into_history(Archives::Enabled).await;
         assert_eq!(check(&history), []);
-        let seen = summary(&history);
-        assert_eq!((seen.refused, seen.new_sessions), (0, 0));
+        let stats = summary(&history);
+        assert_eq!((stats.bounced, stats.new_sessions), (0, 0));
     });
 }
 
@@ -119,21 +119,21 @@ fn short_run_of_scaling() {
 fn a_router_that_lost_its_disk_rejoins_the_cluster() {
     run(async {
         let mut cluster = Cluster::start().await;
-        let plan = Plan { pairs: 4, away: 0, pace: Duration::from_millis(200) };
-        let mut crew = Crew::assemble(plan, "disk", &cluster.access, cluster.access.clone()).await;
-        crew.write();
-        crew.goes_on(BETWEEN).await;
+        let plan = Workload { pairs: 4, offline_accounts: 0, message_interval: Duration::from_millis(200) };
+        let mut workload = Clients::start(plan, "disk", &cluster.access, cluster.access.clone()).await;
+        workload.start_sending();
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         cluster.routers[0].process.kill().await;
-        std::fs::remove_dir_all(cluster.routers[0].data().join("raft")).expect("its log was there");
+        std::fs::remove_dir_all(cluster.routers[0].data_directory().join("raft")).expect("its log was there");
         cluster.routers[0].restart();
-        crew.goes_on(BETWEEN).await;
-        cluster.ready().await;
-        cluster.settled().await;
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+        cluster.wait_until_ready().await;
+        cluster.wait_until_settled().await;
         // The restarted router has caught up, so the cluster can lose another one.
         cluster.routers[1].process.kill().await;
-        crew.goes_on(BETWEEN).await;
-        crew.quiet().await;
-        assert_eq!(check(&crew.history(Archives::Kept).await), []);
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+        workload.stop_and_drain().await;
+        assert_eq!(check(&workload.into_history(Archives::Enabled).await), []);
     });
 }
 
@@ -142,21 +142,21 @@ fn a_router_that_lost_its_disk_rejoins_the_cluster() {
 fn routers_survive_a_rolling_change_of_addresses() {
     run(async {
         let mut cluster = Cluster::start().await;
-        let plan = Plan { pairs: 4, away: 0, pace: Duration::from_millis(200) };
-        let mut crew = Crew::assemble(plan, "moving", &cluster.access, cluster.access.clone()).await;
-        crew.write();
+        let plan = Workload { pairs: 4, offline_accounts: 0, message_interval: Duration::from_millis(200) };
+        let mut workload = Clients::start(plan, "moving", &cluster.access, cluster.access.clone()).await;
+        workload.start_sending();
         for router in 0..cluster.routers.len() {
             assert_eq!(cluster.routers[router].process.terminate().await.code(), Some(0));
-            cluster.restart_elsewhere(router);
-            cluster.ready().await;
-            cluster.settled().await;
-            crew.goes_on(BETWEEN).await;
+            cluster.restart_at_new_address(router);
+            cluster.wait_until_ready().await;
+            cluster.wait_until_settled().await;
+            workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         }
         // After this kill, the quorum consists of two routers that have both moved.
         cluster.routers[0].process.kill().await;
-        crew.goes_on(BETWEEN).await;
-        crew.quiet().await;
-        assert_eq!(check(&crew.history(Archives::Kept).await), []);
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+        workload.stop_and_drain().await;
+        assert_eq!(check(&workload.into_history(Archives::Enabled).await), []);
     });
 }
 
@@ -166,30 +166,30 @@ fn routers_survive_a_rolling_change_of_addresses() {
 fn two_of_five_routers_fail_permanently_and_sessions_survive() {
     run(async {
         let options = Options::with_overrides("cluster.reopen_after = '15 s'");
-        let mut cluster = Cluster::start_of(5, &options, &postgres::database().await).await;
-        let plan = Plan { pairs: 16, away: 0, pace: Duration::from_millis(200) };
-        let mut crew = Crew::assemble(plan, "five", &cluster.access, cluster.access.clone()).await;
-        crew.write();
-        crew.goes_on(BETWEEN).await;
+        let mut cluster = Cluster::start_with_routers(5, &options, &postgres::create_database().await).await;
+        let plan = Workload { pairs: 16, offline_accounts: 0, message_interval: Duration::from_millis(200) };
+        let mut workload = Clients::start(plan, "five", &cluster.access, cluster.access.clone()).await;
+        workload.start_sending();
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         let lost: Vec<_> = cluster.routers[3..].iter().map(|router| router.name.clone()).collect();
         let status = cluster.status().await;
         let is_lost = |router: &&u64| lost.contains(&status.routers[router].name);
-        let unled = status.shards.iter().filter(|voters| voters.iter().filter(is_lost).count() == 2).count();
-        assert!(unled > 0, "the run is invalid: no shard loses its majority: {status:?}");
+        let shards_without_quorum = status.shards.iter().filter(|voters| voters.iter().filter(is_lost).count() == 2).count();
+        assert!(shards_without_quorum > 0, "the run is invalid: no shard loses its majority: {status:?}");
         for router in &mut cluster.routers[3..] {
             router.process.kill().await;
         }
         for name in &lost {
-            cluster.access.administer(&["cluster", "decommission", name], "").await;
+            cluster.access.ctl_with_retry(&["cluster", "decommission", name], "").await;
         }
-        cluster.settled().await;
-        crew.goes_on(BETWEEN).await;
-        crew.quiet().await;
-        let history = crew.history(Archives::Kept).await;
-        let seen = summary(&history);
-        println!("{unled} of {} shards had lost their majority: {seen:#?}", status.shards.len());
+        cluster.wait_until_settled().await;
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+        workload.stop_and_drain().await;
+        let history = workload.into_history(Archives::Enabled).await;
+        let stats = summary(&history);
+        println!("{shards_without_quorum} of {} shards had lost their majority: {stats:#?}", status.shards.len());
         assert_eq!(check(&history), []);
-        assert_eq!(seen.new_sessions, 0);
+        assert_eq!(stats.new_sessions, 0);
     });
 }
 
@@ -198,59 +198,59 @@ fn two_of_five_routers_fail_permanently_and_sessions_survive() {
 #[test]
 fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
     const LOST: [usize; 2] = [0, 2];
-    const LEFT: usize = 1;
+    const SURVIVOR: usize = 1;
     run(async {
         let options = Options::with_overrides("cluster.rejoin = true");
-        let mut cluster = Cluster::start_of(3, &options, &postgres::database().await).await;
-        let plan = Plan { pairs: 8, away: 4, pace: Duration::from_millis(200) };
-        let mut crew = Crew::assemble(plan, "recovery", &cluster.access, cluster.access.clone()).await;
-        crew.write();
-        crew.goes_on(BETWEEN).await;
-        let recover = async |router: &Node, word: &str| {
-            let (data, config) = (router.data(), router.data().with_file_name("vesta.toml"));
+        let mut cluster = Cluster::start_with_routers(3, &options, &postgres::create_database().await).await;
+        let plan = Workload { pairs: 8, offline_accounts: 4, message_interval: Duration::from_millis(200) };
+        let mut workload = Clients::start(plan, "recovery", &cluster.access, cluster.access.clone()).await;
+        workload.start_sending();
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+        let recover = async |router: &Node, confirmation: &str| {
+            let (data, config) = (router.data_directory(), router.data_directory().with_file_name("vesta.toml"));
             let (data, config) = (data.to_str().expect("a plain path"), config.to_str().expect("a plain path"));
-            vesta(&["ctl", "--data", data, "cluster", "recover", "--config", config], word).await
+            vesta(&["ctl", "--data", data, "cluster", "recover", "--config", config], confirmation).await
         };
-        let refused = recover(&cluster.routers[LEFT], "recover\n").await;
-        assert!(refused.errors.contains("a router runs at"), "{refused:?}");
+        let refused = recover(&cluster.routers[SURVIVOR], "recover\n").await;
+        assert!(refused.stderr.contains("a router runs at"), "{refused:?}");
 
         for lost in LOST {
             cluster.routers[lost].process.kill().await;
-            std::fs::remove_dir_all(cluster.routers[lost].data().join("raft")).expect("its log was there");
+            std::fs::remove_dir_all(cluster.routers[lost].data_directory().join("raft")).expect("its log was there");
         }
-        let leads_nothing = async || (cluster.routers[LEFT].led_shards().await == Some(0)).then_some(());
+        let leads_nothing = async || (cluster.routers[SURVIVOR].led_shards().await == Some(0)).then_some(());
         until("the last router to know that it has no majority", leads_nothing).await;
-        let told = LOST.map(|lost| cluster.routers[lost].process.log().len());
+        let log_offset = LOST.map(|lost| cluster.routers[lost].process.log().len());
         LOST.iter().for_each(|lost| cluster.routers[*lost].restart());
-        for (lost, told) in LOST.into_iter().zip(told) {
+        for (lost, log_offset) in LOST.into_iter().zip(log_offset) {
             let log = || cluster.routers[lost].process.log();
-            let waits = async || log()[told..].contains("waiting to be admitted").then_some(());
+            let waits = async || log()[log_offset..].contains("waiting to be admitted").then_some(());
             until("a router without a disk to find nobody who could admit it", waits).await;
         }
-        let counted = crew.counted();
+        let count_before = workload.acked();
         for router in &mut cluster.routers {
             router.process.kill().await;
         }
-        let undone = recover(&cluster.routers[LOST[0]], "yes\n").await;
-        assert!(undone.errors.contains("nothing was changed"), "{undone:?}");
-        assert_eq!(crew.counted(), counted, "a message was acked without a quorum");
-        let done = recover(&cluster.routers[LOST[0]], "recover\n").await.success();
+        let aborted = recover(&cluster.routers[LOST[0]], "yes\n").await;
+        assert!(aborted.stderr.contains("nothing was changed"), "{aborted:?}");
+        assert_eq!(workload.acked(), count_before, "a message was acked without a quorum");
+        let done = recover(&cluster.routers[LOST[0]], "recover\n").await.expect_success();
         assert!(done.contains("all clients log in again"), "{done}");
 
         cluster.routers[LOST[0]].restart();
-        cluster.routers[LOST[0]].ready().await;
+        cluster.routers[LOST[0]].wait_until_ready().await;
         // The surviving router finds that its Raft data is obsolete, and joins as a new member.
-        cluster.routers[LEFT].restart();
+        cluster.routers[SURVIVOR].restart();
         cluster.routers[LOST[1]].restart();
-        cluster.ready().await;
-        cluster.settled().await;
-        crew.goes_on(BETWEEN).await;
-        crew.quiet().await;
-        let history = crew.history(Archives::Kept).await;
-        let seen = summary(&history);
-        println!("{seen:#?}");
+        cluster.wait_until_ready().await;
+        cluster.wait_until_settled().await;
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+        workload.stop_and_drain().await;
+        let history = workload.into_history(Archives::Enabled).await;
+        let stats = summary(&history);
+        println!("{stats:#?}");
         assert_eq!(check(&history), []);
-        assert!(seen.new_sessions >= 2 * plan.pairs as usize, "the run is invalid: a client kept its session");
+        assert!(stats.new_sessions >= 2 * plan.pairs as usize, "the run is invalid: a client kept its session");
     });
 }
 
@@ -261,20 +261,20 @@ fn nodes_discover_peers_by_one_dns_name_and_replicas_span_zones() {
     const ZONES: [&str; 3] = ["east", "north", "west"];
     sandbox::run(async {
         let mut network = Network::build();
-        let (_database, url) = postgres::Server::start_on(network.host("database")).await;
+        let (_database, url) = postgres::Server::start_on(network.add_host("database")).await;
         let options = Options::with_overrides(&format!("cluster.join = ['{NAME}:{INTERNAL_PORT}']"));
         let mut zones = ZONES.iter().cycle();
         let place = |name: &str| {
-            let host = network.host(name);
-            let mut place = Place { host: Some(host.clone()), ..Place::default() };
+            let host = network.add_host(name);
+            let mut place = ProcessOptions { host: Some(host.clone()), ..ProcessOptions::default() };
             if name.starts_with("router") {
-                network.name(NAME, &host);
+                network.add_host_name(NAME, &host);
                 let zone = zones.next().expect("they go round");
                 place.environment.push(("VESTA_CLUSTER_ZONE".into(), (*zone).into()));
             }
             place
         };
-        let cluster = Cluster::start_at(2 * ZONES.len(), &options, &url, place).await;
+        let cluster = Cluster::start_with_placement(2 * ZONES.len(), &options, &url, place).await;
         let status = cluster.status().await;
         println!("{status:?}");
         assert_eq!(status.routers.len(), 2 * ZONES.len());
@@ -294,48 +294,48 @@ fn nodes_discover_peers_by_one_dns_name_and_replicas_span_zones() {
 fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
     run(async {
         let options = Options::with_overrides("cluster.shards = 64");
-        let mut cluster = Cluster::start_of(1, &options, &postgres::database().await).await;
-        let plan = Plan { pairs: 16, away: 0, pace: Duration::from_millis(200) };
-        let mut crew = Crew::assemble(plan, "sixteen", &cluster.access, cluster.access.clone()).await;
-        crew.write();
-        let mut watch = Instant::now();
-        let mut tell = |crew: &Crew, what: &str| {
-            let slowest = crew.times().into_iter().max();
+        let mut cluster = Cluster::start_with_routers(1, &options, &postgres::create_database().await).await;
+        let plan = Workload { pairs: 16, offline_accounts: 0, message_interval: Duration::from_millis(200) };
+        let mut workload = Clients::start(plan, "sixteen", &cluster.access, cluster.access.clone()).await;
+        workload.start_sending();
+        let mut step_start = Instant::now();
+        let mut print_step = |workload: &Clients, step: &str| {
+            let slowest = workload.take_latencies().into_iter().max();
             println!(
-                "{what} after {:?}, the slowest message took {slowest:?}",
-                std::mem::replace(&mut watch, Instant::now()).elapsed()
+                "{step} after {:?}, the slowest message took {slowest:?}",
+                std::mem::replace(&mut step_start, Instant::now()).elapsed()
             );
         };
         for routers in [3, 5, 9, 16] {
             while cluster.routers.len() < routers {
                 cluster.add_router().await;
             }
-            cluster.ready().await;
-            cluster.settled().await;
-            crew.goes_on(BETWEEN).await;
+            cluster.wait_until_ready().await;
+            cluster.wait_until_settled().await;
+            workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
             let status = cluster.status().await;
-            assert!(status.unevenness(|it| it.holds) <= 1 && status.unevenness(|it| it.leads) <= 1, "{status:#?}");
-            tell(&crew, &format!("{routers} routers have settled"));
+            assert!(status.imbalance(|it| it.replica_count) <= 1 && status.imbalance(|it| it.leader_count) <= 1, "{status:#?}");
+            print_step(&workload, &format!("{routers} routers have settled"));
         }
         for router in 0..cluster.routers.len() {
             assert_eq!(cluster.routers[router].process.terminate().await.code(), Some(0));
             cluster.routers[router].restart();
-            cluster.routers[router].ready().await;
-            crew.goes_on(BETWEEN).await;
+            cluster.routers[router].wait_until_ready().await;
+            workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         }
-        cluster.settled().await;
-        tell(&crew, "each was restarted");
+        cluster.wait_until_settled().await;
+        print_step(&workload, "each was restarted");
         for router in &cluster.routers[3..] {
-            cluster.access.administer(&["cluster", "decommission", &router.name], "").await;
+            cluster.access.ctl_with_retry(&["cluster", "decommission", &router.name], "").await;
         }
         for router in &mut cluster.routers[3..] {
-            assert_eq!(router.process.ended().await.code(), Some(0), "{}", router.process.log());
+            assert_eq!(router.process.wait_for_exit().await.code(), Some(0), "{}", router.process.log());
         }
-        cluster.settled().await;
-        tell(&crew, "3 are left");
-        crew.goes_on(BETWEEN).await;
-        crew.quiet().await;
-        let history = crew.history(Archives::Kept).await;
+        cluster.wait_until_settled().await;
+        print_step(&workload, "3 are left");
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+        workload.stop_and_drain().await;
+        let history = workload.into_history(Archives::Enabled).await;
         println!("{:#?}", summary(&history));
         assert_eq!(check(&history), []);
     });
@@ -348,32 +348,32 @@ fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
 fn cluster_survives_a_rolling_upgrade_with_rollback() {
     run(async {
         let previous = PathBuf::from(std::env::var_os("VESTA_PREVIOUS_BINARY").expect("it names an older build"));
-        let older = |_: &str| Place { program: Some(previous.clone()), ..Place::default() };
+        let older = |_: &str| ProcessOptions { program: Some(previous.clone()), ..ProcessOptions::default() };
         let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
-        let mut cluster = Cluster::start_at(3, &options, &postgres::database().await, older).await;
-        let plan = Plan { pairs: 16, away: 4, pace: Duration::from_millis(100) };
-        let mut crew = Crew::assemble(plan, "upgrade", &cluster.access, cluster.access.clone()).await;
-        crew.write();
-        crew.goes_on(BETWEEN).await;
+        let mut cluster = Cluster::start_with_placement(3, &options, &postgres::create_database().await, older).await;
+        let plan = Workload { pairs: 16, offline_accounts: 4, message_interval: Duration::from_millis(100) };
+        let mut workload = Clients::start(plan, "upgrade", &cluster.access, cluster.access.clone()).await;
+        workload.start_sending();
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         let Cluster { routers, managers, .. } = &mut cluster;
         for (number, node) in routers.iter_mut().enumerate().chain(managers.iter_mut().enumerate()) {
             let (old, new) = (Some(previous.clone()), None);
             let builds = if number == 0 { vec![new.clone(), old, new] } else { vec![new] };
             for program in builds {
-                let what = if program.is_some() { "went back" } else { "is upgraded" };
+                let step = if program.is_some() { "went back" } else { "is upgraded" };
                 assert_eq!(node.process.terminate().await.code(), Some(0), "{}", node.process.log());
                 node.place.program = program;
                 node.restart();
-                node.ready().await;
-                crew.goes_on(BETWEEN).await;
-                println!("{} {what}, the slowest message took {:?}", node.name, crew.times().into_iter().max());
+                node.wait_until_ready().await;
+                workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+                println!("{} {step}, the slowest message took {:?}", node.name, workload.take_latencies().into_iter().max());
             }
         }
-        cluster.settled().await;
-        println!("{}", cluster.access.administer(&["cluster", "status"], "").await);
-        crew.goes_on(BETWEEN).await;
-        crew.quiet().await;
-        let history = crew.history(Archives::Kept).await;
+        cluster.wait_until_settled().await;
+        println!("{}", cluster.access.ctl_with_retry(&["cluster", "status"], "").await);
+        workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+        workload.stop_and_drain().await;
+        let history = workload.into_history(Archives::Enabled).await;
         println!("{:#?}", summary(&history));
         assert_eq!(check(&history), []);
     });

@@ -10,14 +10,14 @@ use vesta_tests::{run, within};
 
 /// The Python interpreter that has slixmpp. `tests/slixmpp/install` installs it if necessary.
 pub async fn python() -> PathBuf {
-    let place = Path::new(env!("CARGO_MANIFEST_DIR")).join("slixmpp");
-    let output = Command::new(place.join("install")).output().await.expect("the script runs");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("slixmpp");
+    let output = Command::new(directory.join("install")).output().await.expect("the script runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).trim().into()
 }
 
 /// Runs a slixmpp script. Calls `drop_connection` when the script asks for Juliet's connection to be dropped.
-async fn play(script: &str, access: &Access, mut lose: impl AsyncFnMut()) {
+async fn run_script(script: &str, access: &Access, mut drop_connection: impl AsyncFnMut()) {
     for name in ["romeo", "juliet"] {
         access.add_user(&format!("{name}@{DOMAIN}")).await;
     }
@@ -35,7 +35,7 @@ async fn play(script: &str, access: &Access, mut lose: impl AsyncFnMut()) {
     while let Some(line) = within("slixmpp to go on", lines.next_line()).await.expect("text") {
         println!("{line}");
         if line == "lose juliet" {
-            lose().await;
+            drop_connection().await;
         }
     }
     let status = within("slixmpp to end", child.wait()).await.expect("it can be waited for");
@@ -45,18 +45,18 @@ async fn play(script: &str, access: &Access, mut lose: impl AsyncFnMut()) {
 #[test]
 fn slixmpp_xep_conformance_checks_pass() {
     run(async {
-        let nobody = async || panic!("no connection is to be lost");
-        play("conform.py", &Single::start().await.access, nobody).await;
-        play("conform.py", &Cluster::start().await.access, nobody).await;
+        let no_drop = async || panic!("no connection is to be lost");
+        run_script("conform.py", &Single::start().await.access, no_drop).await;
+        run_script("conform.py", &Cluster::start().await.access, no_drop).await;
     });
 }
 
 #[test]
 fn slixmpp_muc_conformance_checks_pass() {
     run(async {
-        let nobody = async || panic!("no connection is to be lost");
-        play("rooms.py", &Single::start().await.access, nobody).await;
-        play("rooms.py", &Cluster::start().await.access, nobody).await;
+        let no_drop = async || panic!("no connection is to be lost");
+        run_script("rooms.py", &Single::start().await.access, no_drop).await;
+        run_script("rooms.py", &Cluster::start().await.access, no_drop).await;
     });
 }
 
@@ -64,9 +64,9 @@ fn slixmpp_muc_conformance_checks_pass() {
 #[test]
 fn slixmpp_completes_every_muc_use_case() {
     run(async {
-        let nobody = async || panic!("no connection is to be lost");
-        play("muc.py", &Single::start().await.access, nobody).await;
-        play("muc.py", &Cluster::start().await.access, nobody).await;
+        let no_drop = async || panic!("no connection is to be lost");
+        run_script("muc.py", &Single::start().await.access, no_drop).await;
+        run_script("muc.py", &Cluster::start().await.access, no_drop).await;
     });
 }
 
@@ -74,10 +74,10 @@ fn slixmpp_completes_every_muc_use_case() {
 #[test]
 fn slixmpp_administers_rooms_with_ad_hoc_commands() {
     run(async {
-        let nobody = async || panic!("no connection is to be lost");
+        let no_drop = async || panic!("no connection is to be lost");
         let options = Options::with_overrides(&format!("modules.muc.administrators = ['juliet@{DOMAIN}']"));
-        play("administer.py", &Single::start_with(&options).await.access, nobody).await;
-        play("administer.py", &Cluster::start_with(&options).await.access, nobody).await;
+        run_script("administer.py", &Single::start_with(&options).await.access, no_drop).await;
+        run_script("administer.py", &Cluster::start_with(&options).await.access, no_drop).await;
     });
 }
 
@@ -88,9 +88,9 @@ fn slixmpp_chats_through_a_single_process_server() {
         // Both clients are connected to the same process, so close Juliet's session instead of killing the process.
         let access = single.access.clone();
         let close = async || {
-            access.ctl(&["session", "close", &format!("juliet@{DOMAIN}")], "").await.success();
+            access.ctl(&["session", "close", &format!("juliet@{DOMAIN}")], "").await.expect_success();
         };
-        play("converse.py", &single.access, close).await;
+        run_script("converse.py", &single.access, close).await;
     });
 }
 
@@ -99,7 +99,7 @@ fn slixmpp_chats_across_a_cluster_and_sees_a_killed_connection_manager() {
     run(async {
         let mut cluster = Cluster::start().await;
         let access = cluster.access.clone();
-        play("converse.py", &access, async || cluster.managers[1].process.kill().await).await;
+        run_script("converse.py", &access, async || cluster.managers[1].process.kill().await).await;
     });
 }
 
@@ -109,11 +109,11 @@ fn slixmpp_resumes_after_its_connection_manager_drains() {
     run(async {
         let mut cluster = Cluster::start().await;
         let access = cluster.access.clone();
-        let leave = async || {
+        let drain = async || {
             let status = cluster.managers[1].process.terminate().await;
             assert_eq!(status.code(), Some(0), "{}", cluster.managers[1].process.log());
         };
-        play("resume.py", &access, leave).await;
+        run_script("resume.py", &access, drain).await;
     });
 }
 
@@ -123,15 +123,15 @@ fn slixmpp_resumes_after_its_connection_manager_is_killed() {
     run(async {
         let mut cluster = Cluster::start().await;
         let access = cluster.access.clone();
-        play("resume.py", &access, async || cluster.managers[1].process.kill().await).await;
+        run_script("resume.py", &access, async || cluster.managers[1].process.kill().await).await;
     });
 }
 
 #[test]
 fn exchanges_omemo_messages_and_uses_pep_pubsub_and_push() {
     run(async {
-        let nobody = async || panic!("no connection is to be lost");
-        play("messenger.py", &Single::start().await.access, nobody).await;
-        play("messenger.py", &Cluster::start().await.access, nobody).await;
+        let no_drop = async || panic!("no connection is to be lost");
+        run_script("messenger.py", &Single::start().await.access, no_drop).await;
+        run_script("messenger.py", &Cluster::start().await.access, no_drop).await;
     });
 }

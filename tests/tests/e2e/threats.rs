@@ -6,29 +6,29 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use vesta_client::xmpp::Element;
 use vesta_client::xmpp::sasl::Mechanism;
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, Single};
-use vesta_tests::player::{Incoming, Player, header};
-use vesta_tests::raw::{Offer, Raw, direct_tls};
+use vesta_tests::player::{Incoming, Player, stream_header};
+use vesta_tests::raw::{TlsOffer, RawConnection, direct_tls};
 use vesta_tests::{run, within};
 
 /// The memory growth that these tests allow in a process that no longer holds any of their data: buffers, caches and the allocator's
 /// reserve. Without limits, the data sent would take many times as much.
-const MAY_GROW_BYTES: u64 = 96 * 1024 * 1024;
+const MEMORY_GROWTH_MAX: u64 = 96 * 1024 * 1024;
 
 fn address(name: &str) -> String {
     format!("{name}@{DOMAIN}")
 }
 
-async fn player(single: &Single, name: &str, resource: &str) -> Player {
+async fn log_in(single: &Single, name: &str, resource: &str) -> Player {
     Player::logged_in(name, single.access.client(&format!("{}/{resource}", address(name)), 0)).await
 }
 
 /// Starts a server with Juliet online, as a client who must stay unaffected.
-async fn with_witness() -> (Single, Player) {
+async fn start_with_bystander() -> (Single, Player) {
     let single = Single::start().await;
     for name in ["juliet", "romeo", "tybalt"] {
         single.access.add_user(&address(name)).await;
     }
-    let mut juliet = player(&single, "juliet", "balcony").await;
+    let mut juliet = log_in(&single, "juliet", "balcony").await;
     juliet.come_online().await;
     (single, juliet)
 }
@@ -42,23 +42,23 @@ fn condition(element: &Element) -> Option<&str> {
 #[test]
 fn t2_a_stanza_nested_5000_deep_ends_one_stream() {
     run(async {
-        let (mut single, mut juliet) = with_witness().await;
+        let (mut single, mut juliet) = start_with_bystander().await;
         for depth in [65, 5_000, 60_000] {
-            let mut tybalt = player(&single, "tybalt", "street").await;
+            let mut tybalt = log_in(&single, "tybalt", "street").await;
             let nested = "<a>".repeat(depth);
             tybalt.try_send(&format!("<message to='{}'>{nested}", juliet.address())).await;
-            let rest = tybalt.receive_the_rest().await;
+            let rest = tybalt.receive_until_closed().await;
             assert_eq!(rest.last().and_then(condition), Some("policy-violation"), "{rest:?}");
         }
         juliet.ping().await;
-        assert!(single.process.runs());
+        assert!(single.process.is_running());
     });
 }
 
 #[test]
 fn t1_t3_hostile_xml_ends_its_stream_and_no_other() {
     run(async {
-        let (mut single, mut juliet) = with_witness().await;
+        let (mut single, mut juliet) = start_with_bystander().await;
         let inputs = [
             "<message><!DOCTYPE a [<!ENTITY b 'c'>]></message>",
             "<message><!-- --></message>",
@@ -71,44 +71,44 @@ fn t1_t3_hostile_xml_ends_its_stream_and_no_other() {
             "</message>",
         ];
         for input in inputs {
-            let mut tybalt = player(&single, "tybalt", "street").await;
+            let mut tybalt = log_in(&single, "tybalt", "street").await;
             tybalt.try_send(input).await;
-            let rest = tybalt.receive_the_rest().await;
+            let rest = tybalt.receive_until_closed().await;
             assert!(rest.last().is_some_and(|it| condition(it).is_some()), "{input}: {rest:?}");
         }
         juliet.ping().await;
-        assert!(single.process.runs());
+        assert!(single.process.is_running());
     });
 }
 
 #[test]
 fn t5_oversized_stanzas_are_bounded_in_memory_and_others_are_served() {
     run(async {
-        let (single, mut juliet) = with_witness().await;
+        let (single, mut juliet) = start_with_bystander().await;
         // The first round warms up the long-lived allocations.
-        oversized(&single).await;
+        send_oversized_stanzas(&single).await;
         let before = single.process.resident_bytes();
         for _ in 0..4 {
-            oversized(&single).await;
+            send_oversized_stanzas(&single).await;
         }
         juliet.ping().await;
         let grown = single.process.resident_bytes().saturating_sub(before);
-        assert!(grown < MAY_GROW_BYTES, "the server has grown by {grown} bytes");
+        assert!(grown < MEMORY_GROWTH_MAX, "the server has grown by {grown} bytes");
     });
 }
 
 /// Several concurrent clients each send a stanza that never ends.
-async fn oversized(single: &Single) {
+async fn send_oversized_stanzas(single: &Single) {
     let mut clients = Vec::new();
     for number in 0..8 {
-        let mut tybalt = player(single, "tybalt", &format!("street-{number}")).await;
+        let mut tybalt = log_in(single, "tybalt", &format!("street-{number}")).await;
         // Just below the size limit, so the server buffers all of it.
         tybalt.send(&format!("<message><body>{}", "a".repeat(200_000))).await;
         clients.push(tybalt);
     }
     for client in &mut clients {
         client.try_send(&"a".repeat(200_000)).await;
-        let rest = client.receive_the_rest().await;
+        let rest = client.receive_until_closed().await;
         assert_eq!(rest.last().and_then(condition), Some("policy-violation"), "{rest:?}");
     }
 }
@@ -116,15 +116,15 @@ async fn oversized(single: &Single) {
 #[test]
 fn t6_plaintext_pipelined_after_starttls_is_never_processed() {
     run(async {
-        let (single, mut juliet) = with_witness().await;
+        let (single, mut juliet) = start_with_bystander().await;
         let starttls = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
         let message = format!("<message to='{}'><body>smuggled</body></message>", juliet.address());
-        for pipelined in [message, header(DOMAIN), "<auth".to_owned()] {
-            let mut raw = Raw::connect(single.access.starttls[0]).await;
-            raw.send(header(DOMAIN)).await;
-            raw.read_to("</stream:features>").await;
+        for pipelined in [message, stream_header(DOMAIN), "<auth".to_owned()] {
+            let mut raw = RawConnection::connect(single.access.starttls[0]).await;
+            raw.send(stream_header(DOMAIN)).await;
+            raw.read_until("</stream:features>").await;
             raw.send(format!("{starttls}{pipelined}")).await;
-            let rest = raw.rest().await;
+            let rest = raw.read_until_closed().await;
             assert!(!rest.contains("<mechanisms") && !rest.contains("<success"), "{rest}");
         }
         juliet.ping().await;
@@ -134,38 +134,38 @@ fn t6_plaintext_pipelined_after_starttls_is_never_processed() {
 #[test]
 fn t8_stalled_handshakes_do_not_block_other_logins() {
     run(async {
-        let (single, mut juliet) = with_witness().await;
-        let mut half = Vec::new();
+        let (single, mut juliet) = start_with_bystander().await;
+        let mut stalled = Vec::new();
         for number in 0..400 {
             let address = if number % 2 == 0 { single.access.direct_tls[0] } else { single.access.starttls[0] };
-            let mut raw = Raw::connect(address).await;
+            let mut raw = RawConnection::connect(address).await;
             // The first bytes of a ClientHello, or of a stream; nothing follows.
             raw.send(if number % 2 == 0 { &b"\x16\x03\x01\x02\x00\x01"[..] } else { b"<stream:stream " }).await;
-            half.push(raw);
+            stalled.push(raw);
         }
-        player(&single, "romeo", "orchard").await.ping().await;
+        log_in(&single, "romeo", "orchard").await.ping().await;
         juliet.ping().await;
-        drop(half);
+        drop(stalled);
     });
 }
 
 #[test]
 fn t10_connection_churn_does_not_leak_memory() {
     run(async {
-        let (single, mut juliet) = with_witness().await;
-        come_and_go(&single, 200).await;
+        let (single, mut juliet) = start_with_bystander().await;
+        churn_connections(&single, 200).await;
         let before = single.process.resident_bytes();
-        come_and_go(&single, 2_000).await;
+        churn_connections(&single, 2_000).await;
         juliet.ping().await;
         let grown = single.process.resident_bytes().saturating_sub(before);
-        assert!(grown < MAY_GROW_BYTES / 4, "the server has grown by {grown} bytes");
+        assert!(grown < MEMORY_GROWTH_MAX / 4, "the server has grown by {grown} bytes");
     });
 }
 
-async fn come_and_go(single: &Single, count: usize) {
+async fn churn_connections(single: &Single, count: usize) {
     for _ in 0..count {
-        let mut raw = Raw::connect(single.access.starttls[0]).await;
-        raw.send(header(DOMAIN) + "<half").await;
+        let mut raw = RawConnection::connect(single.access.starttls[0]).await;
+        raw.send(stream_header(DOMAIN) + "<half").await;
     }
 }
 
@@ -175,11 +175,11 @@ fn t10_slowloris_client_is_disconnected_and_others_are_served() {
         let options = Options::with_overrides("limits.login_time = \"2 s\"");
         let single = Single::start_with(&options).await;
         single.access.add_user(&address("romeo")).await;
-        let mut raw = Raw::connect(single.access.starttls[0]).await;
-        raw.send(header(DOMAIN)).await;
+        let mut raw = RawConnection::connect(single.access.starttls[0]).await;
+        raw.send(stream_header(DOMAIN)).await;
         let (mut read, mut write) = tokio::io::split(raw.0);
         // Send one byte at a time until the server closes the connection.
-        let drip = async {
+        let trickle = async {
             let mut pause = tokio::time::interval(std::time::Duration::from_millis(100));
             loop {
                 pause.tick().await;
@@ -188,31 +188,31 @@ fn t10_slowloris_client_is_disconnected_and_others_are_served() {
                 }
             }
         };
-        let hear = async {
+        let read_all = async {
             let mut all = Vec::new();
             let _ = read.read_to_end(&mut all).await;
             String::from_utf8_lossy(&all).into_owned()
         };
-        let said = within("the server to hang up", async {
+        let replies = within("the server to hang up", async {
             tokio::select! {
-                said = hear => said,
-                () = drip => String::new(),
+                replies = read_all => replies,
+                () = trickle => String::new(),
             }
         });
-        let said = said.await;
-        assert!(said.is_empty() || said.contains("<stream:error>"), "{said}");
-        player(&single, "romeo", "orchard").await.ping().await;
+        let replies = replies.await;
+        assert!(replies.is_empty() || replies.contains("<stream:error>"), "{replies}");
+        log_in(&single, "romeo", "orchard").await.ping().await;
     });
 }
 
 #[test]
 fn t11_login_attempts_per_stream_are_limited() {
     run(async {
-        let (single, mut juliet) = with_witness().await;
+        let (single, mut juliet) = start_with_bystander().await;
         let mut tybalt = Player::new("tybalt", single.access.client(&address("tybalt"), 0));
         tybalt.connect().await;
-        tybalt.secure().await;
-        tybalt.open().await;
+        tybalt.start_tls().await;
+        tybalt.open_stream().await;
         let mut failures = 0;
         loop {
             // The payload is `\0tybalt\0wrong` in base64.
@@ -238,10 +238,10 @@ fn t11_login_attempts_per_stream_are_limited() {
 #[test]
 fn t14_absent_and_existing_accounts_look_alike_in_every_mechanism() {
     run(async {
-        let (single, _juliet) = with_witness().await;
+        let (single, _juliet) = start_with_bystander().await;
         for mechanism in ["PLAIN", "SCRAM-SHA-1", "SCRAM-SHA-256", "SCRAM-SHA-512"] {
-            let known = dialogue(&single, mechanism, "romeo").await;
-            let unknown = dialogue(&single, mechanism, "nobody").await;
+            let known = failed_login_replies(&single, mechanism, "romeo").await;
+            let unknown = failed_login_replies(&single, mechanism, "nobody").await;
             assert_eq!(known, unknown, "{mechanism}");
         }
         // A nonexistent account has a stable salt, like an existing one.
@@ -251,39 +251,39 @@ fn t14_absent_and_existing_accounts_look_alike_in_every_mechanism() {
 }
 
 /// The server's replies to a wrong password: element names and the structure of the challenges, without their random parts.
-async fn dialogue(single: &Single, mechanism: &str, user: &str) -> Vec<String> {
+async fn failed_login_replies(single: &Single, mechanism: &str, user: &str) -> Vec<String> {
     let mut config = single.access.client(&address(user), 0);
     config.password = "wrong".into();
     config.mechanisms.clear();
     let mut player = Player::new(user, config);
     player.connect().await;
-    player.secure().await;
-    player.open().await;
+    player.start_tls().await;
+    player.open_stream().await;
     player.receive_element().await;
     let first = if mechanism == "PLAIN" { format!("\0{user}\0wrong") } else { format!("n,,n={user},r=client") };
     player.send(&auth(mechanism, &first)).await;
-    let mut said = Vec::new();
+    let mut replies = Vec::new();
     let mut answer = player.receive_element().await;
     if answer.name() == "challenge" {
         let challenge = decode(&answer.text());
         let shape: Vec<_> = challenge.split(',').map(|part| (part.chars().next(), part.len())).collect();
         let iterations = challenge.split(',').find(|part| part.starts_with("i="));
-        said.push(format!("{shape:?} {iterations:?}"));
+        replies.push(format!("{shape:?} {iterations:?}"));
         let nonce = challenge.split(',').next().unwrap_or_default();
         let proof = encode(&"p".repeat(digest_bytes(mechanism)));
         let last = encode(&format!("c=biws,{nonce},p={proof}"));
         player.send(&format!("<response xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>{last}</response>")).await;
         answer = player.receive_element().await;
     }
-    said.push(format!("{answer:?}"));
-    said
+    replies.push(format!("{answer:?}"));
+    replies
 }
 
 async fn salt(single: &Single, user: &str) -> String {
     let mut player = Player::new(user, single.access.client(&address(user), 0));
     player.connect().await;
-    player.secure().await;
-    player.open().await;
+    player.start_tls().await;
+    player.open_stream().await;
     player.receive_element().await;
     player.send(&auth("SCRAM-SHA-1", &format!("n,,n={user},r=client"))).await;
     let challenge = decode(&player.receive_element().await.text());
@@ -320,7 +320,7 @@ fn t17_t60_no_log_of_any_process_shows_a_password() {
         let log = "telemetry.log = \"trace,openraft=info,h2=info,hyper=info,hyper_util=info,tower=info\"";
         let mut cluster = Cluster::start_with(&Options::with_overrides(log)).await;
         let (account, canary) = (address("romeo"), "canary-in-the-mine");
-        cluster.access.administer(&["user", "add", &account], &format!("{canary}\n")).await;
+        cluster.access.ctl_with_retry(&["user", "add", &account], &format!("{canary}\n")).await;
         for plain in [false, true] {
             let mut config = cluster.access.client(&account, usize::from(plain));
             config.password = canary.into();
@@ -329,10 +329,10 @@ fn t17_t60_no_log_of_any_process_shows_a_password() {
             }
             let mut romeo = Player::logged_in("romeo", config).await;
             romeo.ping().await;
-            romeo.leave().await;
+            romeo.close_stream().await;
         }
-        cluster.access.administer(&["user", "passwd", &account], &format!("{canary}-2\n")).await;
-        cluster.ready().await;
+        cluster.access.ctl_with_retry(&["user", "passwd", &account], &format!("{canary}-2\n")).await;
+        cluster.wait_until_ready().await;
         let encoded = encode(&format!("\0romeo\0{canary}"));
         for node in cluster.nodes() {
             let log = node.process.log();
@@ -352,21 +352,21 @@ fn t20_password_change_or_account_deletion_closes_sessions_on_every_node() {
         let mut here = Player::logged_in("here", cluster.access.client(&address("romeo"), 0)).await;
         let mut there = Player::logged_in("there", cluster.access.client(&address("romeo"), 1)).await;
         let mut juliet = Player::logged_in("juliet", cluster.access.client(&address("juliet"), 1)).await;
-        cluster.access.administer(&["user", "passwd", &address("romeo")], "another password\n").await;
-        here.receive_the_rest().await;
-        there.receive_the_rest().await;
+        cluster.access.ctl_with_retry(&["user", "passwd", &address("romeo")], "another password\n").await;
+        here.receive_until_closed().await;
+        there.receive_until_closed().await;
         let mut again = Player::new("again", cluster.access.client(&address("romeo"), 0));
         assert!(again.try_log_in().await.is_err(), "the old password still works");
-        cluster.access.administer(&["user", "remove", &address("juliet")], "").await;
-        juliet.receive_the_rest().await;
+        cluster.access.ctl_with_retry(&["user", "remove", &address("juliet")], "").await;
+        juliet.receive_until_closed().await;
     });
 }
 
 #[test]
 fn t21_a_forged_sender_is_overwritten_or_refused() {
     run(async {
-        let (single, mut juliet) = with_witness().await;
-        let mut tybalt = player(&single, "tybalt", "street").await;
+        let (single, mut juliet) = start_with_bystander().await;
+        let mut tybalt = log_in(&single, "tybalt", "street").await;
         for from in [address("romeo"), DOMAIN.to_owned(), "tybalt@vesta.example/elsewhere".into()] {
             let id = tybalt.fresh_id();
             let to = juliet.address().to_owned();
@@ -391,14 +391,14 @@ fn t22_a_restarted_stream_can_not_go_to_another_virtual_host() {
         single.access.add_user(&address("romeo")).await;
         let mut romeo = Player::new("romeo", single.access.client(&address("romeo"), 0));
         romeo.connect().await;
-        romeo.secure().await;
-        romeo.open().await;
+        romeo.start_tls().await;
+        romeo.open_stream().await;
         romeo.receive_element().await;
         romeo.send(&auth("PLAIN", &format!("\0romeo\0{}", vesta_tests::deployment::PASSWORD))).await;
         assert_eq!(romeo.receive_element().await.name(), "success");
         romeo.stream().restart();
-        romeo.try_send(&header(&other)).await;
-        let rest = romeo.receive_the_rest().await;
+        romeo.try_send(&stream_header(&other)).await;
+        let rest = romeo.receive_until_closed().await;
         assert!(rest.last().is_some_and(|it| condition(it).is_some()), "{rest:?}");
     });
 }
@@ -406,9 +406,9 @@ fn t22_a_restarted_stream_can_not_go_to_another_virtual_host() {
 #[test]
 fn t9_direct_tls_supports_tls_1_2_and_1_3_with_xep0368_alpn() {
     run(async {
-        let (single, _juliet) = with_witness().await;
+        let (single, _juliet) = start_with_bystander().await;
         for version in [&TLS12, &TLS13] {
-            let offer = Offer { version, protocol: b"xmpp-client" };
+            let offer = TlsOffer { version, alpn_protocol: b"xmpp-client" };
             let address = single.access.direct_tls[0];
             let mut raw = direct_tls(address, &single.access.certificate, &offer).await.expect("a handshake");
             let connection = raw.0.get_ref().1;
@@ -417,11 +417,11 @@ fn t9_direct_tls_supports_tls_1_2_and_1_3_with_xep0368_alpn() {
                 let group = connection.negotiated_key_exchange_group().map(|group| group.name());
                 assert_eq!(group, Some(rustls::NamedGroup::X25519MLKEM768));
             }
-            raw.send(header(DOMAIN)).await;
-            let features = raw.read_to("</stream:features>").await;
+            raw.send(stream_header(DOMAIN)).await;
+            let features = raw.read_until("</stream:features>").await;
             assert!(features.contains("SCRAM-SHA-256") && !features.contains("<starttls"), "{features}");
         }
-        let offer = Offer { version: &TLS13, protocol: b"http/1.1" };
+        let offer = TlsOffer { version: &TLS13, alpn_protocol: b"http/1.1" };
         let refused = direct_tls(single.access.direct_tls[0], &single.access.certificate, &offer).await;
         assert!(refused.is_err(), "a client of another protocol is served");
     });
@@ -435,19 +435,19 @@ fn t61_a_client_that_does_not_read_is_bounded_and_others_are_served() {
         for name in ["romeo", "juliet", "tybalt"] {
             single.access.add_user(&address(name)).await;
         }
-        let mut deaf = player(&single, "juliet", "deaf").await;
-        let mut romeo = player(&single, "romeo", "orchard").await;
+        let mut non_reader = log_in(&single, "juliet", "deaf").await;
+        let mut romeo = log_in(&single, "romeo", "orchard").await;
         let before = single.process.resident_bytes();
         let body = "a".repeat(50_000);
         // Send 50 MB to a client that never reads. The kernel's socket buffers hold only a small part of that.
         for _ in 0..1_000 {
-            romeo.send(&format!("<message to='{}'><body>{body}</body></message>", deaf.address())).await;
+            romeo.send(&format!("<message to='{}'><body>{body}</body></message>", non_reader.address())).await;
         }
         romeo.ping().await;
-        assert!(single.process.runs());
+        assert!(single.process.is_running());
         let grown = single.process.resident_bytes().saturating_sub(before);
-        assert!(grown < MAY_GROW_BYTES, "the server has grown by {grown} bytes");
-        player(&single, "tybalt", "street").await.ping().await;
-        deaf.vanish();
+        assert!(grown < MEMORY_GROWTH_MAX, "the server has grown by {grown} bytes");
+        log_in(&single, "tybalt", "street").await.ping().await;
+        non_reader.drop_connection();
     });
 }

@@ -9,7 +9,7 @@ use std::path::Path;
 use serde_json::Value;
 
 /// Each crate with the workspace crates that it may depend on. Test-only dependencies are in brackets.
-const EDGES: &[(&str, &str)] = &[
+const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
     (
         "vesta-admin",
         "vesta-common vesta-engine vesta-identity vesta-management vesta-migration vesta-modules vesta-plugins vesta-router vesta-storage vesta-wire vesta-xmpp",
@@ -54,7 +54,7 @@ fn metadata() -> Value {
 }
 
 /// Every workspace crate with two sets of dependencies: normal and build dependencies, and test-only dependencies.
-fn edges() -> BTreeMap<String, [BTreeSet<String>; 2]> {
+fn workspace_dependencies() -> BTreeMap<String, [BTreeSet<String>; 2]> {
     let metadata = metadata();
     let packages = metadata["packages"].as_array().expect("a list").iter();
     packages
@@ -72,8 +72,8 @@ fn edges() -> BTreeMap<String, [BTreeSet<String>; 2]> {
 
 #[test]
 fn crates_have_only_allowed_dependencies() {
-    let allowed: BTreeMap<_, _> = EDGES.iter().copied().collect();
-    for (name, [used, in_tests]) in edges() {
+    let allowed: BTreeMap<_, _> = ALLOWED_DEPENDENCIES.iter().copied().collect();
+    for (name, [used, in_tests]) in workspace_dependencies() {
         let Some(allowed) = allowed.get(name.as_str()) else {
             panic!("{name} is new: give it a sentence in ARCHITECTURE.md and a line in {}", file!());
         };
@@ -81,23 +81,23 @@ fn crates_have_only_allowed_dependencies() {
         let list = |text: &str| text.split([' ', ']']).filter(|it| !it.is_empty()).map(str::to_owned).collect();
         let (always, tests): (BTreeSet<String>, BTreeSet<String>) = (list(always), list(tests));
         let remedy = "let them meet in a crate that both may use, or change ARCHITECTURE.md first";
-        let strange: Vec<_> = used.difference(&always).collect();
-        assert!(strange.is_empty(), "{name} may not use {strange:?}: {remedy}");
-        let strange: Vec<_> = in_tests.iter().filter(|it| !always.contains(*it) && !tests.contains(*it)).collect();
-        assert!(strange.is_empty(), "{name} may not use {strange:?} in tests: {remedy}");
+        let forbidden: Vec<_> = used.difference(&always).collect();
+        assert!(forbidden.is_empty(), "{name} may not use {forbidden:?}: {remedy}");
+        let forbidden: Vec<_> = in_tests.iter().filter(|it| !always.contains(*it) && !tests.contains(*it)).collect();
+        assert!(forbidden.is_empty(), "{name} may not use {forbidden:?} in tests: {remedy}");
     }
 }
 
 #[test]
 fn only_binaries_bridges_and_tests_use_the_client_library() {
-    for (name, [used, _]) in edges() {
-        let may = ["vesta-bridges", "vesta-server", "vesta-tests", "vesta-loadtest"].contains(&name.as_str());
-        assert!(may || !used.contains("vesta-client"), "{name} uses vesta-client");
+    for (name, [used, _]) in workspace_dependencies() {
+        let is_allowed = ["vesta-bridges", "vesta-server", "vesta-tests", "vesta-loadtest"].contains(&name.as_str());
+        assert!(is_allowed || !used.contains("vesta-client"), "{name} uses vesta-client");
     }
 }
 
 /// Whether a word is the id of a threat or a fault. Hexadecimal such as `F0` and `F900` is not.
-fn is_id(word: &str) -> bool {
+fn is_threat_or_fault_id(word: &str) -> bool {
     word.strip_prefix(['T', 'F']).is_some_and(|number| !number.starts_with('0') && number.parse::<u8>().is_ok())
 }
 
@@ -124,7 +124,7 @@ fn every_cited_threat_and_fault_has_a_row() {
         let Ok(text) = std::fs::read_to_string(root.join(&file)) else { continue };
         for (index, line) in text.lines().enumerate() {
             let prose = if file.ends_with(".md") { line } else { line.split_once("//").map_or("", |(_, rest)| rest) };
-            for id in prose.split(|it: char| !it.is_alphanumeric() && it != '_').filter(|word| is_id(word)) {
+            for id in prose.split(|it: char| !it.is_alphanumeric() && it != '_').filter(|word| is_threat_or_fault_id(word)) {
                 citations += 1;
                 if !defined.contains(id) {
                     undefined.push(format!("{file}:{}: {id}", index + 1));

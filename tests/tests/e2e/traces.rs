@@ -6,7 +6,7 @@ use vesta_client::xmpp::ns;
 use vesta_tests::deployment::{Cluster, DOMAIN, Options};
 use vesta_tests::otlp::{Receiver, Span};
 use vesta_tests::player::Player;
-use vesta_tests::process::{Place, Process};
+use vesta_tests::process::{ProcessOptions, Process};
 use vesta_tests::{postgres, run, until};
 
 const BODY: &str = "wherefore art thou";
@@ -19,11 +19,11 @@ async fn start(receiver: &Receiver, ratio: f64, slow_after: &str) -> Cluster {
     let variables =
         [("OTEL_BSP_SCHEDULE_DELAY", "100"), ("OTEL_LOGS_EXPORTER", "none"), ("OTEL_METRICS_EXPORTER", "none")];
     let place =
-        Place { environment: variables.map(|(name, value)| (name.into(), value.into())).into(), ..Place::default() };
-    Cluster::start_at(3, &Options::with_overrides(&settings), &postgres::database().await, |_| place.clone()).await
+        ProcessOptions { environment: variables.map(|(name, value)| (name.into(), value.into())).into(), ..ProcessOptions::default() };
+    Cluster::start_with_placement(3, &Options::with_overrides(&settings), &postgres::create_database().await, |_| place.clone()).await
 }
 
-async fn user(cluster: &Cluster, name: &str, manager: usize) -> Player {
+async fn new_user(cluster: &Cluster, name: &str, manager: usize) -> Player {
     cluster.access.add_user(&format!("{name}@{DOMAIN}")).await;
     Player::online(name, cluster.access.client(&format!("{name}@{DOMAIN}/pc"), manager)).await
 }
@@ -34,7 +34,7 @@ async fn chat(sender: &mut Player, to: &str, kind: &str, recipient: &mut Player)
 }
 
 /// Waits for a trace with this root and sampling reason whose spans form one tree and include `steps`.
-async fn tree(receiver: &Receiver, root: &str, reason: &str, steps: &[&str]) -> Vec<Span> {
+async fn wait_for_trace(receiver: &Receiver, root: &str, reason: &str, steps: &[&str]) -> Vec<Span> {
     until(&format!("a {reason} trace of a {root} with {steps:?}"), async || {
         let spans = &receiver.received().spans;
         let roots = spans
@@ -54,18 +54,18 @@ fn nodes(trace: &[Span]) -> BTreeSet<&str> {
     trace.iter().map(|span| span.node.as_str()).collect()
 }
 
-const MESSAGE: [&str; 4] = ["sender's shard", "database write", "recipient's shard", "deliver"];
+const MESSAGE_SPANS: [&str; 4] = ["sender's shard", "database write", "recipient's shard", "deliver"];
 
 #[test]
 fn message_login_and_room_message_each_form_one_trace_across_processes() {
     run(async {
         let receiver = Receiver::start().await;
         let cluster = start(&receiver, 1.0, "1 h").await;
-        let (mut romeo, mut juliet) = (user(&cluster, "romeo", 0).await, user(&cluster, "juliet", 1).await);
-        assert_eq!(nodes(&tree(&receiver, "login", "ratio", &["authenticate", "bind"]).await).len(), 2);
+        let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
+        assert_eq!(nodes(&wait_for_trace(&receiver, "login", "ratio", &["authenticate", "bind"]).await).len(), 2);
 
         chat(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
-        let trace = tree(&receiver, "message", "ratio", &MESSAGE).await;
+        let trace = wait_for_trace(&receiver, "message", "ratio", &MESSAGE_SPANS).await;
         assert!(nodes(&trace).len() >= 3, "{trace:#?}");
 
         let room = format!("ball@rooms.{DOMAIN}");
@@ -73,10 +73,10 @@ fn message_login_and_room_message_each_form_one_trace_across_processes() {
             player.send(&format!("<presence to='{room}/{nick}'><x xmlns='{}'/></presence>", ns::MUC)).await;
             player.wait_for("the subject", |it| it.child(ns::CLIENT, "subject").is_some()).await;
             let form = format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER);
-            player.ask(&format!("type='set' to='{room}'"), &form).await;
+            player.send_iq(&format!("type='set' to='{room}'"), &form).await;
         }
         chat(&mut romeo, &room, "groupchat", &mut juliet).await;
-        let room_nodes = async || nodes(&tree(&receiver, "room message", "ratio", &MESSAGE).await).len();
+        let room_nodes = async || nodes(&wait_for_trace(&receiver, "room message", "ratio", &MESSAGE_SPANS).await).len();
         until("both occupants' managers to export", async || (room_nodes().await >= 3).then_some(())).await;
 
         let spans = receiver.received().spans.clone();
@@ -91,20 +91,20 @@ fn without_sampling_only_failed_and_requested_traces_are_exported() {
     run(async {
         let receiver = Receiver::start().await;
         let cluster = start(&receiver, 0.0, "1 h").await;
-        let (mut romeo, mut juliet) = (user(&cluster, "romeo", 0).await, user(&cluster, "juliet", 1).await);
+        let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
         let address = format!("juliet@{DOMAIN}");
         chat(&mut romeo, &address, "chat", &mut juliet).await;
 
         romeo.send("<message to='tybalt@elsewhere.example' type='chat' id='1'><body/></message>").await;
-        let failed = tree(&receiver, "message", "failed", &["sender's shard"]).await;
+        let failed = wait_for_trace(&receiver, "message", "failed", &["sender's shard"]).await;
         assert!(failed.iter().all(|span| span.attributes["error.type"] == "remote-server-not-found"), "{failed:#?}");
         assert_eq!(receiver.received().spans.len(), failed.len());
 
-        cluster.access.administer(&["trace", &address, "--for", "5m"], "").await;
+        cluster.access.ctl_with_retry(&["trace", &address, "--for", "5m"], "").await;
         let mut cluster = cluster;
-        cluster.managers[0].process.logs("tracing an account").await;
+        cluster.managers[0].process.wait_for_log("tracing an account").await;
         chat(&mut romeo, &address, "chat", &mut juliet).await;
-        tree(&receiver, "message", "on_demand", &MESSAGE).await;
+        wait_for_trace(&receiver, "message", "on_demand", &MESSAGE_SPANS).await;
     });
 }
 
@@ -114,9 +114,9 @@ fn slow_message_is_traced_without_being_sampled() {
         let receiver = Receiver::start().await;
         // With a threshold of zero, every message counts as slow.
         let cluster = start(&receiver, 0.0, "0 s").await;
-        let (mut romeo, mut juliet) = (user(&cluster, "romeo", 0).await, user(&cluster, "juliet", 1).await);
+        let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
         chat(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
-        tree(&receiver, "message", "slow", &MESSAGE).await;
+        wait_for_trace(&receiver, "message", "slow", &MESSAGE_SPANS).await;
     });
 }
 
@@ -137,14 +137,14 @@ fn standard_variables_configure_the_export_of_all_signals_over_http() {
         ]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
         let (place, data) =
-            (Place { environment: variables.into(), ..Place::default() }, directory.path().join("data"));
+            (ProcessOptions { environment: variables.into(), ..ProcessOptions::default() }, directory.path().join("data"));
         let mut server = Process::start(
             "vesta",
             &["serve", "--data", data.to_str().unwrap()],
             &directory.path().join("log"),
             &place,
         );
-        server.logs("clients can connect").await;
+        server.wait_for_log("clients can connect").await;
         assert!(server.terminate().await.success());
         assert!(server.log().contains("ignoring OTEL_TRACES_SAMPLER") && !server.log().contains("s3cret"));
 

@@ -4,28 +4,28 @@ use std::panic::AssertUnwindSafe;
 
 use vesta_tests::deployment::{Access, Cluster, Options, Single};
 use vesta_tests::run;
-use vesta_tests::transcript::{Transcript, all, perform};
+use vesta_tests::transcript::{Transcript, all, run_transcript};
 
 #[test]
-fn on_one_process() {
+fn transcripts_pass_on_one_process() {
     run(async {
-        let transcripts = chosen();
-        let single = Single::start_with(&hosts(&transcripts)).await;
-        perform_all(&transcripts, &single.access).await;
+        let transcripts = selected_transcripts();
+        let single = Single::start_with(&options_with_hosts(&transcripts)).await;
+        run_all(&transcripts, &single.access).await;
     });
 }
 
 #[test]
-fn on_a_cluster() {
+fn transcripts_pass_on_a_cluster() {
     run(async {
-        let transcripts = chosen();
-        let cluster = Cluster::start_with(&hosts(&transcripts)).await;
-        perform_all(&transcripts, &cluster.access).await;
+        let transcripts = selected_transcripts();
+        let cluster = Cluster::start_with(&options_with_hosts(&transcripts)).await;
+        run_all(&transcripts, &cluster.access).await;
     });
 }
 
 /// All transcripts, or those whose name contains the value of `VESTA_TRANSCRIPT`.
-fn chosen() -> Vec<Transcript> {
+fn selected_transcripts() -> Vec<Transcript> {
     let part = std::env::var("VESTA_TRANSCRIPT").unwrap_or_default();
     let mut transcripts = all();
     transcripts.retain(|transcript| transcript.name.contains(&part));
@@ -33,17 +33,17 @@ fn chosen() -> Vec<Transcript> {
     transcripts
 }
 
-fn hosts(transcripts: &[Transcript]) -> Options {
+fn options_with_hosts(transcripts: &[Transcript]) -> Options {
     Options::with_hosts(transcripts.iter().map(|transcript| transcript.host.clone()))
 }
 
 /// Runs the transcripts one after the other, and continues after a failure.
-async fn perform_all(transcripts: &[Transcript], access: &Access) {
+async fn run_all(transcripts: &[Transcript], access: &Access) {
     let mut failed = Vec::new();
     for transcript in transcripts {
-        let mut performance = std::pin::pin!(perform(transcript, access));
+        let mut future = std::pin::pin!(run_transcript(transcript, access));
         let outcome = std::future::poll_fn(|context| {
-            std::panic::catch_unwind(AssertUnwindSafe(|| performance.as_mut().poll(context)))
+            std::panic::catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context)))
                 .map_or_else(|_| std::task::Poll::Ready(false), |polled| polled.map(|_| true))
         });
         if !outcome.await {

@@ -14,10 +14,10 @@
 //! cannot confirm, but never within one session.
 
 mod durable;
-mod kept;
+mod presence;
 mod once;
 mod ordered;
-mod true_to_text;
+mod integrity;
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -33,7 +33,7 @@ pub enum Rule {
     /// message instead.
     AllDelivered,
     /// C2: no message is in an archive twice, or is delivered twice in one session.
-    NothingDoubled,
+    NoDuplicates,
     /// C3: messages from one account to another are delivered and archived in the order of sending.
     InOrder,
     /// C4: no user appears unavailable while their session continues.
@@ -41,9 +41,9 @@ pub enum Rule {
     /// C8: no message is altered, and none appears that was not sent.
     NothingAltered,
     /// C9: an archive's ids increase, and paging forwards and backwards returns the same messages.
-    ArchivesWhole,
+    ArchivesConsistent,
     /// C10: the server acks no message that was not sent.
-    CountedRight,
+    AcksValid,
 }
 
 impl Rule {
@@ -51,25 +51,25 @@ impl Rule {
     pub const ALL: [Rule; 8] = [
         Rule::NothingLost,
         Rule::AllDelivered,
-        Rule::NothingDoubled,
+        Rule::NoDuplicates,
         Rule::InOrder,
         Rule::PresenceKept,
         Rule::NothingAltered,
-        Rule::ArchivesWhole,
-        Rule::CountedRight,
+        Rule::ArchivesConsistent,
+        Rule::AcksValid,
     ];
 
     /// Describes each violation of this rule in the history.
-    fn broken(self, books: &Books<'_>) -> Vec<String> {
+    fn violations(self, index: &HistoryIndex<'_>) -> Vec<String> {
         match self {
-            Rule::NothingLost => durable::lost(books),
-            Rule::AllDelivered => durable::never_delivered(books),
-            Rule::CountedRight => durable::miscounted(books),
-            Rule::NothingDoubled => once::doubled(books),
-            Rule::InOrder => ordered::overtaken(books),
-            Rule::PresenceKept => kept::gone(books),
-            Rule::NothingAltered => true_to_text::altered(books),
-            Rule::ArchivesWhole => true_to_text::torn(books),
+            Rule::NothingLost => durable::lost_messages(index),
+            Rule::AllDelivered => durable::never_delivered(index),
+            Rule::AcksValid => durable::invalid_acks(index),
+            Rule::NoDuplicates => once::duplicates(index),
+            Rule::InOrder => ordered::reordered_messages(index),
+            Rule::PresenceKept => presence::spurious_unavailable_presence(index),
+            Rule::NothingAltered => integrity::altered_messages(index),
+            Rule::ArchivesConsistent => integrity::inconsistent_archives(index),
         }
     }
 }
@@ -80,21 +80,21 @@ pub struct Violation {
     /// The rule that was violated.
     pub rule: Rule,
     /// A description of the violation.
-    pub what: String,
+    pub description: String,
 }
 
 /// Checks a history against every rule, and returns the violations.
 pub fn check(history: &History) -> Vec<Violation> {
-    let books = Books::of(history);
-    let broken = |rule: Rule| rule.broken(&books).into_iter().map(move |what| Violation { rule, what });
-    Rule::ALL.into_iter().flat_map(broken).collect()
+    let index = HistoryIndex::new(history);
+    let violations_of = |rule: Rule| rule.violations(&index).into_iter().map(move |description| Violation { rule, description });
+    Rule::ALL.into_iter().flat_map(violations_of).collect()
 }
 
 /// Whether accounts have archives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Archives {
     /// All messages are archived.
-    Kept,
+    Enabled,
     /// There are no archives, so a message exists only in transit.
     None,
 }
@@ -102,29 +102,29 @@ pub enum Archives {
 /// Like [`check`], but also for deployments without archives.
 pub fn check_with(archives: Archives, history: &History) -> Vec<Violation> {
     let mut violations = check(history);
-    violations.retain(|it| archives == Archives::Kept || it.rule != Rule::NothingLost);
+    violations.retain(|it| archives == Archives::Enabled || it.rule != Rule::NothingLost);
     violations
 }
 
 /// A history, with the events of all accounts aggregated.
-struct Books<'a> {
+struct HistoryIndex<'a> {
     history: &'a History,
     sent: BTreeSet<Line>,
-    counted: BTreeSet<Line>,
-    refused: BTreeSet<Line>,
+    acked: BTreeSet<Line>,
+    bounced: BTreeSet<Line>,
     received: BTreeSet<Line>,
 }
 
-impl<'a> Books<'a> {
-    fn of(history: &'a History) -> Self {
-        let lines = |which: fn(&Event) -> Option<Line>| {
-            history.0.values().flat_map(|account| &account.events).filter_map(which).collect()
+impl<'a> HistoryIndex<'a> {
+    fn new(history: &'a History) -> Self {
+        let lines = |select: fn(&Event) -> Option<Line>| {
+            history.0.values().flat_map(|account| &account.events).filter_map(select).collect()
         };
         Self {
             history,
             sent: lines(|event| if let Event::Sent(line) = event { Some(*line) } else { None }),
-            counted: lines(|event| if let Event::Counted(line) = event { Some(*line) } else { None }),
-            refused: lines(|event| if let Event::Refused(line) = event { Some(*line) } else { None }),
+            acked: lines(|event| if let Event::Acked(line) = event { Some(*line) } else { None }),
+            bounced: lines(|event| if let Event::Bounced(line) = event { Some(*line) } else { None }),
             received: lines(|event| if let Event::Received(line) = event { Some(*line) } else { None }),
         }
     }
@@ -135,7 +135,7 @@ impl<'a> Books<'a> {
     }
 
     /// Whether a message was sent, with `owner` as its sender or recipient.
-    fn belongs(&self, line: &Line, owner: u32) -> bool {
+    fn is_sent_by_or_to(&self, line: &Line, owner: u32) -> bool {
         self.sent.contains(line) && (line.from == owner || line.to == owner)
     }
 
@@ -145,7 +145,7 @@ impl<'a> Books<'a> {
             .archive
             .iter()
             .filter_map(|row| row.line.as_ref().ok().copied())
-            .filter(move |it| self.belongs(it, owner))
+            .filter(move |it| self.is_sent_by_or_to(it, owner))
     }
 
     /// Whether the account lost a session, and with it the stream management counters.
@@ -160,9 +160,9 @@ pub struct Summary {
     /// Messages sent.
     pub sent: usize,
     /// Messages acked by the server.
-    pub counted: usize,
+    pub acked: usize,
     /// Messages that came back as errors.
-    pub refused: usize,
+    pub bounced: usize,
     /// Messages sent again in a new session.
     pub resent: usize,
     /// Messages received.
@@ -187,8 +187,8 @@ pub fn summary(history: &History) -> Summary {
         for event in &account.events {
             match event {
                 Event::Sent(_) => summary.sent += 1,
-                Event::Counted(_) => summary.counted += 1,
-                Event::Refused(_) => summary.refused += 1,
+                Event::Acked(_) => summary.acked += 1,
+                Event::Bounced(_) => summary.bounced += 1,
                 Event::Resent(_) => summary.resent += 1,
                 Event::Received(line) => {
                     summary.received += 1;
@@ -197,7 +197,7 @@ pub fn summary(history: &History) -> Summary {
                 Event::Disconnected => summary.disconnections += 1,
                 Event::Resumed => summary.resumptions += 1,
                 Event::NewSession => summary.new_sessions += 1,
-                Event::Altered(_) | Event::Unavailable(_) | Event::Miscounted => {}
+                Event::Altered(_) | Event::Unavailable(_) | Event::InvalidAck => {}
             }
         }
         summary.archived += account.archive.len();
@@ -219,24 +219,24 @@ mod tests {
     }
 
     fn account(events: Vec<Event>, archive: Vec<Row>) -> Account {
-        let backwards = Some(archive.iter().rev().map(|row| row.id.clone()).collect());
-        Account { events, archive, backwards }
+        let reverse_ids = Some(archive.iter().rev().map(|row| row.id.clone()).collect());
+        Account { events, archive, reverse_ids }
     }
 
     /// A valid history in which account 1 sends three messages to account 2.
-    fn good() -> History {
-        use Event::{Counted, Received, Sent};
-        let one = (1..=3).flat_map(|n| [Sent(line(n)), Counted(line(n))]).collect();
+    fn valid_history() -> History {
+        use Event::{Acked, Received, Sent};
+        let one = (1..=3).flat_map(|n| [Sent(line(n)), Acked(line(n))]).collect();
         let two = (1..=3).map(|n| Received(line(n))).collect();
         let archive = || vec![row(9, 1), row(10, 2), row(0x100, 3)];
         History([(1, account(one, archive())), (2, account(two, archive()))].into())
     }
 
     /// The rules that a valid history violates after `mutate` has modified it.
-    pub fn broken(plant: impl FnOnce(&mut Account, &mut Account)) -> Vec<Rule> {
-        let mut history = good();
+    pub fn violated_rules(mutate: impl FnOnce(&mut Account, &mut Account)) -> Vec<Rule> {
+        let mut history = valid_history();
         let mut two = history.0.remove(&2).expect("it is there");
-        plant(history.0.get_mut(&1).expect("it is there"), &mut two);
+        mutate(history.0.get_mut(&1).expect("it is there"), &mut two);
         history.0.insert(2, two);
         check(&history).into_iter().map(|violation| violation.rule).collect()
     }
@@ -246,15 +246,15 @@ mod tests {
     }
 
     #[test]
-    fn a_good_history_breaks_no_rule() {
-        assert_eq!(check(&good()), []);
-        let summary = summary(&good());
-        assert_eq!((summary.sent, summary.counted, summary.received, summary.archived), (3, 3, 3, 6));
+    fn valid_history_violates_no_rule() {
+        assert_eq!(check(&valid_history()), []);
+        let summary = summary(&valid_history());
+        assert_eq!((summary.sent, summary.acked, summary.received, summary.archived), (3, 3, 3, 6));
     }
 
     #[test]
     fn summary_counts_redelivery_in_a_later_session() {
-        let mut history = good();
+        let mut history = valid_history();
         let two = history.0.get_mut(&2).expect("it is there");
         two.events.extend([Event::Disconnected, Event::NewSession, Event::Received(line(3))]);
         let summary = summary(&history);

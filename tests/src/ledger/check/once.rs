@@ -2,33 +2,33 @@
 
 use std::collections::HashSet;
 
-use super::Books;
+use super::HistoryIndex;
 use crate::ledger::history::Event;
 
 /// C2: messages that are archived twice, or delivered twice in one session.
-pub(super) fn doubled(books: &Books<'_>) -> Vec<String> {
-    let mut doubled = Vec::new();
-    for (owner, account) in books.accounts() {
+pub(super) fn duplicates(index: &HistoryIndex<'_>) -> Vec<String> {
+    let mut violations = Vec::new();
+    for (owner, account) in index.accounts() {
         let mut seen = HashSet::new();
-        let again = books.archived(owner, account).filter(|line| !seen.insert(*line));
-        doubled.extend(again.map(|line| format!("{line:?} is twice in the archive of {owner}")));
-        let mut of_session = HashSet::new();
+        let repeated = index.archived(owner, account).filter(|line| !seen.insert(*line));
+        violations.extend(repeated.map(|line| format!("{line:?} is twice in the archive of {owner}")));
+        let mut seen_in_session = HashSet::new();
         for event in &account.events {
             match event {
-                Event::Received(line) if !of_session.insert(*line) => {
-                    doubled.push(format!("{line:?} came twice in one session"));
+                Event::Received(line) if !seen_in_session.insert(*line) => {
+                    violations.push(format!("{line:?} came twice in one session"));
                 }
-                Event::NewSession => of_session.clear(),
+                Event::NewSession => seen_in_session.clear(),
                 _ => {}
             }
         }
     }
-    doubled
+    violations
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{broken, line, row};
+    use super::super::tests::{violated_rules, line, row};
     use super::*;
     use crate::ledger::check::Rule;
     use crate::ledger::history::Account;
@@ -36,20 +36,20 @@ mod tests {
     #[test]
     fn message_archived_twice_is_reported_as_a_duplicate() {
         let twice = |account: &mut Account| account.archive.push(row(0x101, 3));
-        assert!(broken(|_, two| twice(two)).contains(&Rule::NothingDoubled));
-        assert!(broken(|one, _| twice(one)).contains(&Rule::NothingDoubled));
+        assert!(violated_rules(|_, two| twice(two)).contains(&Rule::NoDuplicates));
+        assert!(violated_rules(|one, _| twice(one)).contains(&Rule::NoDuplicates));
     }
 
     #[test]
     fn message_received_twice_is_a_duplicate_only_within_one_session() {
-        let again = |between: Vec<Event>| {
-            broken(|_, two| {
+        let redeliver_after = |between: Vec<Event>| {
+            violated_rules(|_, two| {
                 two.events.extend(between);
                 two.events.push(Event::Received(line(3)));
             })
         };
-        assert_eq!(again(vec![]), [Rule::NothingDoubled]);
-        assert_eq!(again(vec![Event::Disconnected, Event::Resumed]), [Rule::NothingDoubled]);
-        assert_eq!(again(vec![Event::Disconnected, Event::NewSession]), []);
+        assert_eq!(redeliver_after(vec![]), [Rule::NoDuplicates]);
+        assert_eq!(redeliver_after(vec![Event::Disconnected, Event::Resumed]), [Rule::NoDuplicates]);
+        assert_eq!(redeliver_after(vec![Event::Disconnected, Event::NewSession]), []);
     }
 }

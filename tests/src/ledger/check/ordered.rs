@@ -2,46 +2,46 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::Books;
+use super::HistoryIndex;
 use crate::ledger::history::Event;
 use crate::ledger::line::Line;
 
 /// C3: messages that were archived or delivered out of order. Only the first copy of a duplicate is checked.
-pub(super) fn overtaken(books: &Books<'_>) -> Vec<String> {
-    let mut overtaken = Vec::new();
-    for (owner, account) in books.accounts() {
-        for (line, newest) in behind(books.archived(owner, account)) {
-            overtaken.push(format!("{line:?} is behind {newest} in the archive of {owner}"));
+pub(super) fn reordered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
+    let mut violations = Vec::new();
+    for (owner, account) in index.accounts() {
+        for (line, newest) in out_of_order(index.archived(owner, account)) {
+            violations.push(format!("{line:?} is behind {newest} in the archive of {owner}"));
         }
         let received =
             account.events.iter().filter_map(|it| if let Event::Received(line) = it { Some(*line) } else { None });
-        overtaken.extend(behind(received).into_iter().map(|(line, newest)| format!("{line:?} came behind {newest}")));
+        violations.extend(out_of_order(received).into_iter().map(|(line, newest)| format!("{line:?} came behind {newest}")));
     }
-    overtaken
+    violations
 }
 
 /// The messages that follow a newer message of the same conversation, each with that message's sequence number.
-fn behind(lines: impl Iterator<Item = Line>) -> Vec<(Line, u32)> {
+fn out_of_order(lines: impl Iterator<Item = Line>) -> Vec<(Line, u32)> {
     let (mut seen, mut newest) = (HashSet::new(), HashMap::<(u32, u32), u32>::new());
-    let mut behind = Vec::new();
+    let mut late = Vec::new();
     for line in lines.filter(|line| seen.insert(*line)) {
         let newest = newest.entry((line.from, line.to)).or_default();
         if line.sequence < *newest {
-            behind.push((line, *newest));
+            late.push((line, *newest));
         }
         *newest = line.sequence.max(*newest);
     }
-    behind
+    late
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{broken, row, set_archive};
+    use super::super::tests::{violated_rules, row, set_archive};
     use crate::ledger::check::Rule;
 
     #[test]
     fn reordered_messages_are_a_violation() {
-        assert_eq!(broken(|_, two| two.events.swap(0, 2)), [Rule::InOrder, Rule::InOrder]);
-        assert_eq!(broken(|_, two| set_archive(two, vec![row(9, 2), row(10, 1), row(0x100, 3)])), [Rule::InOrder]);
+        assert_eq!(violated_rules(|_, two| two.events.swap(0, 2)), [Rule::InOrder, Rule::InOrder]);
+        assert_eq!(violated_rules(|_, two| set_archive(two, vec![row(9, 2), row(10, 1), row(0x100, 3)])), [Rule::InOrder]);
     }
 }

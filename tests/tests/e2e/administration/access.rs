@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 use vesta_tests::deployment::{DOMAIN, Single};
 use vesta_tests::run;
 
-use super::{Api, OTHER, console_url, http, options};
+use super::{Api, OTHER_DOMAIN, console_url, http, options};
 
 const ROLES: [&str; 4] = ["viewer", "user-manager", "operator", "administrator"];
 
 /// Builds an example request for an OpenAPI operation. All of its addresses are in `DOMAIN`.
-fn example(path: &str, method: &str, operation: &Value) -> (String, Value) {
+fn example_request(path: &str, method: &str, operation: &Value) -> (String, Value) {
     let value = |name: &str| match name {
         "domain" | "name" | "invited" => DOMAIN.to_owned(),
         "room" => format!("garden@rooms.{DOMAIN}"),
@@ -31,27 +31,27 @@ fn example(path: &str, method: &str, operation: &Value) -> (String, Value) {
 }
 
 #[test]
-fn every_route_refuses_missing_expired_lesser_and_foreign_credentials() {
+fn every_route_rejects_missing_expired_lower_role_and_other_domain_tokens() {
     run(async {
         let server = Single::start_with(&options("")).await;
         server.access.add_user(&format!("romeo@{DOMAIN}")).await;
         let api = async |grant: &str| Api::new(&server.process, &server.access, grant).await;
-        let (expired, foreign) =
-            (api("administrator --lifetime 0s").await, api(&format!("administrator --domain {OTHER}")).await);
-        let nobody = Api { url: console_url(&server.process), token: String::new(), http: http() };
+        let (expired, other_domain) =
+            (api("administrator --lifetime 0s").await, api(&format!("administrator --domain {OTHER_DOMAIN}")).await);
+        let anonymous = Api { url: console_url(&server.process), token: String::new(), http: http() };
         let mut by_role = Vec::new();
         for role in ROLES {
             by_role.push(api(role).await);
         }
-        let (audit, document) = (by_role[3].get("/audit").await, nobody.get("/openapi.json").await);
+        let (audit, document) = (by_role[3].get("/audit").await, anonymous.get("/openapi.json").await);
         let mut routes = 0;
         for (path, operations) in document["paths"].as_object().unwrap() {
             for (method, operation) in operations.as_object().unwrap() {
-                let (route, body) = example(path, method, operation);
-                let lesser = &by_role[..ROLES.iter().position(|role| operation["x-role"] == *role).unwrap()];
-                for (api, status) in [(&nobody, 401), (&expired, 401), (&foreign, 403)]
+                let (route, body) = example_request(path, method, operation);
+                let lower_roles = &by_role[..ROLES.iter().position(|role| operation["x-role"] == *role).unwrap()];
+                for (api, status) in [(&anonymous, 401), (&expired, 401), (&other_domain, 403)]
                     .into_iter()
-                    .chain(lesser.iter().map(|api| (api, 403)))
+                    .chain(lower_roles.iter().map(|api| (api, 403)))
                 {
                     let (got, problem) = api.request(&route, body.clone()).await;
                     assert_eq!((got.as_u16(), &problem["status"]), (status, &json!(status)), "{route}: {problem}");
@@ -68,17 +68,17 @@ fn every_route_refuses_missing_expired_lesser_and_foreign_credentials() {
 fn a_role_cannot_be_used_to_gain_a_higher_one() {
     run(async {
         let server = Single::start_with(&options("")).await;
-        for account in [format!("ann@{DOMAIN}"), format!("bob@{OTHER}")] {
+        for account in [format!("ann@{DOMAIN}"), format!("bob@{OTHER_DOMAIN}")] {
             server.access.add_user(&account).await;
-            server.access.administer(&["role", "grant", &account, "administrator"], "").await;
+            server.access.ctl_with_retry(&["role", "grant", &account, "administrator"], "").await;
         }
         let manager = Api::new(&server.process, &server.access, "user-manager").await;
         let password = json!({ "password": "mine now" });
         assert_eq!(manager.request(&format!("PUT /users/ann@{DOMAIN}/password"), password.clone()).await.0, 403);
-        let local = Api::new(&server.process, &server.access, &format!("administrator --domain {OTHER}")).await;
-        assert_eq!(local.request(&format!("PUT /users/bob@{OTHER}/password"), password).await.0, 403);
-        local.ok("POST /tokens", json!({ "name": "wider", "role": "administrator" })).await;
-        assert_eq!(local.column("/tokens", "domain").await, [OTHER, OTHER]);
-        assert_eq!(local.column("/users", "account").await, [format!("bob@{OTHER}")]);
+        let local = Api::new(&server.process, &server.access, &format!("administrator --domain {OTHER_DOMAIN}")).await;
+        assert_eq!(local.request(&format!("PUT /users/bob@{OTHER_DOMAIN}/password"), password).await.0, 403);
+        local.request_ok("POST /tokens", json!({ "name": "wider", "role": "administrator" })).await;
+        assert_eq!(local.column("/tokens", "domain").await, [OTHER_DOMAIN, OTHER_DOMAIN]);
+        assert_eq!(local.column("/users", "account").await, [format!("bob@{OTHER_DOMAIN}")]);
     });
 }

@@ -5,29 +5,29 @@ use vesta_tests::deployment::{Access, Cluster, DOMAIN, PASSWORD, Single};
 use vesta_tests::player::Player;
 use vesta_tests::{run, until};
 
-use super::{Api, new_user, options, sees, text};
+use super::{Api, new_user, options, wait_for_text, to_xml};
 
 const ROMEO: &str = "romeo@vesta.example";
 const JULIET: &str = "juliet@vesta.example";
 const ROOM: &str = "garden@rooms.vesta.example";
 
-async fn everything(api: &Api, access: &Access) {
+async fn check_all_commands(api: &Api, access: &Access) {
     let (mut romeo, mut juliet) = (new_user(access, "romeo", 0).await, new_user(access, "juliet", 1).await);
-    accounts(api, access).await;
-    Box::pin(sessions(api, &mut romeo, &mut juliet)).await;
-    Box::pin(rooms(api, &mut romeo)).await;
-    nodes(api).await;
-    Box::pin(archives(api, &mut romeo, &mut juliet)).await;
-    statistics(api).await;
+    check_account_commands(api, access).await;
+    Box::pin(check_session_commands(api, &mut romeo, &mut juliet)).await;
+    Box::pin(check_room_commands(api, &mut romeo)).await;
+    check_pubsub_commands(api).await;
+    Box::pin(check_archive_commands(api, &mut romeo, &mut juliet)).await;
+    check_statistics_commands(api).await;
     let audit = api.get("/audit?limit=1000").await.to_string();
     assert!(audit.contains("user.passwd") && audit.contains("a complaint") && !audit.contains("s3cret"), "{audit}");
-    api.ok(&format!("DELETE /sessions/{ROMEO}%2Fpc"), Value::Null).await;
-    romeo.receive_the_rest().await;
+    api.request_ok(&format!("DELETE /sessions/{ROMEO}%2Fpc"), Value::Null).await;
+    romeo.receive_until_closed().await;
 }
 
-async fn accounts(api: &Api, access: &Access) {
+async fn check_account_commands(api: &Api, access: &Access) {
     for name in ["paris", "peter", "prince"] {
-        api.ok("POST /users", json!({ "account": format!("{name}@{DOMAIN}"), "password": PASSWORD, "name": name }))
+        api.request_ok("POST /users", json!({ "account": format!("{name}@{DOMAIN}"), "password": PASSWORD, "name": name }))
             .await;
     }
     assert_eq!(api.request("POST /users", json!({ "account": ROMEO, "password": "x" })).await.0, 409);
@@ -41,69 +41,69 @@ async fn accounts(api: &Api, access: &Access) {
         let mut paris = Player::new("paris", access.client(&format!("paris@{DOMAIN}"), 0));
         paris.try_log_in().await.is_ok()
     };
-    api.ok(&format!("PUT {paris}/lock"), Value::Null).await;
+    api.request_ok(&format!("PUT {paris}/lock"), Value::Null).await;
     assert!(!Box::pin(can_log_in()).await);
     assert_eq!(api.column("/users?locked=true", "status").await, ["locked"]);
-    api.ok(&format!("DELETE {paris}/lock"), Value::Null).await;
+    api.request_ok(&format!("DELETE {paris}/lock"), Value::Null).await;
     assert!(Box::pin(can_log_in()).await);
-    api.ok(&format!("PUT {paris}/password"), json!({ "password": "s3cret" })).await;
-    api.ok(&format!("PUT {paris}/roster/{JULIET}"), json!({ "subscription": "to", "groups": ["Verona"] })).await;
+    api.request_ok(&format!("PUT {paris}/password"), json!({ "password": "s3cret" })).await;
+    api.request_ok(&format!("PUT {paris}/roster/{JULIET}"), json!({ "subscription": "to", "groups": ["Verona"] })).await;
     assert_eq!(api.column(&format!("{paris}/roster"), "subscription").await, ["to"]);
-    api.ok(&format!("POST /domains/{DOMAIN}/groups"), json!({ "name": "Suitors" })).await;
-    api.ok(&format!("POST /domains/{DOMAIN}/groups/Suitors/members"), json!({ "accounts": ["paris"] })).await;
+    api.request_ok(&format!("POST /domains/{DOMAIN}/groups"), json!({ "name": "Suitors" })).await;
+    api.request_ok(&format!("POST /domains/{DOMAIN}/groups/Suitors/members"), json!({ "accounts": ["paris"] })).await;
     assert_eq!(api.column(&format!("{paris}/groups"), "name").await, ["Suitors"]);
-    api.ok(&format!("DELETE {paris}"), Value::Null).await;
+    api.request_ok(&format!("DELETE {paris}"), Value::Null).await;
     assert_eq!(api.request(&format!("GET {paris}"), Value::Null).await.0, 404);
 }
 
-async fn sessions(api: &Api, romeo: &mut Player, juliet: &mut Player) {
+async fn check_session_commands(api: &Api, romeo: &mut Player, juliet: &mut Player) {
     assert_eq!(api.column("/sessions", "session").await, [format!("{JULIET}/pc"), format!("{ROMEO}/pc")]);
-    api.ok("POST /messages", json!({ "to": ROMEO, "body": "<only> you" })).await;
-    sees(romeo, "&lt;only").await;
-    api.ok("POST /broadcasts", json!({ "body": "to all" })).await;
-    sees(romeo, "to all").await;
-    sees(juliet, "to all").await;
+    api.request_ok("POST /messages", json!({ "to": ROMEO, "body": "<only> you" })).await;
+    wait_for_text(romeo, "&lt;only").await;
+    api.request_ok("POST /broadcasts", json!({ "body": "to all" })).await;
+    wait_for_text(romeo, "to all").await;
+    wait_for_text(juliet, "to all").await;
     let publish = "<publish node='eu.siacs.conversations.axolotl.devicelist'><item><list xmlns='urn:x'><device id='42'/></list></item></publish>";
-    romeo.ask("type='set'", &format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{publish}</pubsub>")).await;
+    romeo.send_iq("type='set'", &format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{publish}</pubsub>")).await;
     assert_eq!(api.column(&format!("/users/{ROMEO}/devices"), "id").await, ["42"]);
     let nodes = api.column(&format!("/users/{ROMEO}/nodes"), "node").await;
-    api.ok(&format!("DELETE /users/{ROMEO}/nodes/{}", nodes[0]), Value::Null).await;
+    api.request_ok(&format!("DELETE /users/{ROMEO}/nodes/{}", nodes[0]), Value::Null).await;
     assert!(api.column(&format!("/users/{ROMEO}/devices"), "id").await.is_empty());
 }
 
-async fn rooms(api: &Api, romeo: &mut Player) {
-    api.ok("POST /rooms", json!({ "room": ROOM, "owner": [JULIET], "title": "Garden" })).await;
+async fn check_room_commands(api: &Api, romeo: &mut Player) {
+    api.request_ok("POST /rooms", json!({ "room": ROOM, "owner": [JULIET], "title": "Garden" })).await;
     assert_eq!(api.column("/rooms", "title").await, ["Garden"]);
     romeo.send(&format!("<presence to='{ROOM}/Romeo'><x xmlns='http://jabber.org/protocol/muc'/></presence>")).await;
-    sees(romeo, "<subject").await;
+    wait_for_text(romeo, "<subject").await;
     romeo.send(&format!("<message to='{ROOM}' type='groupchat'><body>What light breaks?</body></message>")).await;
-    sees(romeo, "What light").await;
+    wait_for_text(romeo, "What light").await;
     assert_eq!(api.column(&format!("/rooms/{ROOM}/history"), "body").await, ["What light breaks?"]);
     assert_eq!(api.column(&format!("/rooms/{ROOM}/occupants"), "nick").await, ["Romeo"]);
     assert_eq!(api.request(&format!("PUT /rooms/{ROOM}/settings/colour"), json!({ "value": "1" })).await.0, 400);
-    api.ok(&format!("PUT /rooms/{ROOM}/settings/roomsecret"), json!({ "value": "s3cret" })).await;
-    api.ok(&format!("DELETE /rooms/{ROOM}/occupants/Romeo"), Value::Null).await;
-    sees(romeo, "code='307'").await;
-    api.ok(&format!("PUT /rooms/{ROOM}/affiliations/{ROMEO}"), json!({ "affiliation": "outcast" })).await;
+    api.request_ok(&format!("PUT /rooms/{ROOM}/settings/roomsecret"), json!({ "value": "s3cret" })).await;
+    api.request_ok(&format!("DELETE /rooms/{ROOM}/occupants/Romeo"), Value::Null).await;
+    wait_for_text(romeo, "code='307'").await;
+    api.request_ok(&format!("PUT /rooms/{ROOM}/affiliations/{ROMEO}"), json!({ "affiliation": "outcast" })).await;
     assert_eq!(api.column(&format!("/rooms/{ROOM}/affiliations"), "affiliation").await, ["owner", "outcast"]);
 }
 
-async fn nodes(api: &Api) {
+async fn check_pubsub_commands(api: &Api) {
     let nodes = format!("/domains/{DOMAIN}/nodes");
-    api.ok(&format!("POST {nodes}"), json!({ "node": "news", "settings": ["title=News"] })).await;
+    api.request_ok(&format!("POST {nodes}"), json!({ "node": "news", "settings": ["title=News"] })).await;
     assert_eq!(api.column(&nodes, "title").await, ["News"]);
-    api.ok(&format!("PUT {nodes}/news/affiliations/{ROMEO}"), json!({ "affiliation": "publisher" })).await;
+    api.request_ok(&format!("PUT {nodes}/news/affiliations/{ROMEO}"), json!({ "affiliation": "publisher" })).await;
     assert!(api.column(&format!("{nodes}/news/affiliations"), "member").await.contains(&ROMEO.into()));
     assert!(api.column(&format!("{nodes}/news/items"), "id").await.is_empty());
-    api.ok(&format!("DELETE {nodes}/news"), Value::Null).await;
+    api.request_ok(&format!("DELETE {nodes}/news"), Value::Null).await;
     assert!(api.column(&nodes, "node").await.is_empty());
 }
 
-async fn archives(api: &Api, romeo: &mut Player, juliet: &mut Player) {
-    api.ok(&format!("PUT /users/{ROMEO}/trace"), Value::Null).await;
+async fn check_archive_commands(api: &Api, romeo: &mut Player, juliet: &mut Player) {
+    api.request_ok(&format!("PUT /users/{ROMEO}/trace"), Value::Null).await;
     for body in ["It is the East", "and Juliet is the sun", "Arise, fair SUN: light"] {
         romeo.send(&format!("<message to='{JULIET}' type='chat'><body>{body}</body></message>")).await;
-        sees(juliet, body).await;
+        wait_for_text(juliet, body).await;
     }
     romeo.ping().await;
     let trace = api.column(&format!("/users/{ROMEO}/trace"), "stanza").await.concat();
@@ -120,12 +120,12 @@ async fn archives(api: &Api, romeo: &mut Player, juliet: &mut Player) {
 
     let field = "<field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field><field var='{urn:xmpp:fulltext:0}fulltext'><value>east</value></field>";
     juliet.send(&format!("<iq type='set' id='s'><query xmlns='urn:xmpp:mam:2'><x xmlns='jabber:x:data' type='submit'>{field}</x></query></iq>")).await;
-    assert!(text(&sees(juliet, "urn:xmpp:mam:2").await).contains("It is the East"));
-    assert!(text(&sees(juliet, "urn:xmpp:mam:2").await).contains("<fin"));
+    assert!(to_xml(&wait_for_text(juliet, "urn:xmpp:mam:2").await).contains("It is the East"));
+    assert!(to_xml(&wait_for_text(juliet, "urn:xmpp:mam:2").await).contains("<fin"));
 }
 
-async fn statistics(api: &Api) {
-    api.ok(&format!("POST /domains/{DOMAIN}/analytics/refresh"), Value::Null).await;
+async fn check_statistics_commands(api: &Api) {
+    api.request_ok(&format!("POST /domains/{DOMAIN}/analytics/refresh"), Value::Null).await;
     let sum = async |name| {
         let days = api.column(&format!("/domains/{DOMAIN}/analytics/daily?days=2"), name).await;
         days.iter().map(|value| value.parse::<u64>().expect("a number")).sum::<u64>()
@@ -142,7 +142,7 @@ async fn statistics(api: &Api) {
 fn commands_work_in_a_single_process() {
     run(async {
         let server = Single::start_with(&options("storage.search_index = true")).await;
-        Box::pin(everything(&Api::new(&server.process, &server.access, "administrator").await, &server.access)).await;
+        Box::pin(check_all_commands(&Api::new(&server.process, &server.access, "administrator").await, &server.access)).await;
     });
 }
 
@@ -150,7 +150,7 @@ fn commands_work_in_a_single_process() {
 fn commands_work_at_any_router_of_a_cluster() {
     run(async {
         let cluster = Cluster::start_with(&options("storage.search_index = true")).await;
-        Box::pin(everything(
+        Box::pin(check_all_commands(
             &Api::new(&cluster.routers[2].process, &cluster.access, "administrator").await,
             &cluster.access,
         ))
@@ -159,23 +159,23 @@ fn commands_work_at_any_router_of_a_cluster() {
 }
 
 #[test]
-fn ctl_prints_json_and_tells_failures_by_exit_code() {
+fn ctl_prints_json_and_reports_failures_by_exit_code() {
     run(async {
         let server = Single::start_with(&options("")).await;
         let ctl = async |line: &str| server.access.ctl(&line.split(' ').collect::<Vec<_>>(), "secret\n").await;
-        let json = async |line: &str| serde_json::from_str::<Value>(&ctl(line).await.out).unwrap();
+        let json = async |line: &str| serde_json::from_str::<Value>(&ctl(line).await.stdout).unwrap();
         assert!(json(&format!("user add {ROMEO} --json")).await["message"].is_string());
         assert_eq!(json(&format!("--json user list {DOMAIN}")).await["items"][0]["account"], ROMEO);
-        assert_eq!(ctl(&format!("user list {DOMAIN}")).await.success(), format!("{ROMEO}\n"));
+        assert_eq!(ctl(&format!("user list {DOMAIN}")).await.expect_success(), format!("{ROMEO}\n"));
         assert_eq!(json("--json user show nobody@vesta.example").await["error"]["kind"], "not-found");
         assert!(json("cluster status --json").await["routers"].is_array());
-        ctl("setting set limits.roster_items 7").await.success();
-        assert!(ctl("setting list --search roster_items").await.success().contains("limits.roster_items\t7\tdatabase"));
+        ctl("setting set limits.roster_items 7").await.expect_success();
+        assert!(ctl("setting list --search roster_items").await.expect_success().contains("limits.roster_items\t7\tdatabase"));
         for (line, code) in
             [("user show nobody@vesta.example", 1), ("user lock", 2), ("setting set limits.roster_items many", 64)]
         {
             assert_eq!(ctl(line).await.code, Some(code), "{line}");
         }
-        assert!(vesta_tests::process::vesta(&["completions", "bash"], "").await.success().contains("reindex"));
+        assert!(vesta_tests::process::vesta(&["completions", "bash"], "").await.expect_success().contains("reindex"));
     });
 }

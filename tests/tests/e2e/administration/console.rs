@@ -25,7 +25,7 @@ fn log_in(url: &str, password: &str) -> RequestBuilder {
 }
 
 #[test]
-fn pages_need_a_login_and_changes_need_the_token_and_the_origin() {
+fn pages_need_a_login_and_changes_need_csrf_token_and_origin() {
     run(async {
         let server = Single::start_with(&options("administration.admins = ['ann@vesta.example']")).await;
         server.access.add_user(ANN).await;
@@ -64,7 +64,7 @@ fn pages_need_a_login_and_changes_need_the_token_and_the_origin() {
         };
         assert_eq!([add("", &url).await, add("wrong", &url).await, add(token, "https://evil.example").await], [403; 3]);
         assert_eq!(get("/export/user.remove?account=ann@vesta.example").await.status(), 400);
-        assert_eq!(server.access.administer(&["user", "list", DOMAIN], "").await.trim(), ANN);
+        assert_eq!(server.access.ctl_with_retry(&["user", "list", DOMAIN], "").await.trim(), ANN);
         assert_eq!(add(token, &url).await, 303);
         assert_eq!(
             send(post(&format!("{url}/logout"), &[("_csrf", token)]).header("cookie", cookie)).await.status(),
@@ -75,11 +75,11 @@ fn pages_need_a_login_and_changes_need_the_token_and_the_origin() {
 }
 
 #[test]
-fn logins_and_their_throttle_hold_at_every_router() {
+fn console_sessions_and_login_throttle_are_shared_by_all_routers() {
     run(async {
         let cluster = Cluster::start_with(&options("")).await;
         let urls: Vec<_> = cluster.routers.iter().map(|router| console_url(&router.process)).collect();
-        let link = cluster.access.administer(&["console", "setup"], "").await;
+        let link = cluster.access.ctl_with_retry(&["console", "setup"], "").await;
         let fields = [
             ("token", link.trim().split_once('=').unwrap().1),
             ("account", ANN),
@@ -95,9 +95,9 @@ fn logins_and_their_throttle_hold_at_every_router() {
             assert_eq!(send(log_in(&urls[attempt % 3], "wrong")).await.status(), 401);
         }
         assert_eq!(send(log_in(&urls[1], PASSWORD)).await.status(), 429);
-        let warnings = cluster.access.administer(&["cluster", "warnings", "--search", "login has failed"], "").await;
+        let warnings = cluster.access.ctl_with_retry(&["cluster", "warnings", "--search", "login has failed"], "").await;
         assert!(cluster.routers.iter().all(|router| warnings.contains(&router.name)), "{warnings}");
-        cluster.access.administer(&["user", "passwd", ANN], "another\n").await;
+        cluster.access.ctl_with_retry(&["user", "passwd", ANN], "another\n").await;
         assert_eq!(status(&urls[0]).await, 401);
     });
 }

@@ -15,7 +15,7 @@ use super::{Api, console_url, http, options};
 
 const ANN: &str = "ann@vesta.example";
 const BEHIND_PROXY: &str = "clients.trusted_proxies = ['127.0.0.1']\n";
-const LIVENESS: &str = "GET /plugins/restapi/v1/system/liveness HTTP/1.1\r\nHost: localhost\r\n\r\n";
+const LIVENESS_REQUEST: &str = "GET /plugins/restapi/v1/system/liveness HTTP/1.1\r\nHost: localhost\r\n\r\n";
 
 fn console_address(process: &Process) -> SocketAddr {
     let port = console_url(process).rsplit(':').next().and_then(|port| port.parse().ok()).expect("a port");
@@ -27,7 +27,7 @@ fn form(fields: &[(&str, &str)]) -> String {
 }
 
 /// Tries to log in with a wrong password, as a proxy that forwards for the address `client`.
-async fn guess(http: &reqwest::Client, url: &str, client: &str, account: &str) -> StatusCode {
+async fn try_wrong_password(http: &reqwest::Client, url: &str, client: &str, account: &str) -> StatusCode {
     let request = http.post(format!("{url}/login")).body(form(&[("account", account), ("password", "wrong")]));
     request.header("x-forwarded-for", client).send().await.expect("a response").status()
 }
@@ -40,7 +40,7 @@ async fn connect(source: u8, to: SocketAddr) -> TcpStream {
 }
 
 /// Sends a request and returns the response's status, or `None` if the server has closed the connection.
-async fn status(stream: &mut TcpStream, request: &str) -> Option<u16> {
+async fn response_status(stream: &mut TcpStream, request: &str) -> Option<u16> {
     stream.write_all(request.as_bytes()).await.ok()?;
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
@@ -59,18 +59,18 @@ fn every_spelling_of_one_address_shares_its_throttle() {
         let ipv4 = ["192.0.2.7", "::ffff:192.0.2.7", "192.0.2.7:4711", "[::ffff:192.0.2.7]:1, ::ffff:127.0.0.1"];
         for (spellings, neighbour) in [(ipv6, "2001:db8:1:3::1"), (ipv4, "192.0.2.8")] {
             for client in spellings.iter().cycle().take(10) {
-                assert_eq!(guess(&http, &url, client, ANN).await, 401, "{client}");
+                assert_eq!(try_wrong_password(&http, &url, client, ANN).await, 401, "{client}");
             }
             for client in spellings {
-                assert_eq!(guess(&http, &url, client, ANN).await, 429, "{client}");
+                assert_eq!(try_wrong_password(&http, &url, client, ANN).await, 429, "{client}");
             }
-            assert_eq!(guess(&http, &url, neighbour, ANN).await, 401);
+            assert_eq!(try_wrong_password(&http, &url, neighbour, ANN).await, 401);
         }
     });
 }
 
 #[test]
-fn one_network_is_throttled_at_passwords_the_secret_and_single_sign_on() {
+fn password_api_secret_and_sso_attempts_are_throttled_per_network() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
         let secret = directory.path().join("secret");
@@ -86,11 +86,11 @@ fn one_network_is_throttled_at_passwords_the_secret_and_single_sign_on() {
         };
         for number in 1..=13 {
             let (account, expected) = (format!("user{number}"), if number <= 12 { 401 } else { 429 });
-            assert_eq!(guess(&http, &url, &format!("2001:db8:1::{number}"), &account).await, expected);
+            assert_eq!(try_wrong_password(&http, &url, &format!("2001:db8:1::{number}"), &account).await, expected);
             assert_eq!(get("/plugins/restapi/v1/users", format!("2001:db8:2::{number}")).await, expected);
             // An exempt address may fail logins for many different accounts. It is still throttled per account, and for the API secret.
-            assert_eq!(guess(&http, &url, "2001:db8:e::1", &account).await, 401);
-            assert_eq!(guess(&http, &url, "2001:db8:e::1", ANN).await, if number <= 10 { 401 } else { 429 });
+            assert_eq!(try_wrong_password(&http, &url, "2001:db8:e::1", &account).await, 401);
+            assert_eq!(try_wrong_password(&http, &url, "2001:db8:e::1", ANN).await, if number <= 10 { 401 } else { 429 });
             assert_eq!(get("/plugins/restapi/v1/users", "2001:db8:e::1".into()).await, expected);
         }
         for number in 1..=201 {
@@ -104,19 +104,19 @@ fn one_address_cannot_take_all_connections() {
     run(async {
         let server = Single::start_with(&options(&format!("{BEHIND_PROXY}limits.exempt = ['127.0.0.4']"))).await;
         let address = console_address(&server.process);
-        let mut held = Vec::new();
+        let mut open_connections = Vec::new();
         for number in 1..=65 {
             let expected = (number <= 64).then_some(200);
             let header = format!("PROXY TCP6 2001:db8::{number} 2001:db8:f::1 1 2\r\n");
             for (source, header, expected) in [(2, "", expected), (1, &header, expected), (4, "", Some(200))] {
                 let mut stream = connect(source, address).await;
-                assert_eq!(status(&mut stream, &format!("{header}{LIVENESS}")).await, expected, "{source}, {number}");
-                held.push(stream);
+                assert_eq!(response_status(&mut stream, &format!("{header}{LIVENESS_REQUEST}")).await, expected, "{source}, {number}");
+                open_connections.push(stream);
             }
         }
-        assert_eq!(status(&mut connect(3, address).await, LIVENESS).await, Some(200));
-        held.clear();
-        until("room for the address", async || status(&mut connect(2, address).await, LIVENESS).await).await;
+        assert_eq!(response_status(&mut connect(3, address).await, LIVENESS_REQUEST).await, Some(200));
+        open_connections.clear();
+        until("room for the address", async || response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await).await;
     });
 }
 
@@ -124,15 +124,15 @@ fn one_address_cannot_take_all_connections() {
 fn unfinished_requests_through_a_proxy_count_as_their_senders_connections() {
     run(async {
         let server = Single::start_with(&options(&format!("{BEHIND_PROXY}limits.connections_per_address = 2"))).await;
-        let (address, mut held) = (console_address(&server.process), Vec::new());
+        let (address, mut open_connections) = (console_address(&server.process), Vec::new());
         for (client, expected) in [("2001:db8::1", 100), ("2001:db8::2", 100), ("2001:db8::3", 429), ("192.0.2.7", 100)]
         {
             let head = format!(
                 "POST /login HTTP/1.1\r\nHost: localhost\r\nX-Forwarded-For: {client}\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n"
             );
             let mut stream = connect(1, address).await;
-            assert_eq!(status(&mut stream, &head).await, Some(expected), "{client}");
-            held.push(stream);
+            assert_eq!(response_status(&mut stream, &head).await, Some(expected), "{client}");
+            open_connections.push(stream);
         }
     });
 }
@@ -142,10 +142,10 @@ fn connections_beyond_the_rate_are_closed() {
     run(async {
         let server = Single::start_with(&options("limits.connections_per_second = 0.1")).await;
         let address = console_address(&server.process);
-        assert_eq!(status(&mut connect(2, address).await, LIVENESS).await, Some(200));
-        until("a refusal", async || status(&mut connect(2, address).await, LIVENESS).await.is_none().then_some(()))
+        assert_eq!(response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await, Some(200));
+        until("a refusal", async || response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await.is_none().then_some(()))
             .await;
-        assert_eq!(status(&mut connect(3, address).await, LIVENESS).await, Some(200));
+        assert_eq!(response_status(&mut connect(3, address).await, LIVENESS_REQUEST).await, Some(200));
     });
 }
 
@@ -156,27 +156,27 @@ fn a_banned_address_can_only_list_and_lift_bans() {
         let (http, url) = (http(), console_url(&server.process));
         let api = Api::new(&server.process, &server.access, "operator").await;
         for address in ["2001:db8::1", "192.0.2.7", "127.0.0.2", "127.0.0.1"] {
-            server.access.administer(&["ban", "add", address], "").await;
+            server.access.ctl_with_retry(&["ban", "add", address], "").await;
         }
         for (client, expected) in [("2001:db8::2", 403), ("2001:db8:1::1", 401), ("192.0.2.7", 401)] {
-            assert_eq!(guess(&http, &url, client, ANN).await, expected, "{client}");
+            assert_eq!(try_wrong_password(&http, &url, client, ANN).await, expected, "{client}");
         }
-        assert_eq!(status(&mut connect(2, console_address(&server.process)).await, LIVENESS).await, Some(403));
+        assert_eq!(response_status(&mut connect(2, console_address(&server.process)).await, LIVENESS_REQUEST).await, Some(403));
         assert_eq!(api.request("GET /domains", Value::Null).await.0, 403);
-        api.ok("DELETE /bans/127.0.0.1", Value::Null).await;
+        api.request_ok("DELETE /bans/127.0.0.1", Value::Null).await;
         api.get("/domains").await;
     });
 }
 
 #[test]
-fn an_automatic_ban_holds_at_the_console() {
+fn automatic_ban_also_applies_to_the_console() {
     run(async {
         let server = Single::start_with(&options("limits.failed_logins = 1")).await;
         let mut config = server.access.client(ANN, 0);
         config.password = "wrong".into();
         assert!(vesta_client::Client::connect(config).await.is_err());
         let address = console_address(&server.process);
-        until("the ban", async || status(&mut connect(1, address).await, LIVENESS).await.filter(|it| *it == 403)).await;
+        until("the ban", async || response_status(&mut connect(1, address).await, LIVENESS_REQUEST).await.filter(|it| *it == 403)).await;
     });
 }
 
@@ -185,50 +185,50 @@ fn https_options(more: &str) -> Options {
 }
 
 /// An HTTPS client that trusts only one certificate file, and resolves `name` to loopback.
-fn trusting(certificate: &Path, name: &str) -> Option<reqwest::Client> {
+fn client_trusting(certificate: &Path, name: &str) -> Option<reqwest::Client> {
     let root = reqwest::Certificate::from_pem(&std::fs::read(certificate).ok()?).ok()?;
     let builder = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
     builder.resolve(name, (Ipv4Addr::LOCALHOST, 0).into()).tls_certs_only([root]).build().ok()
 }
 
 /// Waits until the console presents this certificate for the server name `name`.
-async fn serves(process: &Process, certificate: &Path, name: &str) {
+async fn wait_for_certificate(process: &Process, certificate: &Path, name: &str) {
     let url = format!("https://{name}:{}/assets/console.css", console_address(process).port());
-    let response = until("the certificate", async || trusting(certificate, name)?.get(&url).send().await.ok()).await;
+    let response = until("the certificate", async || client_trusting(certificate, name)?.get(&url).send().await.ok()).await;
     assert_eq!(response.status(), 200);
 }
 
 /// Checks the first host's certificate, its renewal, and the certificate of a host that is added at run time.
-async fn follows_the_hosts(process: &Process, access: &vesta_tests::deployment::Access, data: &Path) {
+async fn check_host_certificates(process: &Process, access: &vesta_tests::deployment::Access, data: &Path) {
     let file = &access.certificate.certificate;
-    serves(process, file, DOMAIN).await;
-    Certificate::make(file.parent().expect("a directory"));
-    serves(process, file, &format!("admin.{DOMAIN}")).await;
-    access.administer(&["domain", "add", "new.example"], "").await;
-    serves(process, &data.join("certificates/new.example.crt.pem"), "new.example").await;
+    wait_for_certificate(process, file, DOMAIN).await;
+    Certificate::generate(file.parent().expect("a directory"));
+    wait_for_certificate(process, file, &format!("admin.{DOMAIN}")).await;
+    access.ctl_with_retry(&["domain", "add", "new.example"], "").await;
+    wait_for_certificate(process, &data.join("certificates/new.example.crt.pem"), "new.example").await;
 }
 
 #[test]
-fn https_follows_the_hosts_certificates_in_one_process() {
+fn https_serves_current_host_certificates_in_one_process() {
     run(async {
         let server = Single::start_with(&https_options("")).await;
-        follows_the_hosts(&server.process, &server.access, &server.access.administered).await;
+        check_host_certificates(&server.process, &server.access, &server.access.admin_data_directory).await;
     });
 }
 
 #[test]
-fn https_follows_the_hosts_certificates_on_a_router() {
+fn https_serves_current_host_certificates_on_a_router() {
     run(async {
         let cluster = Cluster::start_with(&https_options("")).await;
-        follows_the_hosts(&cluster.routers[1].process, &cluster.access, &cluster.routers[1].data()).await;
+        check_host_certificates(&cluster.routers[1].process, &cluster.access, &cluster.routers[1].data_directory()).await;
     });
 }
 
 #[test]
-fn https_with_its_own_certificate_has_a_fitting_link_and_secure_cookies() {
+fn dedicated_https_certificate_gives_https_setup_link_and_secure_cookies() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
-        let own = Certificate::make_for(directory.path(), vec!["localhost".into()]);
+        let own = Certificate::generate_for(directory.path(), vec!["localhost".into()]);
         let plain = free_address(None);
         let settings = format!(
             "limits.handshake_timeout = '3 s'\nclients.certificate_reload_interval = '1 s'\n\
@@ -237,8 +237,8 @@ fn https_with_its_own_certificate_has_a_fitting_link_and_secure_cookies() {
         );
         let server = Single::start_with(&Options::with_overrides(&settings)).await;
         let mut silent = connect(1, console_address(&server.process)).await;
-        let (https, url) = (trusting(&own.certificate, "localhost").unwrap(), console_url(&server.process));
-        let link = server.access.administer(&["console", "setup"], "").await;
+        let (https, url) = (client_trusting(&own.certificate, "localhost").unwrap(), console_url(&server.process));
+        let link = server.access.ctl_with_retry(&["console", "setup"], "").await;
         assert!(link.starts_with("https://localhost:") && link.starts_with(&url), "{link}");
         let token = link.trim().split_once('=').unwrap().1;
         let fields = form(&[("token", token), ("account", ANN), ("password", PASSWORD), ("repeated", PASSWORD)]);
@@ -248,8 +248,8 @@ fn https_with_its_own_certificate_has_a_fitting_link_and_secure_cookies() {
         let insecure = cookie(http().post(format!("http://{plain}/login")).body(fields).send().await.unwrap());
         assert!(!insecure.contains("Secure"), "{insecure}");
 
-        Certificate::make_for(directory.path(), vec!["localhost".into()]);
-        serves(&server.process, &own.certificate, "localhost").await;
+        Certificate::generate_for(directory.path(), vec!["localhost".into()]);
+        wait_for_certificate(&server.process, &own.certificate, "localhost").await;
         assert!(within("the handshake timeout", silent.read_u8()).await.is_err());
         let (_, metrics) = vesta_tests::http::get(server.http, "/metrics").await.unwrap();
         assert!(metrics.contains("{kind=\"console\",domain=\"localhost\"}"));
@@ -258,14 +258,14 @@ fn https_with_its_own_certificate_has_a_fitting_link_and_secure_cookies() {
 }
 
 #[test]
-fn a_router_without_the_hosts_files_names_the_key_and_the_remedy() {
+fn missing_host_certificate_error_names_the_setting_and_the_fix() {
     run(async {
         let mut cluster = Cluster::start_with(&https_options("")).await;
         std::fs::remove_file(&cluster.access.certificate.key).unwrap();
         let router = &mut cluster.routers[2];
         router.process.kill().await;
         router.restart();
-        assert_eq!(router.process.ended().await.code(), Some(78));
+        assert_eq!(router.process.wait_for_exit().await.code(), Some(78));
         let log = router.process.log();
         assert!(log.contains("vesta: console.https: ") && log.contains("set console.certificate"), "{log}");
     });
@@ -275,7 +275,7 @@ fn a_router_without_the_hosts_files_names_the_key_and_the_remedy() {
 fn config_check_covers_the_console() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
-        let (own, file) = (Certificate::make(directory.path()), directory.path().join("vesta.toml"));
+        let (own, file) = (Certificate::generate(directory.path()), directory.path().join("vesta.toml"));
         let files = |key: &Path| format!("certificate = {}\nkey = {}", json!(own.certificate), json!(key));
         for (table, code, message) in [
             (format!("https = ':9443'\n{}", files(&own.key)), 0, ""),
@@ -291,7 +291,7 @@ fn config_check_covers_the_console() {
             let output = vesta(&["config", "check", file.to_str().unwrap()], "").await;
             assert_eq!(output.code, Some(code), "{table}: {output:?}");
             assert!(
-                output.errors.contains(message) && output.errors.is_empty() == message.is_empty(),
+                output.stderr.contains(message) && output.stderr.is_empty() == message.is_empty(),
                 "{table}: {output:?}"
             );
         }

@@ -18,10 +18,10 @@ use vesta_tests::deployment::{Access, DOMAIN, Options};
 use vesta_tests::player::Player;
 use vesta_tests::process::Process;
 
-const OTHER: &str = "other.example";
+const OTHER_DOMAIN: &str = "other.example";
 
-fn options(more: &str) -> Options {
-    Options { hosts: vec![OTHER.into()], ..Options::with_overrides(&format!("console.http = '127.0.0.1:0'\n{more}")) }
+fn options(overrides: &str) -> Options {
+    Options { hosts: vec![OTHER_DOMAIN.into()], ..Options::with_overrides(&format!("console.http = '127.0.0.1:0'\n{overrides}")) }
 }
 
 pub fn console_url(process: &Process) -> String {
@@ -45,7 +45,7 @@ impl Api {
     /// Creates a token and an API client that uses it. `grant` is the role, followed by any options of `vesta ctl token create`.
     async fn new(process: &Process, access: &Access, grant: &str) -> Self {
         let arguments: Vec<_> = ["--json", "token", "create", "test"].into_iter().chain(grant.split(' ')).collect();
-        let issued: Value = serde_json::from_str(&access.administer(&arguments, "").await).expect("JSON");
+        let issued: Value = serde_json::from_str(&access.ctl_with_retry(&arguments, "").await).expect("JSON");
         Self { url: console_url(process), token: issued["token"].as_str().expect("a token").into(), http: http() }
     }
 
@@ -60,14 +60,14 @@ impl Api {
         (response.status(), response.json().await.expect("JSON"))
     }
 
-    async fn ok(&self, route: &str, body: Value) -> Value {
+    async fn request_ok(&self, route: &str, body: Value) -> Value {
         let (status, output) = self.request(route, body).await;
         assert_eq!(status, StatusCode::OK, "{route}: {output}");
         output
     }
 
     async fn get(&self, path: &str) -> Value {
-        self.ok(&format!("GET {path}"), Value::Null).await
+        self.request_ok(&format!("GET {path}"), Value::Null).await
     }
 
     /// Fetches a list and returns the field `name` of each item.
@@ -83,10 +83,10 @@ async fn new_user(access: &Access, name: &str, manager: usize) -> Player {
     Player::online(name, access.client(&format!("{name}@{DOMAIN}/pc"), manager)).await
 }
 
-fn text(element: &Element) -> String {
+fn to_xml(element: &Element) -> String {
     String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
 }
 
-async fn sees(player: &mut Player, words: &str) -> Element {
-    player.wait_for(words, |it| text(it).contains(words)).await
+async fn wait_for_text(player: &mut Player, words: &str) -> Element {
+    player.wait_for(words, |it| to_xml(it).contains(words)).await
 }

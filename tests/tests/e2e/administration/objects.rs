@@ -9,12 +9,12 @@ use vesta_tests::run;
 use super::{Api, options};
 
 /// Returns `object` with only the keys that `fields` also has.
-fn part(object: &Value, fields: &Value) -> Value {
+fn select_fields(object: &Value, fields: &Value) -> Value {
     fields.as_object().expect("an object").keys().map(|name| (name.clone(), object[name].clone())).collect()
 }
 
 #[test]
-fn an_object_is_read_as_it_is_written_and_an_update_changes_only_its_fields() {
+fn objects_round_trip_and_patch_changes_only_the_given_fields() {
     run(async {
         let single = Single::start_with(&options("")).await;
         let api = Api::new(&single.process, &single.access, "administrator").await;
@@ -67,24 +67,24 @@ fn an_object_is_read_as_it_is_written_and_an_update_changes_only_its_fields() {
             if path.starts_with("/users") {
                 input["password"] = "wherefore art thou".into();
             }
-            assert_eq!(part(&api.ok(&create, input).await, &fields), fields, "{create}");
+            assert_eq!(select_fields(&api.request_ok(&create, input).await, &fields), fields, "{create}");
             let mut object = api.get(&path).await;
-            assert_eq!(part(&object, &fields), fields, "{path}");
+            assert_eq!(select_fields(&object, &fields), fields, "{path}");
 
-            api.ok(&format!("PATCH {path}"), object.clone()).await;
+            api.request_ok(&format!("PATCH {path}"), object.clone()).await;
             assert_eq!(api.get(&path).await, object, "{path}");
 
-            let answer = api.ok(&format!("PATCH {path}"), change.clone()).await;
-            api.ok(&format!("PATCH {path}"), answer.clone()).await;
+            let answer = api.request_ok(&format!("PATCH {path}"), change.clone()).await;
+            api.request_ok(&format!("PATCH {path}"), answer.clone()).await;
             object.as_object_mut().expect("an object").extend(change.as_object().cloned().expect("an object"));
-            assert_eq!((part(&answer, &object), api.get(&path).await), (object.clone(), object), "{path}");
+            assert_eq!((select_fields(&answer, &object), api.get(&path).await), (object.clone(), object), "{path}");
 
             assert_eq!(api.request(&format!("PATCH {path}"), json!({ "titel": "x" })).await.0, StatusCode::BAD_REQUEST);
             assert_eq!(api.request(&format!("GET {path}x"), Value::Null).await.0, StatusCode::NOT_FOUND, "{path}");
         }
-        assert_eq!(api.ok(&format!("PATCH /roles/{romeo}"), json!({ "domain": "" })).await["domain"], Value::Null);
+        assert_eq!(api.request_ok(&format!("PATCH /roles/{romeo}"), json!({ "domain": "" })).await["domain"], Value::Null);
         assert_eq!(api.request("PATCH /rules/quiet", json!({ "name": "loud" })).await.0, StatusCode::BAD_REQUEST);
-        assert_eq!(api.ok("POST /domains", json!({ "name": "new.example" })).await["source"], "database");
+        assert_eq!(api.request_ok("POST /domains", json!({ "name": "new.example" })).await["source"], "database");
         assert_eq!(api.get("/domains/new.example").await, json!({ "name": "new.example", "source": "database" }));
     });
 }
@@ -92,10 +92,10 @@ fn an_object_is_read_as_it_is_written_and_an_update_changes_only_its_fields() {
 async fn check_lists(api: &Api) {
     let owner = format!("anna@{DOMAIN}");
     for name in ["hannah", "anna", "joann_a", "bob"] {
-        api.ok("POST /users", json!({ "account": format!("{name}@{DOMAIN}"), "password": "wherefore art thou" })).await;
-        api.ok("POST /rooms", json!({ "room": format!("{name}@rooms.{DOMAIN}"), "owner": [owner] })).await;
-        api.ok(&format!("POST /domains/{DOMAIN}/groups"), json!({ "name": name })).await;
-        api.ok(&format!("POST /domains/{DOMAIN}/nodes"), json!({ "node": name })).await;
+        api.request_ok("POST /users", json!({ "account": format!("{name}@{DOMAIN}"), "password": "wherefore art thou" })).await;
+        api.request_ok("POST /rooms", json!({ "room": format!("{name}@rooms.{DOMAIN}"), "owner": [owner] })).await;
+        api.request_ok(&format!("POST /domains/{DOMAIN}/groups"), json!({ "name": name })).await;
+        api.request_ok(&format!("POST /domains/{DOMAIN}/nodes"), json!({ "node": name })).await;
     }
     let names = async |path: String, field: &str| {
         Vec::from_iter(
@@ -122,7 +122,7 @@ async fn check_lists(api: &Api) {
         );
         assert_eq!(api.request(&format!("GET {path}&sort=size"), Value::Null).await.0, StatusCode::BAD_REQUEST);
     }
-    api.ok(&format!("PATCH /users/hannah@{DOMAIN}"), json!({ "locked": true })).await;
+    api.request_ok(&format!("PATCH /users/hannah@{DOMAIN}"), json!({ "locked": true })).await;
     assert_eq!(
         names(format!("/users?domain={DOMAIN}&sort=status&descending=true&limit=1"), "account").await,
         ["hannah"]
@@ -150,8 +150,8 @@ fn lists_have_totals_an_order_and_a_search_on_postgres() {
 fn ctl_runs_the_same_command_with_and_without_json() {
     run(async {
         let single = Single::start_with(&options("modules.invitations.accounts = 'administrators'")).await;
-        let (access, data) = (&single.access, single.access.administered.to_str().expect("a path"));
-        let ctl = async |line: &str| access.administer(&Vec::from_iter(line.split(' ')), "").await;
+        let (access, data) = (&single.access, single.access.admin_data_directory.to_str().expect("a path"));
+        let ctl = async |line: &str| access.ctl_with_retry(&Vec::from_iter(line.split(' ')), "").await;
         let api = Api::new(&single.process, access, "administrator").await;
         for (name, json) in [("plain", ""), ("json", "--json ")] {
             for (command, line) in [
@@ -175,7 +175,7 @@ fn ctl_runs_the_same_command_with_and_without_json() {
         let (room, owner) = (format!("secret@rooms.{DOMAIN}"), format!("romeo@{DOMAIN}"));
         let refused =
             vesta(&["ctl", "--data", data, "room", "create", &room, "--owner", &owner, "membersOnly=1"], "").await;
-        assert!(refused.errors.contains("there is no setting \"membersOnly\""), "{}", refused.errors);
+        assert!(refused.stderr.contains("there is no setting \"membersOnly\""), "{}", refused.stderr);
         let misspelt = json!({ "room": room, "owner": [owner], "settings": ["membersOnly=1"] });
         assert_eq!(api.request("POST /rooms", misspelt).await.0, StatusCode::BAD_REQUEST);
         assert_eq!(api.request(&format!("GET /rooms/{room}"), Value::Null).await.0, StatusCode::NOT_FOUND);
@@ -193,7 +193,7 @@ fn a_refused_request_changes_no_room_and_reveals_no_password() {
             assert!(is_refused("POST /rooms", json!({ "room": room, "owner": owner, name: value })).await);
         }
         let new = json!({ "room": room, "owner": owner, "title": "Orchard", "settings": ["roomname=Garden"], "password": "nightingale" });
-        assert_eq!(api.ok("POST /rooms", new).await["title"], "Garden");
+        assert_eq!(api.request_ok("POST /rooms", new).await["title"], "Garden");
         let (path, before) = (format!("/rooms/{room}"), api.get(&format!("/rooms/{room}")).await);
         for change in [json!({ "title": "New", "subject": long }), json!({ "title": long, "subject": "New" })] {
             assert!(is_refused(&format!("PATCH {path}"), change).await);
@@ -204,6 +204,6 @@ fn a_refused_request_changes_no_room_and_reveals_no_password() {
         assert_eq!(api.get(&path).await, before);
         assert!(is_refused(&format!("GET {path}/settings?with_password=true"), Value::Null).await);
         assert!(!api.get("/audit").await.to_string().contains("nightingale"));
-        assert!(single.access.administer(&["room", "show", &room], "").await.contains("roomsecret=nightingale"));
+        assert!(single.access.ctl_with_retry(&["room", "show", &room], "").await.contains("roomsecret=nightingale"));
     });
 }

@@ -8,15 +8,15 @@ use vesta_tests::run;
 const HOSTILE: &str = "a\nforged\trow\u{9b}2J\u{202e}\u{2028}z";
 const ESCAPED: &str = r"a\nforged\trow\u{9b}2J\u{202e}\u{2028}z";
 
-fn assert_harmless(output: &str) {
+fn assert_escaped(output: &str) {
     assert!(!output.contains(['\u{9b}', '\u{202e}', '\u{2028}']) && !output.contains("\nforged"), "{output:?}");
 }
 
 #[test]
-fn users_text_cannot_forge_rows_or_drive_a_terminal() {
+fn user_text_cannot_forge_rows_or_inject_terminal_escapes() {
     run(async {
         let server = Single::start().await;
-        let ctl = async |arguments: &[&str]| server.access.administer(arguments, "").await;
+        let ctl = async |arguments: &[&str]| server.access.ctl_with_retry(arguments, "").await;
         let (service, owner) = (format!("rooms.{DOMAIN}"), format!("romeo@{DOMAIN}"));
         let [garden, plain] = ["garden", "plain"].map(|name| format!("{name}@{service}"));
         server.access.add_user(&owner).await;
@@ -32,7 +32,7 @@ fn users_text_cannot_forge_rows_or_drive_a_terminal() {
         assert!(shown.ends_with(&format!("\n\noccupants\n\naffiliations\n  owner\t{owner}\t\n")), "{shown}");
 
         let json = ctl(&["--json", "room", "list", &service]).await;
-        assert_harmless(&json);
+        assert_escaped(&json);
         let listed: Value = serde_json::from_str(&json).unwrap();
         assert!(listed["items"][0].as_object().unwrap().values().any(|value| value == HOSTILE), "{json}");
 
@@ -42,7 +42,7 @@ fn users_text_cannot_forge_rows_or_drive_a_terminal() {
             &["--json", "webhook", "remove", HOSTILE],
         ] {
             let output = server.access.ctl(arguments, "").await;
-            assert_harmless(&(output.out + &output.errors));
+            assert_escaped(&(output.stdout + &output.stderr));
         }
     });
 }
@@ -56,9 +56,9 @@ fn an_import_report_escapes_imported_text() {
             .unwrap();
         let arguments = ["import", "csv", file.to_str().unwrap(), "--data", data.to_str().unwrap()];
         for options in [&[][..], &["--json"]] {
-            let report = vesta(&[&arguments, options].concat(), "").await.success();
+            let report = vesta(&[&arguments, options].concat(), "").await.expect_success();
             assert!(report.contains("forged"), "{report}");
-            assert_harmless(&report);
+            assert_escaped(&report);
         }
     });
 }

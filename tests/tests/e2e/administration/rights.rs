@@ -7,7 +7,7 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Options, PASSWORD, Single};
 use vesta_tests::process::vesta;
 use vesta_tests::run;
 
-use super::{Api, OTHER, console_url, http, options};
+use super::{Api, OTHER_DOMAIN, console_url, http, options};
 use crate::plugins::ctl;
 
 const ANN: &str = "ann@vesta.example";
@@ -34,7 +34,7 @@ async fn log_in(url: &str) -> (String, Api) {
 }
 
 #[test]
-fn console_sessions_and_tokens_do_not_come_back() {
+fn revoked_console_sessions_and_tokens_stay_invalid_after_access_is_restored() {
     run(async {
         let cluster = Cluster::start_with(&options("")).await;
         let (access, url) = (&cluster.access, console_url(&cluster.routers[1].process));
@@ -49,7 +49,7 @@ fn console_sessions_and_tokens_do_not_come_back() {
             let (cookie, api) = log_in(&url).await;
             for command in commands {
                 access
-                    .administer(&Vec::from_iter(command.replace("ANN", ANN).split(' ')), &format!("{PASSWORD}\n"))
+                    .ctl_with_retry(&Vec::from_iter(command.replace("ANN", ANN).split(' ')), &format!("{PASSWORD}\n"))
                     .await;
             }
             let page = http().get(format!("{url}/users")).header("cookie", cookie).send().await.unwrap();
@@ -84,7 +84,7 @@ fn a_token_outlives_neither_the_expiry_nor_the_revocation_of_its_parent() {
 }
 
 #[test]
-fn nobody_changes_an_account_to_which_a_setting_gives_more_rights() {
+fn account_privileged_by_a_setting_cannot_be_changed_by_a_lower_role() {
     run(async {
         let server = Single::start_with(&options("")).await;
         let (access, password) = (&server.access, json!({ "password": "taken over" }));
@@ -108,15 +108,15 @@ fn nobody_changes_an_account_to_which_a_setting_gives_more_rights() {
         assert_eq!(passwd(&manager).await, 200);
 
         let (route, stranger) =
-            ("PUT /settings/modules.muc.administrators", json!({ "value": format!("ben@{OTHER}") }));
+            ("PUT /settings/modules.muc.administrators", json!({ "value": format!("ben@{OTHER_DOMAIN}") }));
         assert_eq!(tenant.request(route, stranger).await.0, 403);
-        ctl(access, &format!("setting set modules.muc.administrators {ANN} --domain {OTHER}")).await;
+        ctl(access, &format!("setting set modules.muc.administrators {ANN} --domain {OTHER_DOMAIN}")).await;
         assert_eq!(passwd(&tenant).await, 403);
     });
 }
 
 #[test]
-fn an_address_gets_no_second_owner() {
+fn two_hosts_cannot_claim_the_same_service_domain() {
     run(async {
         let eu = format!("eu.{DOMAIN}");
         let server = Single::start_with(&Options { hosts: vec![eu.clone()], ..options("") }).await;
@@ -135,7 +135,7 @@ fn an_address_gets_no_second_owner() {
         assert_eq!(claim("rooms.eu.").await.0, 400);
         assert_eq!(claim("rooms.us").await.0, 200);
         let refused = server.access.ctl(&["domain", "add", &format!("us.{DOMAIN}")], "").await;
-        assert!(refused.errors.contains("cannot be a service of"), "{refused:?}");
+        assert!(refused.stderr.contains("cannot be a service of"), "{refused:?}");
 
         let file = server.directory().join("checked.toml");
         for (other, services, is_good) in
@@ -152,7 +152,7 @@ fn an_address_gets_no_second_owner() {
 }
 
 #[test]
-fn stored_data_gets_no_other_host() {
+fn service_domain_with_stored_data_cannot_move_to_another_host() {
     run(async {
         let server = Single::start_with(&options("")).await;
         let (access, eu) = (&server.access, format!("eu.{DOMAIN}"));
@@ -160,7 +160,7 @@ fn stored_data_gets_no_other_host() {
         let claim = async |name: &str| {
             tenant.request("PUT /settings/modules.muc.additional_services", json!({ "value": name })).await.0
         };
-        let refusal = async |command: String| access.ctl(&Vec::from_iter(command.split(' ')), "").await.errors;
+        let refusal = async |command: String| access.ctl(&Vec::from_iter(command.split(' ')), "").await.stderr;
         access.add_user(ANN).await;
         ctl(access, &format!("domain add {eu}")).await;
         ctl(access, &format!("room create den@rooms.{eu} --owner {ANN}")).await;
@@ -183,7 +183,7 @@ fn stored_data_gets_no_other_host() {
 }
 
 #[test]
-fn an_invitation_ends_with_the_access_of_the_administrator_who_has_issued_it() {
+fn invitation_is_revoked_when_its_issuer_loses_access() {
     run(async {
         let server = Single::start_with(&options("")).await;
         let (access, url) = (&server.access, console_url(&server.process));
@@ -192,12 +192,12 @@ fn an_invitation_ends_with_the_access_of_the_administrator_who_has_issued_it() {
         for commands in [&["user lock ANN", "user unlock ANN"][..], &["role revoke ANN"], &["user remove ANN"]] {
             ctl(access, &format!("role grant {ANN} administrator")).await;
             let api = log_in(&url).await.1;
-            assert_eq!(api.request("POST /invitations", json!({ "invited": OTHER })).await.0, 200);
-            assert!(ctl(access, &format!("invite list {OTHER}")).await.contains(ANN));
+            assert_eq!(api.request("POST /invitations", json!({ "invited": OTHER_DOMAIN })).await.0, 200);
+            assert!(ctl(access, &format!("invite list {OTHER_DOMAIN}")).await.contains(ANN));
             for command in commands {
                 ctl(access, &command.replace("ANN", ANN)).await;
             }
-            assert_eq!(ctl(access, &format!("invite list {OTHER}")).await, "", "{commands:?}");
+            assert_eq!(ctl(access, &format!("invite list {OTHER_DOMAIN}")).await, "", "{commands:?}");
         }
     });
 }
@@ -213,7 +213,7 @@ fn a_refused_change_of_provider_changes_nothing() {
         let (status, problem) = api.request(&route, json!({ "provider": "internal", "password": PASSWORD })).await;
         assert!(status == 400 && problem.to_string().contains("your own account"), "{problem}");
         assert!(
-            access.ctl(&["user", "set-provider", ANN, "ldap"], "").await.errors.contains("not among the providers")
+            access.ctl(&["user", "set-provider", ANN, "ldap"], "").await.stderr.contains("not among the providers")
         );
         assert_eq!(api.request("GET /roles", Value::Null).await.0, 200);
     });

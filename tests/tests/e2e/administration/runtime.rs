@@ -6,15 +6,15 @@ use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD, Single};
 use vesta_tests::player::Player;
 use vesta_tests::{run, until};
 
-use super::{Api, new_user, options, sees};
+use super::{Api, new_user, options, wait_for_text};
 
 #[test]
 fn a_domain_and_a_setting_from_one_router_reach_all_nodes() {
     run(async {
         let mut cluster = Cluster::start_with(&options("modules.announcements.welcome = ''")).await;
         let api = Api::new(&cluster.routers[1].process, &cluster.access, "administrator").await;
-        api.ok("POST /domains", json!({ "name": "new.example" })).await;
-        api.ok("PUT /settings/modules.announcements.motd", json!({ "domain": "new.example", "value": "Good morrow" }))
+        api.request_ok("POST /domains", json!({ "name": "new.example" })).await;
+        api.request_ok("PUT /settings/modules.announcements.motd", json!({ "domain": "new.example", "value": "Good morrow" }))
             .await;
         assert_eq!(api.request("PUT /settings/modules.announcements.welcome", json!({ "value": "Hi" })).await.0, 409);
         for router in &cluster.routers {
@@ -27,41 +27,41 @@ fn a_domain_and_a_setting_from_one_router_reach_all_nodes() {
         cluster.add_manager().await;
         for manager in 0..cluster.managers.len() {
             let account = format!("user{manager}@new.example");
-            api.ok("POST /users", json!({ "account": account, "password": PASSWORD })).await;
-            let file = cluster.managers[manager].data().join("certificates/new.example.crt.pem");
+            api.request_ok("POST /users", json!({ "account": account, "password": PASSWORD })).await;
+            let file = cluster.managers[manager].data_directory().join("certificates/new.example.crt.pem");
             let certificate = until("a self-signed certificate", async || std::fs::read(&file).ok()).await;
             let config = cluster.access.client(&account, manager).with_trust(Trust::only_pem(&certificate).unwrap());
             until("a login", async || Client::connect(config.clone()).await.ok().map(drop)).await;
-            sees(&mut Player::online("user", config).await, "Good morrow").await;
+            wait_for_text(&mut Player::online("user", config).await, "Good morrow").await;
         }
         assert_eq!(api.request("DELETE /domains/new.example", Value::Null).await.0, 409);
 
-        api.ok(&format!("DELETE /cluster/managers/{}", cluster.managers[0].name), Value::Null).await;
-        assert!(cluster.managers[0].process.ended().await.success());
+        api.request_ok(&format!("DELETE /cluster/managers/{}", cluster.managers[0].name), Value::Null).await;
+        assert!(cluster.managers[0].process.wait_for_exit().await.success());
         assert_eq!(api.column("/cluster/routers", "status").await, ["ready"; 3]);
     });
 }
 
 #[test]
-fn bans_need_no_redis_and_settings_survive_an_ordered_restart() {
+fn bans_work_without_redis_and_settings_survive_a_restart_command() {
     run(async {
         let server = Single::start_with(&options("")).await;
         let api = Api::new(&server.process, &server.access, "administrator").await;
         let mut romeo = new_user(&server.access, "romeo", 0).await;
         let connects = async || Client::connect(server.access.client(&format!("romeo@{DOMAIN}"), 0)).await.is_ok();
-        server.access.administer(&["ban", "add", "127.0.0.1"], "").await;
+        server.access.ctl_with_retry(&["ban", "add", "127.0.0.1"], "").await;
         until("the ban", async || (!connects().await).then_some(())).await;
         assert_eq!(api.column("/bans", "source").await, ["administrator"]);
-        api.ok("DELETE /bans/127.0.0.1", Value::Null).await;
+        api.request_ok("DELETE /bans/127.0.0.1", Value::Null).await;
         until("its end", async || connects().await.then_some(())).await;
 
-        api.ok("POST /domains", json!({ "name": "new.example" })).await;
-        api.ok("POST /cluster/restart", Value::Null).await;
-        romeo.receive_the_rest().await;
+        api.request_ok("POST /domains", json!({ "name": "new.example" })).await;
+        api.request_ok("POST /cluster/restart", Value::Null).await;
+        romeo.receive_until_closed().await;
         until("the restart", async || {
             (server.process.log().matches("clients can connect").count() >= 2 && connects().await).then_some(())
         })
         .await;
-        assert!(server.access.administer(&["domain", "list"], "").await.contains("new.example\tdatabase"));
+        assert!(server.access.ctl_with_retry(&["domain", "list"], "").await.contains("new.example\tdatabase"));
     });
 }

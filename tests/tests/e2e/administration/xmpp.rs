@@ -4,7 +4,7 @@ use vesta_tests::deployment::{DOMAIN, Single};
 use vesta_tests::player::Player;
 use vesta_tests::run;
 
-use super::{new_user, options, sees, text};
+use super::{new_user, options, wait_for_text, to_xml};
 
 const COMMANDS: &str = "http://jabber.org/protocol/commands";
 
@@ -18,13 +18,13 @@ async fn execute(player: &mut Player, name: &str, fields: Option<&[(&str, &str)]
         "<command xmlns='{COMMANDS}' node='http://jabber.org/protocol/admin#{name}'>{}</command>",
         form.unwrap_or_default()
     );
-    text(&player.ask(&format!("type='set' to='{DOMAIN}'"), &command).await)
+    to_xml(&player.send_iq(&format!("type='set' to='{DOMAIN}'"), &command).await)
 }
 
-async fn list(player: &mut Player) -> String {
-    text(
+async fn list_commands(player: &mut Player) -> String {
+    to_xml(
         &player
-            .ask(
+            .send_iq(
                 &format!("type='get' to='{DOMAIN}'"),
                 &format!("<query xmlns='http://jabber.org/protocol/disco#items' node='{COMMANDS}'/>"),
             )
@@ -33,13 +33,13 @@ async fn list(player: &mut Player) -> String {
 }
 
 #[test]
-fn administrators_run_every_command_and_others_none() {
+fn only_administrators_can_run_admin_commands() {
     run(async {
         let mut server = Single::start_with(&options("administration.admins = ['ann@vesta.example']")).await;
         let (mut ann, mut romeo) =
             (new_user(&server.access, "ann", 0).await, new_user(&server.access, "romeo", 0).await);
-        assert!(!list(&mut romeo).await.contains("admin#"));
-        let offered = list(&mut ann).await;
+        assert!(!list_commands(&mut romeo).await.contains("admin#"));
+        let offered = list_commands(&mut ann).await;
         let names: Vec<_> = offered.split("admin#").skip(1).map(|rest| rest.split('\'').next().unwrap()).collect();
         assert_eq!(names.len(), 30);
         for name in names {
@@ -72,15 +72,15 @@ fn administrators_run_every_command_and_others_none() {
             let answer = execute(&mut ann, name, Some(fields)).await;
             assert!(answer.contains("status='completed'") && answer.contains(expected), "{name}: {answer}");
         }
-        sees(&mut romeo, "Hear ye").await;
+        wait_for_text(&mut romeo, "Hear ye").await;
         for (name, current) in [("edit-admin", paris), ("edit-blacklist", "spam.example"), ("edit-motd", "News")] {
             assert!(execute(&mut ann, name, None).await.contains(current), "{name}");
         }
         execute(&mut ann, "end-user-session", Some(&[(accounts, "romeo@vesta.example")])).await;
-        romeo.receive_the_rest().await;
+        romeo.receive_until_closed().await;
         execute(&mut ann, "delete-user", Some(&[(accounts, paris)])).await;
         assert!(execute(&mut ann, "delete-user", Some(&[(accounts, paris)])).await.contains("<item-not-found"));
         execute(&mut ann, "shutdown", Some(&[("delay", "1")])).await;
-        assert!(server.process.ended().await.success());
+        assert!(server.process.wait_for_exit().await.success());
     });
 }

@@ -5,27 +5,27 @@ use std::net::SocketAddr;
 use tokio::net::TcpStream;
 use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
 use vesta_tests::pki::Ca;
-use vesta_tests::process::{Place, Process, system_program};
-use vesta_tests::raw::Raw;
+use vesta_tests::process::{ProcessOptions, Process, system_program};
+use vesta_tests::raw::RawConnection;
 use vesta_tests::{http, run, until};
 
-use super::{ROOM, connected, groupchat, launch_system, open_directory, server_and_bridge, start_bridge, state, write};
+use super::{ROOM, wait_until_connected, groupchat, launch_system_program, world_writable_directory, start_server_with_bridge_config, start_bridge, wait_for_state, write_file};
 use crate::federation::user::{User, xml};
 use crate::plugins::{ctl, online};
 
-async fn irc_user(address: SocketAddr, nick: &str) -> Raw<TcpStream> {
-    let mut irc = Raw::connect(address).await;
+async fn irc_user(address: SocketAddr, nick: &str) -> RawConnection<TcpStream> {
+    let mut irc = RawConnection::connect(address).await;
     irc.send(format!("NICK {nick}\r\nUSER {nick} 0 * :{nick}\r\n")).await;
-    irc.read_to(" 001 ").await;
+    irc.read_until(" 001 ").await;
     irc.send("JOIN #Cell\r\n").await;
-    irc.read_to(" 366 ").await;
+    irc.read_until(" 366 ").await;
     irc
 }
 
 #[test]
-fn a_room_and_a_channel_share_everything_and_recover_from_restarts() {
+fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
     run(async {
-        let (directory, plain, tls) = (open_directory(), free_address(None), free_address(None));
+        let (directory, plain, tls) = (world_writable_directory(), free_address(None), free_address(None));
         let (path, ca) = (directory.path(), Ca::new(directory.path(), "ca"));
         ca.issue_for_loopback(path);
         let config = format!(
@@ -35,8 +35,8 @@ fn a_room_and_a_channel_share_everything_and_recover_from_restarts() {
             tls.port(),
             path.display()
         );
-        let arguments = ["--nodaemon", "--config", &write(path, "ngircd.conf", &config)];
-        let mut ngircd = launch_system("ngircd", &arguments, path, tls).await;
+        let arguments = ["--nodaemon", "--config", &write_file(path, "ngircd.conf", &config)];
+        let mut ngircd = launch_system_program("ngircd", &arguments, path, tls).await;
         let options = format!(
             "components.listen = ['{}']\n[[bridges.irc]]\ncomponent.domain = 'irc.{DOMAIN}'\nurl = 'ircs://{tls}'\nca_file = {:?}\n\
              line_interval = '20ms'\nlinks = [{{ room = '{ROOM}', channel = '#cell' }}]",
@@ -44,15 +44,15 @@ fn a_room_and_a_channel_share_everything_and_recover_from_restarts() {
             ca.file
         );
         let mut single = Single::start_with(&Options::with_overrides(&options)).await;
-        state(&single.access, "the missing room to be reported", |it| {
+        wait_for_state(&single.access, "the missing room to be reported", |it| {
             it["description"].as_str().is_some_and(|it| it.contains("cannot join the room"))
         })
         .await;
         ctl(&single.access, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
-        connected(&single.access).await;
+        wait_until_connected(&single.access).await;
         let ([mut romeo], mut friar) = (online(&single.access, ["romeo"]).await, irc_user(plain, "Friar").await);
-        romeo.enter(ROOM, "romeo").await;
-        friar.read_to("* romeo has joined").await;
+        romeo.join_room(ROOM, "romeo").await;
+        friar.read_until("* romeo has joined").await;
         let from_friar = format!("from='{ROOM}/Friar'");
         romeo.expect(&["<presence", &from_friar]).await;
 
@@ -66,7 +66,7 @@ fn a_room_and_a_channel_share_everything_and_recover_from_restarts() {
         romeo.send(groupchat("2", "<body>/me sighs</body>"));
         romeo.send(groupchat("3", "<subject>Love&#10;KICK #cell Friar</subject>"));
         romeo.send(format!("<message to='{ROOM}/Friar' type='chat'><body>a secret</body></message>"));
-        let text = friar.read_to("<romeo> a secret\r\n").await;
+        let text = friar.read_until("<romeo> a secret\r\n").await;
         for part in [
             ":<romeo> one\r\n",
             ":<romeo> QUIT :bye\r\n",
@@ -87,16 +87,16 @@ fn a_room_and_a_channel_share_everything_and_recover_from_restarts() {
 
         ngircd.kill().await;
         romeo.expect(&[&format!("from='{ROOM}/Laurence'"), "type='unavailable'"]).await;
-        state(&single.access, "the outage to be reported", |it| it["status"] == "failing").await;
-        let _ngircd = launch_system("ngircd", &arguments, path, tls).await;
+        wait_for_state(&single.access, "the outage to be reported", |it| it["status"] == "failing").await;
+        let _ngircd = launch_system_program("ngircd", &arguments, path, tls).await;
         let mut namesake = irc_user(plain, "romeo").await;
         romeo.expect(&["<presence", &format!("from='{ROOM}/romeo|irc'")]).await;
-        assert_eq!(romeo.unread.iter().filter(|it| xml(it).contains("sighs")).count(), 1);
+        assert_eq!(romeo.unmatched.iter().filter(|it| xml(it).contains("sighs")).count(), 1);
 
         single.process.kill().await;
         single.restart().await;
         let mut romeo = User::online(single.access.client(&romeo.bare, 0)).await;
-        romeo.enter(ROOM, "montague").await;
+        romeo.join_room(ROOM, "montague").await;
         romeo.expect(&["<presence", &format!("from='{ROOM}/romeo'")]).await;
         namesake.send("PRIVMSG #cell :again\r\nPART #cell\r\n").await;
         romeo.expect(&[">again<"]).await;
@@ -113,7 +113,7 @@ fn a_room_and_a_channel_share_everything_and_recover_from_restarts() {
 #[ignore = "needs InspIRCd and Atheme: tests/run --full bridges"]
 fn the_bridge_logs_in_with_sasl() {
     run(async {
-        let (directory, clients, link) = (open_directory(), free_address(None), free_address(None));
+        let (directory, clients, link) = (world_writable_directory(), free_address(None), free_address(None));
         let (path, link_port) = (directory.path(), link.port());
         let modules = ["cap", "sasl", "services_account", "spanningtree"]
             .map(|name| format!("<module name=\"{name}\">\n"))
@@ -127,8 +127,8 @@ fn the_bridge_logs_in_with_sasl() {
             clients.port()
         );
         let arguments =
-            ["--nofork", "--nopid", "--runasroot", "--nolog", "--config", &write(path, "inspircd.conf", &config)];
-        let _inspircd = launch_system("inspircd", &arguments, path, clients).await;
+            ["--nofork", "--nopid", "--runasroot", "--nolog", "--config", &write_file(path, "inspircd.conf", &config)];
+        let _inspircd = launch_system_program("inspircd", &arguments, path, clients).await;
         let modules = [
             "protocol/inspircd",
             "backend/opensex",
@@ -147,12 +147,12 @@ fn the_bridge_logs_in_with_sasl() {
             modules.map(|name| format!("loadmodule \"modules/{name}\";\n")).concat()
         );
         let (config, data, pid, log) = (
-            write(path, "atheme.conf", &config),
+            write_file(path, "atheme.conf", &config),
             path.display().to_string(),
-            write(path, "pid", ""),
-            write(path, "services.log", ""),
+            write_file(path, "pid", ""),
+            write_file(path, "services.log", ""),
         );
-        write(path, "services.db", "DBV 12\n");
+        write_file(path, "services.db", "DBV 12\n");
         let atheme = system_program("atheme-services").display().to_string();
         let arguments = [
             "--user",
@@ -174,29 +174,29 @@ fn the_bridge_logs_in_with_sasl() {
             &system_program("unshare"),
             &arguments,
             &path.join("atheme.log"),
-            &Place::default(),
+            &ProcessOptions::default(),
         );
         let mut owner = irc_user(clients, "relay").await;
         Box::pin(until("the services", async || {
             owner.send("ISON NickServ\r\nPING :asked\r\n").await;
-            owner.read_to(":asked").await.contains(":NickServ").then_some(())
+            owner.read_until(":asked").await.contains(":NickServ").then_some(())
         }))
         .await;
         owner.send("PRIVMSG NickServ :REGISTER sesame-1234 a@example.com\r\n").await;
-        owner.read_to("registered").await;
+        owner.read_until("registered").await;
 
         let (single, file) =
-            server_and_bridge("irc", &format!("url = 'irc://{clients}'\naccount = 'relay'\npassword = 'wrong'")).await;
+            start_server_with_bridge_config("irc", &format!("url = 'irc://{clients}'\naccount = 'relay'\npassword = 'wrong'")).await;
         let mut bridge = start_bridge("irc", &file);
-        state(&single.access, "the refusal", |it| {
+        wait_for_state(&single.access, "the refusal", |it| {
             it["description"].as_str().is_some_and(|it| it.contains("the login is refused"))
         })
         .await;
         bridge.kill().await;
         std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("wrong", "sesame-1234")).unwrap();
         let _bridge = start_bridge("irc", &file);
-        connected(&single.access).await;
+        wait_until_connected(&single.access).await;
         owner.send("WHOIS xmpp\r\n").await;
-        assert!(owner.read_to(" 318 ").await.contains("xmpp relay :is logged in as"));
+        assert!(owner.read_until(" 318 ").await.contains("xmpp relay :is logged in as"));
     });
 }

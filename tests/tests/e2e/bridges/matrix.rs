@@ -8,20 +8,20 @@ use vesta_tests::process::{run_program, vesta};
 use vesta_tests::{http, run, until};
 use vesta_xmpp::{Element, ns};
 
-use super::{ROOM, connected, groupchat, launch, open_directory, server_and_bridge, start_bridge, state, write};
+use super::{ROOM, wait_until_connected, groupchat, launch, world_writable_directory, start_server_with_bridge_config, start_bridge, wait_for_state, write_file};
 use crate::federation::user::{User, xml};
 use crate::plugins::online;
 
-const PICTURE: &[u8] = b"\x89PNG and so on";
+const IMAGE_BYTES: &[u8] = b"\x89PNG and so on";
 
 /// A Matrix user.
-struct Member {
+struct MatrixUser {
     base: String,
     token: String,
     room: String,
 }
 
-impl Member {
+impl MatrixUser {
     async fn request(&self, method: Method, path: &str, body: Vec<u8>) -> Vec<u8> {
         let request = reqwest::Client::builder()
             .no_proxy()
@@ -64,18 +64,18 @@ fn stanza_id(message: &Element) -> &str {
 
 #[test]
 #[ignore = "needs Synapse: tests/run --full bridges"]
-fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
+fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
     run(async {
-        let (directory, homeserver, listen) = (open_directory(), free_address(None), free_address(None));
+        let (directory, homeserver, listen) = (world_writable_directory(), free_address(None), free_address(None));
         let keys = format!(
             "url = 'http://{homeserver}'\nserver_name = 'matrix.test'\ntoken = 'sixteen bytes or more'\nlisten = '{listen}'\nprivate_ranges = ['127.0.0.1']\n\
              links = [{{ room = '{ROOM}', matrix = '#garden:matrix.test' }}]"
         );
-        let ((mut single, file), path) = (server_and_bridge("matrix", &keys).await, directory.path());
-        let registration = write(
+        let ((mut single, file), path) = (start_server_with_bridge_config("matrix", &keys).await, directory.path());
+        let registration = write_file(
             path,
             "bridge.yaml",
-            &vesta(&["bridge", "matrix", "--config", &file, "--registration"], "").await.success(),
+            &vesta(&["bridge", "matrix", "--config", &file, "--registration"], "").await.expect_success(),
         );
         let fast = json!({ "per_second": 1000, "burst_count": 1000 });
         let config = json!({
@@ -86,9 +86,9 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
             "enable_registration": true, "enable_registration_without_verification": true, "rc_message": fast,
         });
         let python = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/plugins/install"), &["synapse"]).await;
-        let arguments = ["-m", "synapse.app.homeserver", "-c", &write(path, "synapse.yaml", &config.to_string())];
+        let arguments = ["-m", "synapse.app.homeserver", "-c", &write_file(path, "synapse.yaml", &config.to_string())];
         let mut synapse = launch(python.trim().as_ref(), &arguments, path, homeserver).await;
-        let mut juliet = Member { base: format!("http://{homeserver}"), token: String::new(), room: String::new() };
+        let mut juliet = MatrixUser { base: format!("http://{homeserver}"), token: String::new(), room: String::new() };
         let account = juliet
             .call(
                 Method::POST,
@@ -107,7 +107,7 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
             .unwrap()
             .into();
         let _bridge = start_bridge("matrix", &file);
-        state(&single.access, "the advice", |it| {
+        wait_for_state(&single.access, "the advice", |it| {
             it["description"].as_str().is_some_and(|it| it.contains("Invite @_xmpp_bridge:matrix.test"))
         })
         .await;
@@ -118,13 +118,13 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
                 json!({ "user_id": "@_xmpp_bridge:matrix.test" }),
             )
             .await;
-        connected(&single.access).await;
+        wait_until_connected(&single.access).await;
         let [mut romeo] = online(&single.access, ["romeo"]).await;
-        romeo.enter(ROOM, "Romeo").await;
+        romeo.join_room(ROOM, "Romeo").await;
 
         // Messages and corrections from XMPP reach Matrix.
         romeo.send(groupchat("m1", "<body>But soft</body>"));
-        let (own, event) = (romeo.expect(&["id='m1'"]).await, juliet.expect(&["But soft", "@_xmpp_romeo_"]).await);
+        let (echo, event) = (romeo.expect(&["id='m1'"]).await, juliet.expect(&["But soft", "@_xmpp_romeo_"]).await);
         let event = event["event_id"].as_str().unwrap();
         juliet.expect(&["m.room.member", "\"displayname\":\"Romeo\"", "\"join\""]).await;
         romeo.send(groupchat("m2", "<body>But, soft!</body><replace xmlns='urn:xmpp:message-correct:0' id='m1'/>"));
@@ -132,26 +132,26 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
 
         // Replies, edits and reactions from Matrix reach XMPP.
         let reply = json!({ "msgtype": "m.text", "body": "Ay <me>\u{1}", "m.relates_to": { "m.in_reply_to": { "event_id": event } } });
-        let said = juliet.send("send/m.room.message", reply).await;
-        let theirs = romeo
+        let matrix_event_id = juliet.send("send/m.room.message", reply).await;
+        let bridged_message = romeo
             .expect(&[
                 &format!("from='{ROOM}/Juliet C.'"),
                 "Ay &lt;me",
-                &format!("<reply xmlns='urn:xmpp:reply:0' id='{}'", stanza_id(&own)),
+                &format!("<reply xmlns='urn:xmpp:reply:0' id='{}'", stanza_id(&echo)),
             ])
             .await;
-        let edit = json!({ "msgtype": "m.text", "body": "* O", "m.new_content": { "msgtype": "m.text", "body": "O" }, "m.relates_to": { "rel_type": "m.replace", "event_id": said } });
+        let edit = json!({ "msgtype": "m.text", "body": "* O", "m.new_content": { "msgtype": "m.text", "body": "O" }, "m.relates_to": { "rel_type": "m.replace", "event_id": matrix_event_id } });
         juliet.send("send/m.room.message", edit).await;
-        romeo.expect(&[">O<", &format!("<replace xmlns='urn:xmpp:message-correct:0' id='{said}'")]).await;
+        romeo.expect(&[">O<", &format!("<replace xmlns='urn:xmpp:message-correct:0' id='{matrix_event_id}'")]).await;
         let reaction = juliet
             .send(
                 "send/m.reaction",
                 json!({ "m.relates_to": { "rel_type": "m.annotation", "event_id": event, "key": "🌹" } }),
             )
             .await;
-        romeo.expect(&["<reaction>🌹<", stanza_id(&own)]).await;
+        romeo.expect(&["<reaction>🌹<", stanza_id(&echo)]).await;
         juliet.send(&format!("redact/{reaction}"), json!({})).await;
-        romeo.expect(&[&format!("<reactions xmlns='urn:xmpp:reactions:0' id='{}'/>", stanza_id(&own))]).await;
+        romeo.expect(&[&format!("<reactions xmlns='urn:xmpp:reactions:0' id='{}'/>", stanza_id(&echo))]).await;
 
         let quoted =
             "<fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:reply:0'><body start='0' end='4'/></fallback>";
@@ -159,26 +159,26 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
             "m3",
             &format!(
                 "<body>&gt; O\nShe speaks</body><reply xmlns='urn:xmpp:reply:0' id='{}'/>{quoted}",
-                stanza_id(&theirs)
+                stanza_id(&bridged_message)
             ),
         ));
-        juliet.expect(&["\"body\":\"She speaks\"", "m.in_reply_to", &said]).await;
+        juliet.expect(&["\"body\":\"She speaks\"", "m.in_reply_to", &matrix_event_id]).await;
         romeo.send(groupchat(
             "m4",
             &format!(
                 "<reactions xmlns='urn:xmpp:reactions:0' id='{}'><reaction>🌙</reaction></reactions>",
-                stanza_id(&theirs)
+                stanza_id(&bridged_message)
             ),
         ));
-        juliet.expect(&["m.annotation", "🌙", &said]).await;
+        juliet.expect(&["m.annotation", "🌙", &matrix_event_id]).await;
         romeo.send(groupchat(
             "m5",
-            &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'/><body>retracted</body>", stanza_id(&own)),
+            &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'/><body>retracted</body>", stanza_id(&echo)),
         ));
         juliet.expect(&["\"type\":\"m.room.redaction\"", event]).await;
-        juliet.send(&format!("redact/{said}"), json!({})).await;
+        juliet.send(&format!("redact/{matrix_event_id}"), json!({})).await;
         romeo
-            .expect(&["Juliet C.", &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'", stanza_id(&theirs))])
+            .expect(&["Juliet C.", &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'", stanza_id(&bridged_message))])
             .await;
 
         // Files are shared in both directions.
@@ -204,7 +204,7 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
         assert!(download.read(&mut [0; 1024]).await.unwrap() > 0);
         download
             .write_all(
-                &[format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", PICTURE.len()).as_bytes(), PICTURE].concat(),
+                &[format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", IMAGE_BYTES.len()).as_bytes(), IMAGE_BYTES].concat(),
             )
             .await
             .unwrap();
@@ -217,7 +217,7 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
                     Vec::new()
                 )
                 .await,
-            PICTURE
+            IMAGE_BYTES
         );
         let forged = reqwest::Client::builder()
             .no_proxy()
@@ -230,15 +230,15 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
         // Messages survive a restart of Synapse or Vesta, without duplicates.
         synapse.kill().await;
         romeo.send(groupchat("m7", "<body>while Synapse is away</body>"));
-        state(&single.access, "the outage", |it| it["status"] == "failing").await;
+        wait_for_state(&single.access, "the outage", |it| it["status"] == "failing").await;
         let _synapse = launch(python.trim().as_ref(), &arguments, path, homeserver).await;
         juliet.expect(&["while Synapse is away"]).await;
-        assert_eq!(romeo.unread.iter().filter(|it| xml(it).contains("She speaks")).count(), 1);
+        assert_eq!(romeo.unmatched.iter().filter(|it| xml(it).contains("She speaks")).count(), 1);
         single.process.kill().await;
         juliet.send("send/m.room.message", json!({ "msgtype": "m.emote", "body": "waits for Vesta" })).await;
         single.restart().await;
         let mut romeo = User::online(single.access.client(&romeo.bare, 0)).await;
-        romeo.enter(ROOM, "Romeo").await;
+        romeo.join_room(ROOM, "Romeo").await;
         romeo.send(groupchat("m8", "<body>back</body>"));
         romeo.expect(&[">/me waits for Vesta<"]).await;
         juliet.expect(&["\"body\":\"back\""]).await;
@@ -259,7 +259,7 @@ fn a_room_and_a_matrix_room_share_everything_and_recover_from_restarts() {
             .await;
         romeo.expect(&["end-to-end encrypted"]).await;
         juliet.expect(&["m.notice", "end-to-end encrypted"]).await;
-        state(&single.access, "the refusal", |it| {
+        wait_for_state(&single.access, "the refusal", |it| {
             it["description"].as_str().is_some_and(|it| it.contains("encrypted"))
         })
         .await;

@@ -9,55 +9,55 @@ use std::path::Path;
 
 use serde_json::Value;
 use vesta_tests::deployment::{Access, DOMAIN, Options, Single, free_address};
-use vesta_tests::process::{Place, Process, system_program};
+use vesta_tests::process::{ProcessOptions, Process, system_program};
 use vesta_tests::until;
 
-use crate::login::json;
+use crate::login::ctl_json;
 use crate::plugins::ctl;
 
 const ROOM: &str = "garden@rooms.vesta.example";
 
-pub fn write(directory: &Path, name: &str, text: &str) -> String {
+pub fn write_file(directory: &Path, name: &str, text: &str) -> String {
     std::fs::write(directory.join(name), text).expect("a writable directory");
     directory.join(name).display().to_string()
 }
 
 /// Creates a directory that servers can still use after they drop root privileges.
-fn open_directory() -> tempfile::TempDir {
+fn world_writable_directory() -> tempfile::TempDir {
     let directory = tempfile::tempdir().expect("a directory");
     std::fs::set_permissions(directory.path(), std::os::unix::fs::PermissionsExt::from_mode(0o777))
         .expect("it is ours");
     directory
 }
 
-async fn launch(program: &Path, arguments: &[&str], directory: &Path, listens: SocketAddr) -> Process {
+async fn launch(program: &Path, arguments: &[&str], directory: &Path, listen_address: SocketAddr) -> Process {
     let name = program.file_name().and_then(|it| it.to_str()).expect("a plain name");
     let mut process =
-        Process::start_program(name, program, arguments, &directory.join(format!("{name}.log")), &Place::default());
+        Process::start_program(name, program, arguments, &directory.join(format!("{name}.log")), &ProcessOptions::default());
     until(name, async || {
-        assert!(process.runs(), "{}", process.log());
-        tokio::net::TcpStream::connect(listens).await.ok()
+        assert!(process.is_running(), "{}", process.log());
+        tokio::net::TcpStream::connect(listen_address).await.ok()
     })
     .await;
     process
 }
 
-pub async fn launch_system(program: &str, arguments: &[&str], directory: &Path, listens: SocketAddr) -> Process {
-    launch(&system_program(program), arguments, directory, listens).await
+pub async fn launch_system_program(program: &str, arguments: &[&str], directory: &Path, listen_address: SocketAddr) -> Process {
+    launch(&system_program(program), arguments, directory, listen_address).await
 }
 
 /// Waits until the only bridge's row in `vesta ctl bridge list` satisfies `predicate`, and returns the row.
-async fn state(access: &Access, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
-    until(what, async || Some(json(access, "bridge list").await["items"][0].clone()).filter(&holds)).await
+async fn wait_for_state(access: &Access, description: &str, predicate: impl Fn(&Value) -> bool) -> Value {
+    until(description, async || Some(ctl_json(access, "bridge list").await["items"][0].clone()).filter(&predicate)).await
 }
 
-async fn connected(access: &Access) {
-    state(access, "the bridge to connect", |it| it["status"] == "connected").await;
+async fn wait_until_connected(access: &Access) {
+    wait_for_state(access, "the bridge to connect", |it| it["status"] == "connected").await;
 }
 
 /// Starts a server with the room, and writes the configuration file for a separate bridge process. `keys` is extra TOML for the bridge's
 /// table. Returns the server and the file's path.
-async fn server_and_bridge(protocol: &str, keys: &str) -> (Single, String) {
+async fn start_server_with_bridge_config(protocol: &str, keys: &str) -> (Single, String) {
     let (listen, domain) = (free_address(None), format!("{protocol}.{DOMAIN}"));
     let options = format!(
         "modules.muc.limits.messages_per_minute = 30000\n[components]\nlisten = ['{listen}']\n[[components.external]]\ndomain = '{domain}'\nsecret = 'hush'"
@@ -67,7 +67,7 @@ async fn server_and_bridge(protocol: &str, keys: &str) -> (Single, String) {
     let table = format!(
         "[[bridges.{protocol}]]\ncomponent = {{ domain = '{domain}', server = 'tcp://{listen}', secret = 'hush' }}\n{keys}"
     );
-    let file = write(single.directory(), "bridge.toml", &table);
+    let file = write_file(single.directory(), "bridge.toml", &table);
     (single, file)
 }
 
@@ -76,7 +76,7 @@ fn start_bridge(protocol: &str, file: &str) -> Process {
         "bridge",
         &["bridge", protocol, "--config", file],
         &Path::new(file).with_extension("log"),
-        &Place::default(),
+        &ProcessOptions::default(),
     )
 }
 

@@ -6,45 +6,45 @@ use std::net::SocketAddr;
 use tempfile::TempDir;
 use vesta_tests::deployment::{Access, DOMAIN, free_address};
 use vesta_tests::pki::Ca;
-use vesta_tests::process::{Place, Process, run_program, system_program};
+use vesta_tests::process::{ProcessOptions, Process, run_program, system_program};
 use vesta_tests::run;
 
-use super::{ROOM, connected, groupchat, launch_system, open_directory, server_and_bridge, start_bridge, state, write};
+use super::{ROOM, wait_until_connected, groupchat, launch_system_program, world_writable_directory, start_server_with_bridge_config, start_bridge, wait_for_state, write_file};
 use crate::federation::user::{User, xml};
 use crate::plugins::{ctl, online};
-use crate::verona::address;
+use crate::fixtures::address;
 
 const PUBSUB: &str = "pubsub.vesta.example";
 
 struct Broker {
     process: Option<Process>,
     directory: TempDir,
-    plain: SocketAddr,
+    plain_address: SocketAddr,
     /// The TOML settings that point the bridge at the broker's TLS listener.
-    keys: String,
+    tls_settings: String,
 }
 
 impl Broker {
     async fn start() -> Self {
-        let (directory, plain, tls) = (open_directory(), free_address(None), free_address(None));
+        let (directory, plain_address, tls) = (world_writable_directory(), free_address(None), free_address(None));
         let (path, ca) = (directory.path().display(), Ca::new(directory.path(), "ca"));
         ca.issue_for_loopback(directory.path());
         let config = format!(
             "allow_anonymous true\npersistence true\npersistence_location {path}/\nmax_queued_messages 0\nlistener {} 127.0.0.1\n\
              listener {} 127.0.0.1\ncertfile {path}/server.pem\nkeyfile {path}/server.key\n",
-            plain.port(),
+            plain_address.port(),
             tls.port()
         );
-        write(directory.path(), "mosquitto.conf", &config);
+        write_file(directory.path(), "mosquitto.conf", &config);
         let mut broker =
-            Self { process: None, keys: format!("url = 'mqtts://{tls}'\nca_file = {:?}\n", ca.file), directory, plain };
+            Self { process: None, tls_settings: format!("url = 'mqtts://{tls}'\nca_file = {:?}\n", ca.file), directory, plain_address };
         broker.resume().await;
         broker
     }
 
     async fn resume(&mut self) {
         let config = self.directory.path().join("mosquitto.conf").display().to_string();
-        self.process = Some(launch_system("mosquitto", &["-c", &config], self.directory.path(), self.plain).await);
+        self.process = Some(launch_system_program("mosquitto", &["-c", &config], self.directory.path(), self.plain_address).await);
     }
 
     async fn stop(&mut self) {
@@ -55,7 +55,7 @@ impl Broker {
     async fn publish(&self, input: &str, arguments: &str) {
         run_program(
             "sh",
-            &["-c", &format!("{input} mosquitto_pub -h 127.0.0.1 -p {} -q 1 {arguments}", self.plain.port())],
+            &["-c", &format!("{input} mosquitto_pub -h 127.0.0.1 -p {} -q 1 {arguments}", self.plain_address.port())],
         )
         .await;
     }
@@ -63,16 +63,16 @@ impl Broker {
     /// Starts `mosquitto_sub` with a persistent session. Its output has one line per message.
     async fn subscribe(&self, name: &str, arguments: &str) -> Process {
         let arguments =
-            format!("-oL mosquitto_sub -h 127.0.0.1 -p {} -d -v -q 1 -c -i {name} {arguments}", self.plain.port());
+            format!("-oL mosquitto_sub -h 127.0.0.1 -p {} -d -v -q 1 -c -i {name} {arguments}", self.plain_address.port());
         let log = self.directory.path().join(format!("{name}.log"));
         let mut process = Process::start_program(
             name,
             &system_program("stdbuf"),
             &Vec::from_iter(arguments.split(' ')),
             &log,
-            &Place::default(),
+            &ProcessOptions::default(),
         );
-        process.logs("SUBACK").await;
+        process.wait_for_log("SUBACK").await;
         process
     }
 }
@@ -91,16 +91,16 @@ async fn topics_map_both_ways(version: &str) {
         "{{ subscribe = 'home/#', publish = 'home', node = '{PUBSUB}/home' }}, {{ subscribe = 'talk/+', publish = 'talk/xmpp', room = '{ROOM}' }}, \
          {{ subscribe = 'alarm/#', publish = 'orders', chat = ['{romeo_address}'], qos = 0 }}, {{ subscribe = 'status/+', presence = ['{romeo_address}'] }}"
     );
-    let (single, file) = server_and_bridge(
+    let (single, file) = start_server_with_bridge_config(
         "mqtt",
-        &format!("{}version = '{version}'\nstatus_topic = 'bridge'\nroutes = [{routes}]", broker.keys),
+        &format!("{}version = '{version}'\nstatus_topic = 'bridge'\nroutes = [{routes}]", broker.tls_settings),
     )
     .await;
     create_node(&single.access).await;
     let [mut romeo, mut tybalt] = online(&single.access, ["romeo", "tybalt"]).await;
     let to_service = format!("type='set' to='{PUBSUB}'");
-    romeo.ask(&to_service, &pubsub(&format!("<subscribe node='home' jid='{}'/>", romeo.full))).await;
-    romeo.enter(ROOM, "romeo").await;
+    romeo.send_iq(&to_service, &pubsub(&format!("<subscribe node='home' jid='{}'/>", romeo.full))).await;
+    romeo.join_room(ROOM, "romeo").await;
     broker.publish("", "-r -t home/hall -m 19").await;
     broker.publish("", "-r -t talk/old -m stale").await;
     let (mut watcher, mut bridge) = (
@@ -109,13 +109,13 @@ async fn topics_map_both_ways(version: &str) {
     );
     romeo.expect(&["<item id='home/hall'", ">19<"]).await;
     romeo.expect(&["<presence", &format!("from='{ROOM}/mqtt'")]).await;
-    connected(&single.access).await;
+    wait_until_connected(&single.access).await;
 
     romeo.send(groupchat("1", "<body>good night</body>"));
-    watcher.logs("talk/xmpp good night").await;
-    romeo.ask(&to_service, &pubsub("<publish node='home'><item><message xmlns='urn:vesta:mqtt' topic='home/lamp'>on</message></item></publish>")).await;
-    watcher.logs("home/lamp on").await;
-    broker.subscribe("late", "-t home/lamp").await.logs("home/lamp on").await;
+    watcher.wait_for_log("talk/xmpp good night").await;
+    romeo.send_iq(&to_service, &pubsub("<publish node='home'><item><message xmlns='urn:vesta:mqtt' topic='home/lamp'>on</message></item></publish>")).await;
+    watcher.wait_for_log("home/lamp on").await;
+    broker.subscribe("late", "-t home/lamp").await.wait_for_log("home/lamp on").await;
 
     broker.publish("head -c 3000000 /dev/zero |", "-t home/huge -s").await;
     broker.publish(r"printf '\377\000<' |", "-t home/camera -s").await;
@@ -129,7 +129,7 @@ async fn topics_map_both_ways(version: &str) {
     tybalt.chat(alarm.attribute("from").expect("a sender"), "burn");
     tybalt.expect(&["<forbidden"]).await;
     romeo.chat(alarm.attribute("from").expect("a sender"), "extinguish");
-    watcher.logs("orders extinguish").await;
+    watcher.wait_for_log("orders extinguish").await;
 
     let (mut device, door) = (
         broker.subscribe("door", "-t x --will-topic status/door --will-payload offline").await,
@@ -142,7 +142,7 @@ async fn topics_map_both_ways(version: &str) {
     device.kill().await;
     romeo.expect(&[&door, "type='unavailable'"]).await;
 
-    let count = |text| romeo.unread.iter().filter(|it| xml(it).contains(text)).count();
+    let count = |text| romeo.unmatched.iter().filter(|it| xml(it).contains(text)).count();
     assert_eq!([count("good night"), count("home/lamp"), count("stale"), count("home/huge")], [1, 1, 0, 0]);
     assert!(
         watcher.log().matches("home/lamp on").count() == 1
@@ -150,7 +150,7 @@ async fn topics_map_both_ways(version: &str) {
             && bridge.log().contains("larger than 64 KiB")
     );
     bridge.kill().await;
-    watcher.logs("bridge offline").await;
+    watcher.wait_for_log("bridge offline").await;
 }
 
 #[test]
@@ -171,21 +171,21 @@ fn nothing_acknowledged_is_lost_when_any_side_restarts() {
             "{{ subscribe = 'in', chat = ['{}'] }}, {{ subscribe = 'home/#', node = '{PUBSUB}/home' }}, {{ publish = 'out', room = '{ROOM}' }}",
             address("juliet")
         );
-        let (mut single, file) = server_and_bridge("mqtt", &format!("{}routes = [{routes}]", broker.keys)).await;
+        let (mut single, file) = start_server_with_bridge_config("mqtt", &format!("{}routes = [{routes}]", broker.tls_settings)).await;
         single.access.add_user(&address("juliet")).await;
         let (mut bridge, mut watcher) = (start_bridge("mqtt", &file), broker.subscribe("watcher", "-t out").await);
-        connected(&single.access).await;
+        wait_until_connected(&single.access).await;
 
         // The node is missing, so its message stays unacknowledged and outlives the bridge.
         broker.publish("", "-t home/early -m kept").await;
-        state(&single.access, "the refusal", |it| {
+        wait_for_state(&single.access, "the refusal", |it| {
             it["description"].as_str().is_some_and(|it| it.contains("delivery to XMPP"))
         })
         .await;
         bridge.kill().await;
         create_node(&single.access).await;
         bridge = start_bridge("mqtt", &file);
-        connected(&single.access).await;
+        wait_until_connected(&single.access).await;
 
         broker.publish("seq 1 100 |", "-t in -l").await;
         single.process.kill().await;
@@ -194,10 +194,10 @@ fn nothing_acknowledged_is_lost_when_any_side_restarts() {
         broker.publish("seq 201 300 |", "-t in -l").await;
         broker.stop().await;
         let [mut romeo] = online(&single.access, ["romeo"]).await;
-        romeo.enter(ROOM, "romeo").await;
+        romeo.join_room(ROOM, "romeo").await;
         romeo.send(groupchat("1", "<body>while the broker is away</body>"));
         broker.resume().await;
-        watcher.logs("out while the broker is away").await;
+        watcher.wait_for_log("out while the broker is away").await;
         broker.publish("seq 301 400 |", "-t in -l").await;
         bridge.kill().await;
         let _bridge = start_bridge("mqtt", &file);
@@ -208,7 +208,7 @@ fn nothing_acknowledged_is_lost_when_any_side_restarts() {
             numbers.insert(juliet.expect(&["<body>"]).await.child(vesta_xmpp::ns::CLIENT, "body").unwrap().text());
         }
         assert!(
-            romeo.ask(&format!("type='get' to='{PUBSUB}'"), &pubsub("<items node='home'/>")).await.contains(">kept<")
+            romeo.send_iq(&format!("type='get' to='{PUBSUB}'"), &pubsub("<items node='home'/>")).await.contains(">kept<")
         );
     });
 }

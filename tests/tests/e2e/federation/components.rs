@@ -9,14 +9,14 @@ use tokio::task::JoinSet;
 use vesta_client::component::{Component, Link};
 use vesta_client::{Backoff, Error, stanza};
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, Single, free_address};
-use vesta_tests::process::{Place, Process};
+use vesta_tests::process::{ProcessOptions, Process};
 use vesta_tests::{run, until, within};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, ns};
 
-use super::peer;
+use super::peer_status;
 use super::user::{User, xml};
-use crate::verona::address;
+use crate::fixtures::address;
 
 pub const COMPONENT: &str = "gate.vesta.example";
 const PRIVILEGE: &str = "urn:xmpp:privilege:2";
@@ -79,7 +79,7 @@ fn a_component_serves_its_own_domain_and_reconnects() {
             (COMPONENT, ns::PING, "'result'"),
             (COMPONENT, "urn:other", "<service-unavailable"),
         ] {
-            let answer = romeo.ask(&format!("type='get' to='{to}'"), &format!("<query xmlns='{namespace}'/>")).await;
+            let answer = romeo.send_iq(&format!("type='get' to='{to}'"), &format!("<query xmlns='{namespace}'/>")).await;
             assert!(answer.contains(expected), "{answer}");
         }
         let account = Jid::parse(&romeo.bare).unwrap();
@@ -92,7 +92,7 @@ fn a_component_serves_its_own_domain_and_reconnects() {
         single.process.terminate().await;
         single.restart().await;
         until("the component to return", async || {
-            (peer(&single.access, COMPONENT).await["status"] == "connected").then_some(())
+            (peer_status(&single.access, COMPONENT).await["status"] == "connected").then_some(())
         })
         .await;
         drop(task);
@@ -111,7 +111,7 @@ fn a_component_serves_its_own_domain_and_reconnects() {
 }
 
 #[test]
-fn instances_at_different_managers_share_the_senders() {
+fn senders_are_balanced_across_component_instances() {
     run(async {
         let listen = [free_address(None), free_address(None)];
         let mut options = options(listen[0], "");
@@ -146,7 +146,7 @@ fn instances_at_different_managers_share_the_senders() {
 }
 
 #[test]
-fn privileges_and_delegations_go_as_far_as_granted() {
+fn component_gets_only_granted_privileges_and_delegations() {
     run(async {
         let listen = free_address(None);
         let grants = "privileges = { roster = 'both', message = true, presence = true, iq = { 'vcard-temp' = 'get' } }\ndelegations = ['urn:example:oracle']";
@@ -193,7 +193,7 @@ fn privileges_and_delegations_go_as_far_as_granted() {
             .contains("friar@")
         );
 
-        romeo.ask("type='set'", "<vCard xmlns='vcard-temp'><FN>Montague</FN></vCard>").await;
+        romeo.send_iq("type='set'", "<vCard xmlns='vcard-temp'><FN>Montague</FN></vCard>").await;
         let wrapped = |kind| {
             element(&format!(
                 "<privileged_iq xmlns='{PRIVILEGE}'><iq xmlns='jabber:client' type='{kind}' id='inner'><vCard xmlns='vcard-temp'/></iq></privileged_iq>"
@@ -209,7 +209,7 @@ fn privileges_and_delegations_go_as_far_as_granted() {
                 .contains("forbidden")
         );
 
-        romeo.ask("type='set'", "<enable xmlns='urn:xmpp:carbons:2'/>").await;
+        romeo.send_iq("type='set'", "<enable xmlns='urn:xmpp:carbons:2'/>").await;
         for (from, outcome) in [(romeo.bare.as_str(), ">on behalf<"), ("tybalt@elsewhere.example", "<forbidden")] {
             let mut message = Envelope::new(vesta_xmpp::StanzaType::Message(vesta_xmpp::MessageType::Normal))
                 .with_to(Jid::parse(DOMAIN).unwrap());
@@ -227,17 +227,17 @@ fn privileges_and_delegations_go_as_far_as_granted() {
 
         for to in [String::new(), format!("to='{DOMAIN}'"), format!("to='{}'", address("juliet"))] {
             assert!(
-                romeo.ask(&format!("type='get' {to}"), "<question xmlns='urn:example:oracle'/>").await.contains(">42<"),
+                romeo.send_iq(&format!("type='get' {to}"), "<question xmlns='urn:example:oracle'/>").await.contains(">42<"),
                 "{to}"
             );
         }
         drop(task);
         until("the component to leave", async || {
-            (peer(&single.access, COMPONENT).await["status"] == "failing").then_some(())
+            (peer_status(&single.access, COMPONENT).await["status"] == "failing").then_some(())
         })
         .await;
         assert!(
-            romeo.ask("type='get'", "<question xmlns='urn:example:oracle'/>").await.contains("<service-unavailable")
+            romeo.send_iq("type='get'", "<question xmlns='urn:example:oracle'/>").await.contains("<service-unavailable")
         );
     });
 }
@@ -255,10 +255,10 @@ fn a_slixmpp_component_echoes_and_uses_its_privileges() {
             &crate::slixmpp::python().await,
             &[script, COMPONENT, "secret", &port],
             &log,
-            &Place::default(),
+            &ProcessOptions::default(),
         );
         until("slixmpp to connect", async || {
-            (peer(&single.access, COMPONENT).await["status"] == "connected").then_some(())
+            (peer_status(&single.access, COMPONENT).await["status"] == "connected").then_some(())
         })
         .await;
         let mut romeo = User::online(single.access.client(&address("romeo"), 0)).await;

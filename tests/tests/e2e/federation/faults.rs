@@ -6,35 +6,35 @@ use std::time::Duration;
 use vesta_tests::deployment::{Cluster, Options, free_address};
 use vesta_tests::{http, run, until};
 
-use super::user::{User, converse};
-use super::{Authority, Site, peer};
+use super::user::{User, exercise_features};
+use super::{TestCa, Site, peer_status};
 
 const OUTAGE: Duration = Duration::from_secs(60);
 
-async fn cluster(site: &Site, other: &Site, authority: &Authority, shares_turn: bool) -> Cluster {
+async fn cluster(site: &Site, other: &Site, ca: &TestCa, shares_cluster_permit: bool) -> Cluster {
     let mut options = Options {
-        shares_turn,
-        ..site.options(authority, &(other.route() + "[modules.offline]\nmessages_max = 100000"))
+        shares_cluster_permit,
+        ..site.options(ca, &(other.route_setting() + "[modules.offline]\nmessages_max = 100000"))
     };
     options.node_overrides.insert("manager-1".into(), format!("federation.starttls = ['{}']", free_address(None)));
     let mut cluster = Cluster::start_with(&options).await;
-    site.populate(&mut cluster.access).await;
+    site.add_users(&mut cluster.access).await;
     cluster
 }
 
 #[test]
 #[ignore = "two clusters and an outage of a minute: tests/run --full federation"]
-fn no_message_between_two_clusters_is_lost_doubled_or_reordered() {
+fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
     run(async {
-        let authority = Authority::new("CA");
-        let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| Site::new(domain, &authority));
+        let ca = TestCa::new("CA");
+        let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| Site::new(domain, &ca));
         let (mut verona, mut mantua) =
-            (cluster(&verona, &mantua, &authority, false).await, cluster(&mantua, &verona, &authority, true).await);
-        converse(verona.access.client("juliet@verona.test", 1), mantua.access.client("juliet@mantua.test", 1)).await;
+            (cluster(&verona, &mantua, &ca, false).await, cluster(&mantua, &verona, &ca, true).await);
+        exercise_features(verona.access.client("juliet@verona.test", 1), mantua.access.client("juliet@mantua.test", 1)).await;
 
-        let holder = usize::from(peer(&verona.access, "mantua.test").await["managers"][0] == "manager-1");
+        let connected_manager = usize::from(peer_status(&verona.access, "mantua.test").await["managers"][0] == "manager-1");
         let (mut sender, sent) =
-            (User::online(verona.access.client("romeo@verona.test", 1 - holder)).await, Cell::new(0));
+            (User::online(verona.access.client("romeo@verona.test", 1 - connected_manager)).await, Cell::new(0));
         let traffic = async {
             loop {
                 sender.chat("romeo@mantua.test", &sent.replace(sent.get() + 1).to_string());
@@ -47,7 +47,7 @@ fn no_message_between_two_clusters_is_lost_doubled_or_reordered() {
         };
         let faults = async {
             more_traffic().await;
-            verona.managers[holder].process.kill().await;
+            verona.managers[connected_manager].process.kill().await;
             more_traffic().await;
             // Only the queue's leader counts messages that it has sent to the peer.
             let mut counts = Vec::new();
@@ -68,22 +68,22 @@ fn no_message_between_two_clusters_is_lost_doubled_or_reordered() {
             }
             tokio::time::sleep(OUTAGE).await;
             mantua.routers.iter_mut().chain(&mut mantua.managers).for_each(|node| node.restart());
-            mantua.ready().await;
+            mantua.wait_until_ready().await;
             more_traffic().await;
         };
         tokio::select! {
             () = traffic => {}
             () = faults => {}
         }
-        verona.access.administer(&["federation", "test", "mantua.test"], "").await;
+        verona.access.ctl_with_retry(&["federation", "test", "mantua.test"], "").await;
         until("the queue to be empty", async || {
-            (peer(&verona.access, "mantua.test").await["queued"] == 0).then_some(())
+            (peer_status(&verona.access, "mantua.test").await["queued"] == 0).then_some(())
         })
         .await;
         sender.chat("romeo@mantua.test", "end");
         let mut recipient = User::online(mantua.access.client("romeo@mantua.test", 0)).await;
-        sender.ask("type='get'", "<ping xmlns='urn:xmpp:ping'/>").await;
-        assert_eq!(sender.unread.iter().find(|it| it.attribute("type") == Some("error")), None);
+        sender.send_iq("type='get'", "<ping xmlns='urn:xmpp:ping'/>").await;
+        assert_eq!(sender.unmatched.iter().find(|it| it.attribute("type") == Some("error")), None);
         for id in (0..sent.get()).map(|number| number.to_string()).chain(["end".into()]) {
             assert_eq!(recipient.expect(&["<body"]).await.attribute("id"), Some(id.as_str()));
         }

@@ -8,24 +8,24 @@ use tokio::process::Command;
 use vesta_client::{Config, Security, Trust};
 use vesta_tests::deployment::{Certificate, PASSWORD, Single, free_address};
 use vesta_tests::player::Player;
-use vesta_tests::process::{Place, Process, system_program, vesta};
-use vesta_tests::raw::Raw;
+use vesta_tests::process::{ProcessOptions, Process, system_program, vesta};
+use vesta_tests::raw::RawConnection;
 use vesta_tests::{sandbox, until};
 
 use super::components::{COMPONENT, options};
-use super::user::{User, converse};
-use super::{Authority, Site, peer};
-use crate::verona::address;
+use super::user::{User, exercise_features};
+use super::{TestCa, Site, peer_status};
+use crate::fixtures::address;
 
 /// The remote server's ports for clients and servers. The remote server and Vesta find each other through SRV records.
-const CLIENTS: u16 = 6222;
-const SERVERS: u16 = 6269;
-const DIRECT_TLS: u16 = 6270;
+const C2S_PORT: u16 = 6222;
+const S2S_PORT: u16 = 6269;
+const S2S_DIRECT_TLS_PORT: u16 = 6270;
 
 fn launch(program: &str, arguments: &[&str], directory: &Path, environment: &[(&str, &str)]) -> Process {
-    let place = Place {
+    let place = ProcessOptions {
         environment: environment.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect(),
-        ..Place::default()
+        ..ProcessOptions::default()
     };
     Process::start_program(
         program,
@@ -36,20 +36,20 @@ fn launch(program: &str, arguments: &[&str], directory: &Path, environment: &[(&
     )
 }
 
-fn write(directory: &Path, name: &str, text: &str) -> String {
+fn write_file(directory: &Path, name: &str, text: &str) -> String {
     std::fs::write(directory.join(name), text).expect("a writable directory");
     directory.join(name).display().to_string()
 }
 
-async fn listening(port: u16) {
+async fn wait_for_port(port: u16) {
     until(&format!("port {port} to open"), async || tokio::net::TcpStream::connect(("127.0.0.1", port)).await.ok())
         .await;
 }
 
 /// Starts dnsmasq with an SRV record for each (service, domain, port), and the same for the domain's `rooms.` subdomain. The target has an
 /// IPv4 and an IPv6 address; only Prosody listens on the IPv6 one.
-async fn dns(directory: &Path, records: &[(&str, &str, u16)]) -> Process {
-    let resolver = write(directory, "resolv.conf", "nameserver 127.0.0.1\n");
+async fn start_dns(directory: &Path, records: &[(&str, &str, u16)]) -> Process {
+    let resolver = write_file(directory, "resolv.conf", "nameserver 127.0.0.1\n");
     assert!(
         Command::new("mount")
             .args(["--bind", &resolver, "/etc/resolv.conf"])
@@ -68,11 +68,11 @@ async fn dns(directory: &Path, records: &[(&str, &str, u16)]) -> Process {
     }
     let process = launch(
         "dnsmasq",
-        &["--no-daemon", &format!("--conf-file={}", write(directory, "dnsmasq.conf", &config))],
+        &["--no-daemon", &format!("--conf-file={}", write_file(directory, "dnsmasq.conf", &config))],
         directory,
         &[],
     );
-    listening(53).await;
+    wait_for_port(53).await;
     process
 }
 
@@ -87,9 +87,9 @@ fn prosody(
         data_path = {directory:?}
         certificates = {directory:?}
         log = {{ debug = "*console" }}
-        c2s_ports = {{ {CLIENTS} }}
-        s2s_ports = {{ {SERVERS} }}
-        s2s_direct_tls_ports = {{ {DIRECT_TLS} }}
+        c2s_ports = {{ {C2S_PORT} }}
+        s2s_ports = {{ {S2S_PORT} }}
+        s2s_direct_tls_ports = {{ {S2S_DIRECT_TLS_PORT} }}
         ssl = {{ certificate = {certificate:?}, key = {key:?}, cafile = "{ca}" }}
         s2s_secure_auth = {}
         allow_registration = true
@@ -98,7 +98,7 @@ fn prosody(
         Component "rooms.mantua.example" "muc""#,
         !is_dialback
     );
-    launch("prosody", &["-F", "--config", &write(directory, "prosody.cfg.lua", &config)], directory, &[])
+    launch("prosody", &["-F", "--config", &write_file(directory, "prosody.cfg.lua", &config)], directory, &[])
 }
 
 fn ejabberd(
@@ -109,14 +109,14 @@ fn ejabberd(
 ) -> Process {
     let config = format!(
         "{{hosts: [mantua.example], loglevel: info, certfiles: [{certificate:?}, {key:?}], ca_file: {ca:?}, s2s_use_starttls: required, acme: {{auto: false}},
-          listen: [{{port: {CLIENTS}, module: ejabberd_c2s, starttls: true}}, {{port: {SERVERS}, module: ejabberd_s2s_in}}],
+          listen: [{{port: {C2S_PORT}, module: ejabberd_c2s, starttls: true}}, {{port: {S2S_PORT}, module: ejabberd_s2s_in}}],
           access_rules: {{anyone: {{allow: all}}}},
           modules: {{mod_caps: {{}}, mod_disco: {{}}, mod_roster: {{}}, mod_register: {{}}, mod_muc: {{host: rooms.mantua.example}},
             mod_pubsub: {{plugins: [flat, pep], access_createnode: anyone}}{}}}}}",
         if is_dialback { ", mod_s2s_dialback: {}" } else { "" }
     );
     let libraries = format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH);
-    let (config, log) = (write(directory, "ejabberd.yml", &config), format!("{}/ejabberd.log", directory.display()));
+    let (config, log) = (write_file(directory, "ejabberd.yml", &config), format!("{}/ejabberd.log", directory.display()));
     let environment = [
         ("ERL_LIBS", &*libraries),
         ("EJABBERD_CONFIG_PATH", &config),
@@ -132,10 +132,10 @@ fn ejabberd(
 }
 
 /// Federates Vesta with the server that `server` starts. With dialback, both sides have certificates from a CA that neither trusts.
-fn federate(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback: bool, has_direct_tls: bool) {
+fn check_federation(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback: bool, has_direct_tls: bool) {
     sandbox::run(async {
         let (trusted, unknown, directory) =
-            (Authority::new("CA"), Authority::new("Unknown CA"), tempfile::tempdir().expect("a directory"));
+            (TestCa::new("CA"), TestCa::new("Unknown CA"), tempfile::tempdir().expect("a directory"));
         let issuer = if is_dialback { &unknown } else { &trusted };
         // ejabberd 23.01 requires the clientAuth usage of its peers.
         let site = Site {
@@ -143,21 +143,21 @@ fn federate(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback:
             domain: "verona.example",
             address: free_address(None),
         };
-        let theirs = if has_direct_tls {
-            ("xmpps-server", "mantua.example", DIRECT_TLS)
+        let peer_record = if has_direct_tls {
+            ("xmpps-server", "mantua.example", S2S_DIRECT_TLS_PORT)
         } else {
-            ("xmpp-server", "mantua.example", SERVERS)
+            ("xmpp-server", "mantua.example", S2S_PORT)
         };
-        let _dns = dns(directory.path(), &[("xmpp-server", "verona.example", site.address.port()), theirs]).await;
+        let _dns = start_dns(directory.path(), &[("xmpp-server", "verona.example", site.address.port()), peer_record]).await;
         let certificate = issuer.issue("mantua.example", &[]);
         let server = server(directory.path(), &certificate, &trusted.file(), is_dialback);
         let verona =
             site.start(&trusted, &format!("private_ranges = ['127.0.0.1', '::1']\ndialback = {is_dialback}")).await;
-        listening(CLIENTS).await;
+        wait_for_port(C2S_PORT).await;
 
         let juliet = Config::new("juliet@mantua.example", PASSWORD).expect("an account").with_server(
             "127.0.0.1",
-            CLIENTS,
+            C2S_PORT,
             Security::StartTls,
         );
         // ejabberd 23.01 offers channel binding that does not work with TLS 1.3.
@@ -165,18 +165,18 @@ fn federate(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback:
             mechanisms: vec![vesta_xmpp::sasl::Mechanism::Plain],
             ..juliet.with_trust(Trust::Only(vec![certificate.der]))
         };
-        let mut newcomer = Player::new("Juliet", juliet.clone());
-        newcomer.connect().await;
-        newcomer.secure().await;
-        newcomer.open().await;
+        let mut registrant = Player::new("Juliet", juliet.clone());
+        registrant.connect().await;
+        registrant.start_tls().await;
+        registrant.open_stream().await;
         let account = format!(
             "<query xmlns='jabber:iq:register'><username>juliet</username><password>{PASSWORD}</password></query>"
         );
-        assert_eq!(newcomer.ask("type='set'", &account).await.attribute("type"), Some("result"));
+        assert_eq!(registrant.send_iq("type='set'", &account).await.attribute("type"), Some("result"));
 
-        let [mut romeo, _] = converse(verona.access.client("romeo@verona.example", 0), juliet).await;
-        println!("{}", verona.access.ctl(&["federation", "test", "mantua.example"], "").await.success());
-        let status = peer(&verona.access, "mantua.example").await;
+        let [mut romeo, _] = exercise_features(verona.access.client("romeo@verona.example", 0), juliet).await;
+        println!("{}", verona.access.ctl(&["federation", "test", "mantua.example"], "").await.expect_success());
+        let status = peer_status(&verona.access, "mantua.example").await;
         assert!(
             ["incoming", "outgoing"]
                 .iter()
@@ -193,32 +193,32 @@ fn federate(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback:
             "ok\t_xmpp-server._tcp.rooms.verona.example\txmpp.example",
             "missing\t_xmpp-server._tcp.pubsub.verona.example\tadd: SRV",
         ];
-        assert!(check.code == Some(1) && lines.iter().all(|line| check.out.contains(line)), "{check:?}");
+        assert!(check.code == Some(1) && lines.iter().all(|line| check.stdout.contains(line)), "{check:?}");
     });
 }
 
 #[test]
 #[ignore = "needs dnsmasq: tests/run --full federation"]
 fn prosody_by_certificate_and_direct_tls() {
-    federate(prosody, false, true);
+    check_federation(prosody, false, true);
 }
 
 #[test]
 #[ignore = "needs dnsmasq: tests/run --full federation"]
 fn prosody_by_dialback() {
-    federate(prosody, true, false);
+    check_federation(prosody, true, false);
 }
 
 #[test]
 #[ignore = "needs ejabberd: tests/run --full federation"]
 fn ejabberd_by_certificate() {
-    federate(ejabberd, false, false);
+    check_federation(ejabberd, false, false);
 }
 
 #[test]
 #[ignore = "needs ejabberd: tests/run --full federation"]
 fn ejabberd_by_dialback() {
-    federate(ejabberd, true, false);
+    check_federation(ejabberd, true, false);
 }
 
 #[test]
@@ -230,30 +230,30 @@ fn biboumi_bridges_a_room_to_irc() {
         let directory = single.directory();
         let config = "[Global]\nName = irc.example\nInfo = test\nListen = 127.0.0.1\nMotdPhrase = hello\n[Options]\nDNS = no\nIdent = no\nPAM = no\n";
         let _ngircd =
-            launch("ngircd", &["--nodaemon", "--config", &write(directory, "ngircd.conf", config)], directory, &[]);
+            launch("ngircd", &["--nodaemon", "--config", &write_file(directory, "ngircd.conf", config)], directory, &[]);
         let config = format!(
             "hostname={COMPONENT}\npassword=secret\nport={}\nidentd_port=0\ndb_name={}/biboumi.db\n",
             listen.port(),
             directory.display()
         );
-        let _biboumi = launch("biboumi", &[&write(directory, "biboumi.cfg", &config)], directory, &[]);
+        let _biboumi = launch("biboumi", &[&write_file(directory, "biboumi.cfg", &config)], directory, &[]);
         until("biboumi to connect", async || {
-            (peer(&single.access, COMPONENT).await["status"] == "connected").then_some(())
+            (peer_status(&single.access, COMPONENT).await["status"] == "connected").then_some(())
         })
         .await;
-        listening(6667).await;
+        wait_for_port(6667).await;
 
-        let mut irc = Raw::connect(SocketAddr::from(([127, 0, 0, 1], 6667))).await;
+        let mut irc = RawConnection::connect(SocketAddr::from(([127, 0, 0, 1], 6667))).await;
         irc.send("NICK friar\r\nUSER friar 0 * :Friar\r\n").await;
-        irc.read_to(" 001 ").await;
+        irc.read_until(" 001 ").await;
         irc.send("JOIN #cell\r\n").await;
-        irc.read_to(" 366 ").await;
+        irc.read_until(" 366 ").await;
         single.access.add_user(&address("romeo")).await;
         let (mut romeo, room) =
             (User::online(single.access.client(&address("romeo"), 0)).await, format!("#cell%127.0.0.1@{COMPONENT}"));
-        romeo.enter(&room, "romeo").await;
+        romeo.join_room(&room, "romeo").await;
         romeo.send(format!("<message to='{room}' type='groupchat'><body>Good morrow</body></message>"));
-        assert!(irc.read_to("Good morrow").await.contains("PRIVMSG #cell :Good morrow"));
+        assert!(irc.read_until("Good morrow").await.contains("PRIVMSG #cell :Good morrow"));
         irc.send("PRIVMSG #cell :Benedicite\r\n").await;
         romeo.expect(&[&format!("from='{room}/friar'"), ">Benedicite<"]).await;
     });

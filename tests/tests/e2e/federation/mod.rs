@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use vesta_tests::deployment::{Access, Certificate, Options, Single, free_address};
 
 /// A CA that issues certificates with only the serverAuth usage, as public CAs do.
-struct Authority {
+struct TestCa {
     issuer: CertifiedIssuer<'static, KeyPair>,
     directory: TempDir,
 }
@@ -27,15 +27,15 @@ fn parameters(names: &[String]) -> CertificateParams {
     parameters
 }
 
-impl Authority {
+impl TestCa {
     fn new(name: &str) -> Self {
         let mut parameters = parameters(&[]);
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         parameters.distinguished_name.push(DnType::CommonName, name);
         let issuer = CertifiedIssuer::self_signed(parameters, KeyPair::generate().expect("a key")).expect("a CA");
-        let authority = Self { issuer, directory: tempfile::tempdir().expect("a directory") };
-        std::fs::write(authority.file(), authority.issuer.pem()).expect("a writable directory");
-        authority
+        let ca = Self { issuer, directory: tempfile::tempdir().expect("a directory") };
+        std::fs::write(ca.file(), ca.issuer.pem()).expect("a writable directory");
+        ca
     }
 
     fn file(&self) -> String {
@@ -64,12 +64,12 @@ struct Site {
 }
 
 impl Site {
-    fn new(domain: &'static str, authority: &Authority) -> Self {
-        Self { domain, certificate: authority.issue(domain, &[]), address: free_address(None) }
+    fn new(domain: &'static str, ca: &TestCa) -> Self {
+        Self { domain, certificate: ca.issue(domain, &[]), address: free_address(None) }
     }
 
     /// The server options for this site. `federation` is extra TOML for the `[federation]` table.
-    fn options(&self, trusted: &Authority, federation: &str) -> Options {
+    fn options(&self, trusted: &TestCa, federation: &str) -> Options {
         let Self { domain, certificate: Certificate { certificate, key, .. }, address } = self;
         Options::with_overrides(&format!(
             "hosts = [{{ domain = '{domain}', certificate = {certificate:?}, key = {key:?} }}]\n\
@@ -79,18 +79,18 @@ impl Site {
     }
 
     /// The TOML line that gives another site a static route to this one.
-    fn route(&self) -> String {
+    fn route_setting(&self) -> String {
         format!("routes.'{}' = '{}'\n", self.domain, self.address)
     }
 
     /// Starts a single process with the accounts `romeo` and `juliet`.
-    async fn start(&self, trusted: &Authority, federation: &str) -> Single {
+    async fn start(&self, trusted: &TestCa, federation: &str) -> Single {
         let mut single = Single::start_with(&self.options(trusted, federation)).await;
-        self.populate(&mut single.access).await;
+        self.add_users(&mut single.access).await;
         single
     }
 
-    async fn populate(&self, access: &mut Access) {
+    async fn add_users(&self, access: &mut Access) {
         access.certificate = self.certificate.clone();
         for name in ["romeo", "juliet"] {
             access.add_user(&format!("{name}@{}", self.domain)).await;
@@ -100,9 +100,9 @@ impl Site {
 
 /// Returns the last row of `vesta ctl federation list` for the peer `domain`. That row belongs to the local virtual host, not to its MUC
 /// service.
-async fn peer(access: &Access, domain: &str) -> Value {
+async fn peer_status(access: &Access, domain: &str) -> Value {
     let list: Value =
-        serde_json::from_str(&access.administer(&["--json", "federation", "list"], "").await).expect("JSON");
+        serde_json::from_str(&access.ctl_with_retry(&["--json", "federation", "list"], "").await).expect("JSON");
     list["items"]
         .as_array()
         .and_then(|items| items.iter().rfind(|it| it["peer"] == domain))

@@ -2,62 +2,62 @@
 
 use vesta_client::{Security, Stream};
 use vesta_tests::deployment::{Single, free_address};
-use vesta_tests::raw::Raw;
+use vesta_tests::raw::RawConnection;
 use vesta_tests::{run, until};
 use vesta_xmpp::ns;
 
-use super::user::{User, converse, xml};
-use super::{Authority, Site, peer};
+use super::user::{User, exercise_features, xml};
+use super::{TestCa, Site, peer_status};
 
 const ROMEO: &str = "romeo@verona.test";
 const JULIET: &str = "juliet@mantua.test";
 
 /// Starts the servers `verona.test` and `mantua.test`. `settings` is extra federation TOML for the first.
-async fn pair(authority: &Authority, keys: &str) -> [Single; 2] {
-    let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| Site::new(domain, authority));
-    [verona.start(authority, &(mantua.route() + keys)).await, mantua.start(authority, &verona.route()).await]
+async fn start_pair(ca: &TestCa, settings: &str) -> [Single; 2] {
+    let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| Site::new(domain, ca));
+    [verona.start(ca, &(mantua.route_setting() + settings)).await, mantua.start(ca, &verona.route_setting()).await]
 }
 
 #[test]
-fn users_converse_across_servers_with_certificates() {
+fn users_chat_across_servers_with_certificates() {
     run(async {
-        let authority = Authority::new("CA");
-        let [verona, mantua] = pair(&authority, "").await;
-        let [mut romeo, mut juliet] = converse(verona.access.client(ROMEO, 0), mantua.access.client(JULIET, 0)).await;
-        assert_eq!(peer(&verona.access, "mantua.test").await["outgoing"], "certificate");
-        let steps = verona.access.ctl(&["federation", "test", "mantua.test"], "").await.success();
+        let ca = TestCa::new("CA");
+        let [verona, mantua] = start_pair(&ca, "").await;
+        let [mut romeo, mut juliet] = exercise_features(verona.access.client(ROMEO, 0), mantua.access.client(JULIET, 0)).await;
+        assert_eq!(peer_status(&verona.access, "mantua.test").await["outgoing"], "certificate");
+        let steps = verona.access.ctl(&["federation", "test", "mantua.test"], "").await.expect_success();
         assert!(steps.contains("bidirectional, stream management, deduplication"), "{steps}");
 
         let mut phone = User::online(verona.access.client(ROMEO, 0)).await;
-        phone.ask("type='set'", "<enable xmlns='urn:xmpp:carbons:2'/>").await;
+        phone.send_iq("type='set'", "<enable xmlns='urn:xmpp:carbons:2'/>").await;
         juliet.chat(&romeo.full, "copied");
         phone.expect(&["<received", ">copied<"]).await;
-        phone.ask("type='set'", "<query xmlns='urn:xmpp:mam:2'/>").await;
+        phone.send_iq("type='set'", "<query xmlns='urn:xmpp:mam:2'/>").await;
         phone.expect(&["urn:xmpp:mam:2", ">hello<", &format!("to='{JULIET}'")]).await;
 
         let pubsub = |verb: &str| format!("<pubsub xmlns='{}'>{verb}</pubsub>", ns::PUBSUB);
         let service = "type='set' to='pubsub.verona.test'";
-        romeo.ask(service, &pubsub("<create node='news'/>")).await;
-        juliet.ask(service, &pubsub(&format!("<subscribe node='news' jid='{JULIET}'/>"))).await;
+        romeo.send_iq(service, &pubsub("<create node='news'/>")).await;
+        juliet.send_iq(service, &pubsub(&format!("<subscribe node='news' jid='{JULIET}'/>"))).await;
         romeo
-            .ask(service, &pubsub("<publish node='news'><item><a xmlns='urn:example'>banished</a></item></publish>"))
+            .send_iq(service, &pubsub("<publish node='news'><item><a xmlns='urn:example'>banished</a></item></publish>"))
             .await;
         juliet.expect(&["from='pubsub.verona.test'", ">banished<"]).await;
 
         // Romeo's client acts as the push app server of an account on `mantua.test`.
-        let mut sleeper = User::online(mantua.access.client("romeo@mantua.test", 0)).await;
-        sleeper
-            .ask("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='device'/>", romeo.full))
+        let mut push_user = User::online(mantua.access.client("romeo@mantua.test", 0)).await;
+        push_user
+            .send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='device'/>", romeo.full))
             .await;
-        sleeper.send("</stream:stream>");
+        push_user.send("</stream:stream>");
         until("the session to end", async || {
-            (!mantua.access.administer(&["session", "list"], "").await.contains(&sleeper.full)).then_some(())
+            (!mantua.access.ctl_with_retry(&["session", "list"], "").await.contains(&push_user.full)).then_some(())
         })
         .await;
-        juliet.chat(&sleeper.bare, "wake");
+        juliet.chat(&push_user.bare, "wake");
         romeo.expect(&["node='device'", "urn:xmpp:push:0"]).await;
 
-        romeo.ask("type='set'", &format!("<block xmlns='urn:xmpp:blocking'><item jid='{JULIET}'/></block>")).await;
+        romeo.send_iq("type='set'", &format!("<block xmlns='urn:xmpp:blocking'><item jid='{JULIET}'/></block>")).await;
         juliet.chat(ROMEO, "blocked");
         juliet.expect(&["id='blocked'", "<service-unavailable"]).await;
     });
@@ -66,41 +66,41 @@ fn users_converse_across_servers_with_certificates() {
 #[test]
 fn dialback_works_only_where_it_is_allowed() {
     run(async {
-        let (trusted, unknown) = (Authority::new("CA"), Authority::new("Unknown CA"));
+        let (trusted, unknown) = (TestCa::new("CA"), TestCa::new("Unknown CA"));
         let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| Site::new(domain, &unknown));
         let (verona, mantua) = (
-            verona.start(&trusted, &mantua.route()).await,
-            mantua.start(&trusted, &(verona.route() + "dialback = true")).await,
+            verona.start(&trusted, &mantua.route_setting()).await,
+            mantua.start(&trusted, &(verona.route_setting() + "dialback = true")).await,
         );
         let test = verona.access.ctl(&["federation", "test", "mantua.test"], "").await;
-        assert!(test.code == Some(1) && test.out.contains("its CA is not trusted"), "{test:?}");
+        assert!(test.code == Some(1) && test.stdout.contains("its CA is not trusted"), "{test:?}");
         let test = mantua.access.ctl(&["federation", "test", "verona.test"], "").await;
-        assert!(test.code == Some(1) && test.out.contains("your certificate is not valid"), "{test:?}");
+        assert!(test.code == Some(1) && test.stdout.contains("your certificate is not valid"), "{test:?}");
 
-        verona.access.administer(&["setting", "set", "federation.dialback_domains", "mantua.test"], "").await;
+        verona.access.ctl_with_retry(&["setting", "set", "federation.dialback_domains", "mantua.test"], "").await;
         for (access, other) in [(&verona.access, "mantua.test"), (&mantua.access, "verona.test")] {
             until("the setting to apply", async || {
                 (access.ctl(&["federation", "test", other], "").await.code == Some(0)).then_some(())
             })
             .await;
         }
-        converse(verona.access.client(ROMEO, 0), mantua.access.client(JULIET, 0)).await;
-        assert_eq!(peer(&verona.access, "mantua.test").await["incoming"], "dialback");
+        exercise_features(verona.access.client(ROMEO, 0), mantua.access.client(JULIET, 0)).await;
+        assert_eq!(peer_status(&verona.access, "mantua.test").await["incoming"], "dialback");
     });
 }
 
 #[test]
 fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
     run(async {
-        let authority = Authority::new("CA");
-        let [mut verona, mut mantua] = pair(&authority, "").await;
+        let ca = TestCa::new("CA");
+        let [mut verona, mut mantua] = start_pair(&ca, "").await;
         mantua.process.terminate().await;
         let mut romeo = User::online(verona.access.client(ROMEO, 0)).await;
         (0..300).for_each(|number| romeo.chat(JULIET, &number.to_string()));
-        until("all to be queued", async || (peer(&verona.access, "mantua.test").await["queued"] == 300).then_some(()))
+        until("all to be queued", async || (peer_status(&verona.access, "mantua.test").await["queued"] == 300).then_some(()))
             .await;
         // This write commits after the queue's writes, so its response shows that the queue is on disk.
-        romeo.ask("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:example'/></query>").await;
+        romeo.send_iq("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:example'/></query>").await;
         verona.process.kill().await;
         verona.restart().await;
         mantua.restart().await;
@@ -109,7 +109,7 @@ fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
             assert_eq!(juliet.expect(&["<body"]).await.attribute("id"), Some(number.to_string().as_str()));
         }
         until("the queue to be empty", async || {
-            (peer(&verona.access, "mantua.test").await["queued"] == 0).then_some(())
+            (peer_status(&verona.access, "mantua.test").await["queued"] == 0).then_some(())
         })
         .await;
     });
@@ -118,12 +118,12 @@ fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
 #[test]
 fn a_dead_peer_delays_nobody_and_its_stanzas_bounce() {
     run(async {
-        let (authority, silent) = (Authority::new("CA"), std::net::TcpListener::bind(free_address(None)).unwrap());
-        let keys = format!(
+        let (ca, silent) = (TestCa::new("CA"), std::net::TcpListener::bind(free_address(None)).unwrap());
+        let settings = format!(
             "routes.'silent.test' = '{}'\nqueue_timeout = '2s'\ndeny = ['spam.test']",
             silent.local_addr().unwrap()
         );
-        let [verona, mut mantua] = pair(&authority, &keys).await;
+        let [verona, mut mantua] = start_pair(&ca, &settings).await;
         let (mut romeo, mut juliet) =
             (User::online(verona.access.client(ROMEO, 0)).await, User::online(mantua.access.client(JULIET, 0)).await);
         romeo.chat("nobody@silent.test", "silent");
@@ -134,22 +134,22 @@ fn a_dead_peer_delays_nobody_and_its_stanzas_bounce() {
         romeo.expect(&["id='silent'", "<remote-server-timeout"]).await;
         romeo.expect(&["id='denied'", "<remote-server-not-found"]).await;
         romeo.expect(&["id='private'", "<remote-server-not-found"]).await;
-        assert!(peer(&verona.access, "127.0.0.1").await["description"].to_string().contains("only private addresses"));
+        assert!(peer_status(&verona.access, "127.0.0.1").await["description"].to_string().contains("only private addresses"));
 
-        romeo.enter("garden@rooms.verona.test", "romeo").await;
-        juliet.enter("garden@rooms.verona.test", "juliet").await;
+        romeo.join_room("garden@rooms.verona.test", "romeo").await;
+        juliet.join_room("garden@rooms.verona.test", "juliet").await;
         mantua.process.kill().await;
         romeo.send("<message to='garden@rooms.verona.test' type='groupchat'><body>Juliet?</body></message>");
-        let gone = romeo.expect(&["from='garden@rooms.verona.test/juliet'", "type='unavailable'"]).await;
-        assert!(xml(&gone).contains("code='333'"), "{gone:?}");
+        let unavailable = romeo.expect(&["from='garden@rooms.verona.test/juliet'", "type='unavailable'"]).await;
+        assert!(xml(&unavailable).contains("code='333'"), "{unavailable:?}");
     });
 }
 
 #[test]
 fn a_stanza_beyond_the_peers_limit_bounces_and_the_next_one_arrives() {
     run(async {
-        let authority = Authority::new("CA");
-        let [verona, mantua] = pair(&authority, "stanza = '10000 B'").await;
+        let ca = TestCa::new("CA");
+        let [verona, mantua] = start_pair(&ca, "stanza = '10000 B'").await;
         let mut romeo = User::online(verona.access.client(ROMEO, 0)).await;
         let mut juliet = User::online(mantua.access.client(JULIET, 0)).await;
         juliet.send(format!(
@@ -165,8 +165,8 @@ fn a_stanza_beyond_the_peers_limit_bounces_and_the_next_one_arrives() {
 #[test]
 fn a_peer_ahead_of_its_rate_is_read_later_and_loses_nothing() {
     run(async {
-        let authority = Authority::new("CA");
-        let [verona, mantua] = pair(&authority, "stanzas_per_second = 10.0").await;
+        let ca = TestCa::new("CA");
+        let [verona, mantua] = start_pair(&ca, "stanzas_per_second = 10.0").await;
         let mut romeo = User::online(verona.access.client(ROMEO, 0)).await;
         let juliet = User::online(mantua.access.client(JULIET, 0)).await;
         (0..30).for_each(|number| juliet.chat(ROMEO, &number.to_string()));
@@ -181,19 +181,19 @@ fn a_peer_ahead_of_its_rate_is_read_later_and_loses_nothing() {
 #[test]
 fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
     run(async {
-        let (authority, direct) = (Authority::new("CA"), free_address(None));
-        let (verona, mantua) = (Site::new("verona.test", &authority), Site::new("mantua.test", &authority));
+        let (ca, direct) = (TestCa::new("CA"), free_address(None));
+        let (verona, mantua) = (Site::new("verona.test", &ca), Site::new("mantua.test", &ca));
         let single =
-            verona.start(&authority, &format!("{}direct_tls = ['{direct}']\ndialback = true", mantua.route())).await;
+            verona.start(&ca, &format!("{}direct_tls = ['{direct}']\ndialback = true", mantua.route_setting())).await;
         let header = format!(
             "<stream:stream xmlns='jabber:server' xmlns:stream='{}' xmlns:db='jabber:server:dialback' from='mantua.test' to='verona.test' version='1.0'>",
             ns::STREAM
         );
         let message = |from: &str, to: &str| format!("<message from='{from}' to='{to}'><body>forged</body></message>");
 
-        let mut plain = Raw::connect(verona.address).await;
+        let mut plain = RawConnection::connect(verona.address).await;
         plain.send(format!("{header}{}", message(JULIET, ROMEO))).await;
-        assert!(plain.rest().await.contains("<not-authorized"));
+        assert!(plain.read_until_closed().await.contains("<not-authorized"));
         let answer = "<db:result from='mantua.test' to='verona.test' type='valid'/>".to_owned();
         let mut config = single.access.client(ROMEO, 0);
         config.server = vesta_client::Server::Discover;

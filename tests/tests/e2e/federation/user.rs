@@ -17,7 +17,7 @@ pub struct User {
     out: mpsc::UnboundedSender<String>,
     inbox: mpsc::UnboundedReceiver<Element>,
     /// Received stanzas that no call of `expect` has matched yet.
-    pub unread: Vec<Element>,
+    pub unmatched: Vec<Element>,
     _task: JoinSet<()>,
 }
 
@@ -49,8 +49,8 @@ impl User {
                 }
             }
         });
-        let mut user = Self { full: full.clone(), bare, out, inbox, unread: Vec::new(), _task: task };
-        user.ask("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
+        let mut user = Self { full: full.clone(), bare, out, inbox, unmatched: Vec::new(), _task: task };
+        user.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
         let hash = encode_base64(&Hash::Sha1.of(format!("client/pc//<{NODE}+notify<").as_bytes()));
         user.send(format!(
             "<presence><c xmlns='{}' hash='sha-1' node='urn:example:client' ver='{hash}'/></presence>",
@@ -71,21 +71,21 @@ impl User {
     /// Waits for the first stanza whose XML contains all of `parts`, and returns it.
     pub async fn expect(&mut self, parts: &[&str]) -> Element {
         loop {
-            if let Some(at) = self.unread.iter().map(xml).position(|it| parts.iter().all(|part| it.contains(part))) {
-                return self.unread.remove(at);
+            if let Some(at) = self.unmatched.iter().map(xml).position(|it| parts.iter().all(|part| it.contains(part))) {
+                return self.unmatched.remove(at);
             }
             let Ok(Some(stanza)) = tokio::time::timeout(WAIT_TIMEOUT, self.inbox.recv()).await else {
                 panic!(
                     "{} waited for {parts:?} and has only {:#?}",
                     self.full,
-                    Vec::from_iter(self.unread.iter().map(xml))
+                    Vec::from_iter(self.unmatched.iter().map(xml))
                 );
             };
-            self.unread.push(stanza);
+            self.unmatched.push(stanza);
         }
     }
 
-    pub async fn ask(&mut self, attributes: &str, payload: &str) -> String {
+    pub async fn send_iq(&mut self, attributes: &str, payload: &str) -> String {
         self.send(format!("<iq {attributes} id='asked'>{payload}</iq>"));
         xml(&self.expect(&["<iq", "id='asked'"]).await)
     }
@@ -93,23 +93,23 @@ impl User {
     async fn publish(&mut self, mood: &str) {
         let publish =
             format!("<publish node='{NODE}'><item id='now'><mood xmlns='{NODE}'>{mood}</mood></item></publish>");
-        let answer = self.ask("type='set'", &format!("<pubsub xmlns='{}'>{publish}</pubsub>", ns::PUBSUB)).await;
+        let answer = self.send_iq("type='set'", &format!("<pubsub xmlns='{}'>{publish}</pubsub>", ns::PUBSUB)).await;
         assert!(answer.contains("type='result'"), "{answer}");
     }
 
     /// Joins a room, and unlocks it if it is new.
-    pub async fn enter(&mut self, room: &str, nick: &str) {
+    pub async fn join_room(&mut self, room: &str, nick: &str) {
         self.send(format!("<presence to='{room}/{nick}'><x xmlns='{}'/></presence>", ns::MUC));
         if xml(&self.expect(&[&format!("from='{room}/{nick}'"), "code='110'"]).await).contains("code='201'") {
             let form =
                 "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'/></query>";
-            self.ask(&format!("type='set' to='{room}'"), form).await;
+            self.send_iq(&format!("type='set' to='{room}'"), form).await;
         }
     }
 }
 
 /// Tests chat, subscriptions, presence, rooms and PEP between two users, each in both directions. Rooms are at `rooms.DOMAIN`.
-pub async fn converse(first: Config, second: Config) -> [User; 2] {
+pub async fn exercise_features(first: Config, second: Config) -> [User; 2] {
     let mut users = [User::online(first.clone()).await, User::online(second.clone()).await];
     for _ in 0..2 {
         let [one, other] = &mut users;
@@ -122,8 +122,8 @@ pub async fn converse(first: Config, second: Config) -> [User; 2] {
         one.expect(&["<presence", &format!("from='{}'", other.full)]).await;
 
         let room = other.bare.replace('@', "@rooms.");
-        other.enter(&room, "host").await;
-        one.enter(&room, "guest").await;
+        other.join_room(&room, "host").await;
+        one.join_room(&room, "guest").await;
         one.send(format!("<message to='{room}' type='groupchat'><body>greetings</body></message>"));
         for user in [one, other] {
             user.expect(&[&format!("from='{room}/guest'"), ">greetings<"]).await;

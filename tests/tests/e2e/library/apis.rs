@@ -20,29 +20,29 @@ use super::server::{Server, User};
 type Outcome = Result<(), Error>;
 
 pub async fn check(server: &Server, romeo: &User, juliet: &User) {
-    discovery(server, romeo, juliet).await.expect("discovery");
-    pubsub(server, romeo, juliet).await.expect("pubsub");
-    profile(server, romeo, juliet).await.expect("profile");
-    rooms(server, romeo, juliet).await.expect("rooms");
-    messages(romeo, juliet).await.expect("messages");
-    extensions(romeo, juliet).await.expect("extensions");
-    settings(server, romeo).await.expect("settings");
-    Box::pin(accounts(server, romeo)).await.expect("accounts");
+    check_discovery(server, romeo, juliet).await.expect("discovery");
+    check_pubsub(server, romeo, juliet).await.expect("pubsub");
+    check_profile(server, romeo, juliet).await.expect("profile");
+    check_rooms(server, romeo, juliet).await.expect("rooms");
+    check_messages(romeo, juliet).await.expect("messages");
+    check_extensions(romeo, juliet).await.expect("extensions");
+    check_settings(server, romeo).await.expect("settings");
+    Box::pin(check_accounts(server, romeo)).await.expect("accounts");
 }
 
 fn is_refused<T>(outcome: Result<T, Error>, condition: Condition) -> bool {
     matches!(outcome, Err(Error::Refused(error)) if error.condition == condition)
 }
 
-async fn discovery(server: &Server, romeo: &User, juliet: &User) -> Outcome {
+async fn check_discovery(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     assert_eq!(romeo.find_services(ns::MUC).await?[0].0, server.jid("rooms."));
-    let hers = juliet.jid.clone();
+    let juliet_jid = juliet.jid.clone();
     let mut presence = romeo.stanzas(move |it| {
-        it.from.as_ref() == Some(&hers) && it.kind == StanzaType::Presence(vesta_xmpp::PresenceType::Available)
+        it.from.as_ref() == Some(&juliet_jid) && it.kind == StanzaType::Presence(vesta_xmpp::PresenceType::Available)
     });
     let mut requests = juliet.stanzas(|it| it.kind == StanzaType::Presence(vesta_xmpp::PresenceType::Subscribe));
     juliet.advertise(["urn:example:rose"]);
-    juliet.announce().await;
+    juliet.send_presence().await;
     romeo.subscribe(&juliet.account).await?;
     next(&mut requests).await;
     juliet.approve_subscription(&romeo.account).await?;
@@ -55,36 +55,36 @@ async fn discovery(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     Ok(())
 }
 
-async fn pubsub(server: &Server, romeo: &User, juliet: &User) -> Outcome {
-    let [owned, read] = [romeo, juliet].map(|it| it.node(server.jid("pubsub."), "news"));
+async fn check_pubsub(server: &Server, romeo: &User, juliet: &User) -> Outcome {
+    let [owner_node, reader_node] = [romeo, juliet].map(|it| it.node(server.jid("pubsub."), "news"));
     let (mut notifications, payload) =
         (juliet.notifications("news"), Element::new("urn:example", "news").with_text("<b> & é"));
-    owned.create(&[("max_items", "5")]).await?;
-    assert!(is_refused(owned.create(&[]).await, Condition::Conflict));
-    owned.configure(&[("title", "Verona")]).await?;
-    assert_eq!(owned.configuration().await?.field("pubsub#title").expect("a title").values, ["Verona"]);
-    assert!(read.subscribe().await?);
-    let item = Item { id: owned.publish(None, payload.clone()).await?, payload: Some(payload.clone()) };
+    owner_node.create(&[("max_items", "5")]).await?;
+    assert!(is_refused(owner_node.create(&[]).await, Condition::Conflict));
+    owner_node.configure(&[("title", "Verona")]).await?;
+    assert_eq!(owner_node.configuration().await?.field("pubsub#title").expect("a title").values, ["Verona"]);
+    assert!(reader_node.subscribe().await?);
+    let item = Item { id: owner_node.publish(None, payload.clone()).await?, payload: Some(payload.clone()) };
     assert_eq!(next(&mut notifications).await.change, Change::Published(item.clone()));
-    assert_eq!((read.items(None).await?, read.item(&item.id).await?), (vec![item.clone()], Some(item.clone())));
-    owned.retract(&item.id).await?;
+    assert_eq!((reader_node.items(None).await?, reader_node.item(&item.id).await?), (vec![item.clone()], Some(item.clone())));
+    owner_node.retract(&item.id).await?;
     assert_eq!(next(&mut notifications).await.change, Change::Retracted(item.id));
-    read.unsubscribe().await?;
-    assert!(read.publish(None, payload.clone()).await.is_err());
-    owned.set_affiliation(&juliet.account, "publisher").await?;
-    read.publish(None, payload).await?;
-    owned.purge().await?;
-    assert_eq!(read.items(None).await?, []);
-    owned.delete().await
+    reader_node.unsubscribe().await?;
+    assert!(reader_node.publish(None, payload.clone()).await.is_err());
+    owner_node.set_affiliation(&juliet.account, "publisher").await?;
+    reader_node.publish(None, payload).await?;
+    owner_node.purge().await?;
+    assert_eq!(reader_node.items(None).await?, []);
+    owner_node.delete().await
 }
 
-async fn profile(server: &Server, romeo: &User, juliet: &User) -> Outcome {
+async fn check_profile(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     assert_eq!(juliet.avatar(&juliet.account).await?, None);
     juliet.set_vcard(&VCard::empty().with_field("NICKNAME", "Jule").with_field("FN", "Juliet Capulet")).await?;
     assert_eq!(romeo.vcard(&juliet.account).await?.field("NICKNAME").as_deref(), Some("Jule"));
     // The server verifies the capabilities hash before it sends PEP notifications.
     let mut changes = romeo.notifications(AVATAR_NODE);
-    romeo.announce().await;
+    romeo.send_presence().await;
     let avatar = Avatar { media_type: "image/png".into(), bytes: (0..=255).collect() };
     juliet.set_avatar(Some(&avatar)).await?;
     while !matches!(next(&mut changes).await.change, Change::Published(Item { payload: Some(it), .. }) if it.children().next().is_some())
@@ -92,7 +92,7 @@ async fn profile(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     }
     assert_eq!(romeo.avatar(&juliet.account).await?, Some(avatar));
     // Prosody has no user search here.
-    if server.make != "prosody" {
+    if server.implementation != "prosody" {
         let service = romeo.find_services(search::NAMESPACE).await?.remove(0).0;
         let form = romeo.search_form(&service).await?.expect("a form");
         let field = ["nick", "search"].into_iter().find(|it| form.field(it).is_some()).expect("a known field");
@@ -101,7 +101,7 @@ async fn profile(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     Ok(())
 }
 
-async fn rooms(server: &Server, romeo: &User, juliet: &User) -> Outcome {
+async fn check_rooms(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     let address = server.jid("garden@rooms.").to_bare();
     let room = romeo.join(&address, "Romeo", Join::default()).await?;
     room.set_options(&[("muc#roomconfig_roomname", "The garden")]).await?;
@@ -114,7 +114,7 @@ async fn rooms(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     let (stored, joined) = juliet.autojoin().await?.remove(0);
     assert_eq!((stored, room.with_role(Role::Participant).await?[0].nick.as_deref()), (bookmark, Some("Jule")));
     // Prosody and ejabberd have no message moderation here.
-    if server.make == "vesta" {
+    if server.implementation == "vesta" {
         let mut messages = romeo.messages();
         joined?.send("Spam").await?;
         let spam = loop {
@@ -133,7 +133,7 @@ async fn rooms(server: &Server, romeo: &User, juliet: &User) -> Outcome {
 }
 
 /// The next chat message.
-pub async fn chat(messages: &mut vesta_client::extension::Subscription<message::Message>) -> message::Message {
+pub async fn next_chat(messages: &mut vesta_client::extension::Subscription<message::Message>) -> message::Message {
     loop {
         if let message = next(messages).await
             && message.kind == MessageType::Chat
@@ -143,22 +143,22 @@ pub async fn chat(messages: &mut vesta_client::extension::Subscription<message::
     }
 }
 
-async fn messages(romeo: &User, juliet: &User) -> Outcome {
-    let (mut his, mut hers, kind, to) = (romeo.messages(), juliet.messages(), MessageType::Chat, || juliet.jid.clone());
+async fn check_messages(romeo: &User, juliet: &User) -> Outcome {
+    let (mut romeo_messages, mut juliet_messages, kind, to) = (romeo.messages(), juliet.messages(), MessageType::Chat, || juliet.jid.clone());
     romeo.send(message::chat_state(kind, to(), ChatState::Composing)).await?;
-    assert_eq!(chat(&mut hers).await.state, Some(ChatState::Composing));
+    assert_eq!(next_chat(&mut juliet_messages).await.state, Some(ChatState::Composing));
     romeo.chat(to(), "Helo").await?;
-    let first = chat(&mut hers).await;
+    let first = next_chat(&mut juliet_messages).await;
     let id = first.id.clone().expect("an id");
     for answer in [first.displayed(), first.react(["🌹"]), first.reply("Who?")] {
         juliet.send(answer).await?;
     }
-    assert_eq!(chat(&mut his).await.displayed, first.id);
-    assert_eq!(chat(&mut his).await.reactions, Some((id.clone(), vec!["🌹".into()])));
-    assert_eq!(chat(&mut his).await.replies_to, first.id);
+    assert_eq!(next_chat(&mut romeo_messages).await.displayed, first.id);
+    assert_eq!(next_chat(&mut romeo_messages).await.reactions, Some((id.clone(), vec!["🌹".into()])));
+    assert_eq!(next_chat(&mut romeo_messages).await.replies_to, first.id);
     romeo.send(message::correction(kind, to(), &id, "Hello")).await?;
     romeo.send(message::retraction(kind, to(), &id)).await?;
-    let (correction, retraction) = (chat(&mut hers).await, chat(&mut hers).await);
+    let (correction, retraction) = (next_chat(&mut juliet_messages).await, next_chat(&mut juliet_messages).await);
     assert_eq!((correction.corrects, correction.body.as_deref()), (first.id.clone(), Some("Hello")));
     assert_eq!((retraction.retracts, retraction.body), (first.id, None));
     Ok(())
@@ -180,7 +180,7 @@ impl Payload for Number {
     }
 }
 
-async fn extensions(romeo: &User, juliet: &User) -> Outcome {
+async fn check_extensions(romeo: &User, juliet: &User) -> Outcome {
     let (mut numbers, mut message) = (juliet.messages_with::<Number>(), stanza::chat(juliet.jid.clone(), "seven"));
     message.append(&Number(7).to_element());
     romeo.send(message).await?;
@@ -200,7 +200,7 @@ async fn extensions(romeo: &User, juliet: &User) -> Outcome {
     }
 }
 
-async fn settings(server: &Server, romeo: &User) -> Outcome {
+async fn check_settings(server: &Server, romeo: &User) -> Outcome {
     let (tybalt, mut changes) = (server.jid("tybalt@"), romeo.block_list_changes());
     assert_eq!(romeo.block_list().await?, []);
     romeo.block(&tybalt).await?;
@@ -208,14 +208,14 @@ async fn settings(server: &Server, romeo: &User) -> Outcome {
     romeo.unblock(&tybalt).await?;
     assert_eq!(next(&mut changes).await, blocking::Change::Unblocked(vec![tybalt]));
     // Prosody has no push notifications here.
-    if server.make != "prosody" {
+    if server.implementation != "prosody" {
         romeo.enable_push(&server.jid("pubsub."), "phone", &[("secret", "hush")]).await?;
         romeo.disable_push(&server.jid("pubsub."), Some("phone")).await?;
     }
     Ok(())
 }
 
-async fn accounts(server: &Server, romeo: &User) -> Outcome {
+async fn check_accounts(server: &Server, romeo: &User) -> Outcome {
     const ADD_USER: &str = "http://jabber.org/protocol/admin#add-user";
     assert!(is_refused(account::register(&server.config("romeo")).await, Condition::Conflict));
     // A new role resets the account's stream, and the client logs in again.
@@ -225,7 +225,7 @@ async fn accounts(server: &Server, romeo: &User) -> Outcome {
         prince = Some(
             User::online(vesta_client::Config { reconnect: Some(Default::default()), ..server.config("prince") }).await,
         );
-        vesta.access.administer(&["role", "grant", server.jid("prince@").as_str(), "administrator"], "").await;
+        vesta.access.ctl_with_retry(&["role", "grant", server.jid("prince@").as_str(), "administrator"], "").await;
     }
     let administrator = prince.as_ref().unwrap_or(romeo);
     until("the commands", async || administrator.commands(server.jid("")).await.ok().filter(|it| !it.is_empty())).await;

@@ -7,10 +7,10 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use vesta_client::calls::CallEvent;
-use vesta_tests::process::{Place, Process};
+use vesta_tests::process::{ProcessOptions, Process};
 use vesta_tests::{run, within};
 
-use super::programs::example;
+use super::programs::start_example;
 use super::server::Server;
 
 const PAGE: &str = r#"<script type="module">
@@ -38,7 +38,7 @@ fn chromium_hears_its_own_audio_from_the_example() {
         let server = Server::vesta("").await;
         let ((romeo, juliet), listener, mut tasks) =
             (server.romeo_and_juliet().await, TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
-        let (mut presence, mut callee) = (juliet.stanzas(|_| true), example(&server, "call", &["127.0.0.1"]));
+        let (mut presence, mut callee) = (juliet.stanzas(|_| true), start_example(&server, "call", &["127.0.0.1"]));
         super::next(&mut presence).await;
         let ((sender, mut signals), url) = (mpsc::channel(1), format!("http://{}/", listener.local_addr().unwrap()));
         let signal = move |text: String| async move {
@@ -62,7 +62,7 @@ fn chromium_hears_its_own_audio_from_the_example() {
             "chromium".as_ref(),
             &Vec::from_iter(flags.split(' ')),
             &directory.join("chromium.log"),
-            &Place::default(),
+            &ProcessOptions::default(),
         );
 
         let (offer, reply) = within("the offer", signals.recv()).await.unwrap();
@@ -75,7 +75,7 @@ fn chromium_hears_its_own_audio_from_the_example() {
         call.add_candidate("0", &candidate).await.unwrap();
         assert_eq!(within("audio", signals.recv()).await.unwrap().0, "the audio has come back");
         call.hang_up().await.unwrap();
-        callee.logs("the call has ended: success").await;
+        callee.wait_for_log("the call has ended: success").await;
         chromium.terminate().await;
     }));
 }

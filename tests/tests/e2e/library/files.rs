@@ -13,7 +13,7 @@ use vesta_tests::{run, within};
 
 use super::next;
 use super::server::{LIMITS, User};
-use crate::bridges::{launch_system, write};
+use crate::bridges::{launch_system_program, write_file};
 
 pub fn content(size: usize) -> Vec<u8> {
     (0..size).map(|at| (at % 251) as u8).collect()
@@ -61,7 +61,7 @@ pub async fn check(romeo: &User, juliet: &User) {
             "{protocol:?} falls back"
         );
         transfer(romeo, juliet, &[], options(protocol, false), &plain).await;
-        Box::pin(failures(romeo, juliet, &options(protocol, false))).await;
+        Box::pin(check_failures(romeo, juliet, &options(protocol, false))).await;
     }
     let (url, mut downloaded) = (romeo.upload(file("a b.bin", &bytes), &plain).await.expect("the upload"), Vec::new());
     juliet.download(&url, 150_001, &mut downloaded, &plain).await.expect("the download");
@@ -69,7 +69,7 @@ pub async fn check(romeo: &User, juliet: &User) {
 }
 
 /// Checks that declined, corrupt and cancelled transfers fail and leave no file behind.
-async fn failures(romeo: &User, juliet: &User, options: &Options) {
+async fn check_failures(romeo: &User, juliet: &User, options: &Options) {
     let (mut offers, directory) = (juliet.file_offers(), tempfile::tempdir().expect("a directory"));
     let send = |file| romeo.send_file(juliet.jid.clone(), file, options);
     let (sent, ()) = tokio::join!(send(file("a", b"a")), async { drop(next(&mut offers).await) });
@@ -120,9 +120,9 @@ fn the_proxy_works_across_connection_managers() {
         let balancer = format!(
             "listen proxy\n bind {public}\n timeout client 1m\n timeout server 1m\n timeout connect 5s\n balance roundrobin\n server a {first}\n server b {second}\n"
         );
-        let _haproxy = launch_system(
+        let _haproxy = launch_system_program(
             "haproxy",
-            &["-db", "-f", &write(cluster.directory(), "haproxy.cfg", &balancer)],
+            &["-db", "-f", &write_file(cluster.directory(), "haproxy.cfg", &balancer)],
             cluster.directory(),
             public,
         )

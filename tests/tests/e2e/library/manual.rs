@@ -5,7 +5,7 @@ use vesta_tests::{run, within};
 
 use super::next;
 use super::server::Server;
-use crate::bridges::write;
+use crate::bridges::write_file;
 
 #[path = "../../../../docs/developers/client/archive.rs"]
 mod archive;
@@ -29,7 +29,7 @@ fn the_manuals_bot_handles_more_offline_messages_than_a_subscription_holds() {
         }
         romeo.ping(None).await.unwrap();
         let (bot, events) = vesta_client::Client::connect(server.config("juliet")).await.unwrap();
-        let all_come = async {
+        let all_reactions = async {
             for _ in 0..COUNT {
                 next(&mut reactions).await;
             }
@@ -37,7 +37,7 @@ fn the_manuals_bot_handles_more_offline_messages_than_a_subscription_holds() {
         tokio::select! {
             ended = react::react(&bot) => panic!("the bot has ended: {ended:?}"),
             () = events.discard() => panic!("the client has ended"),
-            () = all_come => {}
+            () = all_reactions => {}
         }
     }));
 }
@@ -47,13 +47,13 @@ fn the_manuals_functions_for_files_rooms_and_the_archive_work() {
     run(Box::pin(async {
         let server = Server::vesta("").await;
         let ((romeo, juliet), downloads) = (server.romeo_and_juliet().await, tempfile::tempdir().unwrap());
-        let (letter, mut messages) = (write(server.single().directory(), "letter", "Dear Romeo"), romeo.messages());
+        let (letter, mut messages) = (write_file(server.single().directory(), "letter", "Dear Romeo"), romeo.messages());
         Box::pin(files::share(&juliet, romeo.account.clone(), letter.as_ref())).await.unwrap();
         let link = next(&mut messages).await.body.unwrap();
         assert_eq!(archive::missed_texts(&romeo, None).await.unwrap(), [link]);
 
         let sent = async {
-            romeo.announce().await;
+            romeo.send_presence().await;
             files::send(&juliet, romeo.jid.clone(), letter.as_ref()).await.unwrap();
         };
         let both = Box::pin(async { tokio::join!(files::receive(&romeo, downloads.path()), sent) });

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use vesta_client::files::{Options, Protocol};
 use vesta_tests::deployment::{DOMAIN, PASSWORD};
-use vesta_tests::process::{Place, Process, run_program};
+use vesta_tests::process::{ProcessOptions, Process, run_program};
 use vesta_tests::{run, within};
 
 use super::files::{content, file, options};
@@ -21,8 +21,8 @@ async fn exchange(program: &Path, arguments: &[&str]) {
             (format!("juliet@{DOMAIN}/{method}"), server.single().directory().join(format!("{method}.log")));
         let arguments = [arguments, &[&port, &jid, PASSWORD, method]].concat();
         let (mut peer, mut returned) =
-            (Process::start_program("the peer", program, &arguments, &log, &Place::default()), Vec::new());
-        peer.logs("ready").await;
+            (Process::start_program("the peer", program, &arguments, &log, &ProcessOptions::default()), Vec::new());
+        peer.wait_for_log("ready").await;
         let (to, options) =
             (vesta_xmpp::Jid::parse(&jid).expect("a JID"), options(Protocol::StreamInitiation, method == "in-band"));
         within("the file", romeo.send_file(to, file("rose.bin", &bytes), &options))

@@ -7,30 +7,30 @@ use vesta_client::xmpp::PresenceType::Available;
 use vesta_client::xmpp::StanzaType::Presence;
 use vesta_client::xmpp::payload::muc::join::Join;
 use vesta_tests::deployment::{DOMAIN, PASSWORD, free_address};
-use vesta_tests::process::{Place, Process, binary, run_program, vesta_with};
+use vesta_tests::process::{ProcessOptions, Process, binary, run_program, vesta_with};
 use vesta_tests::{run, until};
 
-use super::apis::chat;
+use super::apis::next_chat;
 use super::next;
 use super::server::{Server, User};
-use crate::bridges::write;
+use crate::bridges::write_file;
 
 fn certificate(server: &Server) -> String {
     server.single().access.certificate.certificate.display().to_string()
 }
 
 /// Starts an example as Juliet.
-pub fn example(server: &Server, name: &str, arguments: &[&str]) -> Process {
+pub fn start_example(server: &Server, name: &str, arguments: &[&str]) -> Process {
     let login = [format!("juliet@{DOMAIN}"), PASSWORD.into(), server.starttls.to_string(), certificate(server)];
     let environment =
         ["XMPP_ACCOUNT", "XMPP_PASSWORD", "XMPP_SERVER", "XMPP_CA"].map(String::from).into_iter().zip(login).collect();
     let program = std::env::current_exe().expect("a path").with_file_name("../examples").join(name);
     let log = server.single().directory().join(format!("{name}.log"));
-    Process::start_program(name, &program, arguments, &log, &Place { environment, ..Place::default() })
+    Process::start_program(name, &program, arguments, &log, &ProcessOptions { environment, ..ProcessOptions::default() })
 }
 
 /// Checks that the bot echoes a message, which is stored offline until the bot logs in.
-async fn echoes(server: &Server, start: impl FnOnce(&[&str]) -> Process, romeo: &User) {
+async fn assert_bot_echoes(server: &Server, start: impl FnOnce(&[&str]) -> Process, romeo: &User) {
     let mut messages = romeo.messages();
     romeo.chat(server.jid("juliet@"), "Hello").await.expect("a session");
     let _bot = start(&[
@@ -40,7 +40,7 @@ async fn echoes(server: &Server, start: impl FnOnce(&[&str]) -> Process, romeo: 
         &server.starttls.port().to_string(),
         &certificate(server),
     ]);
-    assert_eq!(chat(&mut messages).await.body.as_deref(), Some("Hello"));
+    assert_eq!(next_chat(&mut messages).await.body.as_deref(), Some("Hello"));
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn the_examples_run() {
         .await;
         let (romeo, juliet) = server.romeo_and_juliet().await;
         juliet.close().await;
-        echoes(&server, |arguments| example(&server, "echo_bot", arguments), &romeo).await;
+        assert_bot_echoes(&server, |arguments| start_example(&server, "echo_bot", arguments), &romeo).await;
 
         let (address, mut messages) = (server.jid("garden@rooms."), romeo.messages());
         let room = romeo.join(&address.to_bare(), "Romeo", Join::default()).await.unwrap();
@@ -61,35 +61,35 @@ fn the_examples_run() {
         let mut joins = romeo.stanzas(|it| {
             it.kind == Presence(Available) && it.from.as_ref().is_some_and(|from| from.as_str().ends_with("/Bot"))
         });
-        let _bot = example(&server, "room_bot", &[address.as_str()]);
+        let _bot = start_example(&server, "room_bot", &[address.as_str()]);
         next(&mut joins).await;
         room.send("!ping").await.unwrap();
         while next(&mut messages).await.body.as_deref() != Some("pong") {}
 
         let (mut offers, mut received) = (romeo.file_offers(), Vec::new());
-        let mut sender = example(
+        let mut sender = start_example(
             &server,
             "send_file",
-            &[romeo.jid.as_str(), &write(server.single().directory(), "letter", "Dear Romeo")],
+            &[romeo.jid.as_str(), &write_file(server.single().directory(), "letter", "Dear Romeo")],
         );
         next(&mut offers).await.accept(&mut received, &Options::default()).await.unwrap();
-        assert!(received == b"Dear Romeo" && sender.ended().await.success());
+        assert!(received == b"Dear Romeo" && sender.wait_for_exit().await.success());
 
         let (mut readings, service) = (romeo.notifications("load"), server.jid("pubsub."));
-        let _sensor = example(&server, "pubsub_sensor", &[service.as_str(), "load"]);
+        let _sensor = start_example(&server, "pubsub_sensor", &[service.as_str(), "load"]);
         until("the node", async || romeo.node(service.clone(), "load").subscribe().await.ok()).await;
         assert!(
             matches!(next(&mut readings).await.change, Change::Published(it) if it.payload.as_ref().map(Element::name) == Some("load"))
         );
 
-        let _component = example(
+        let _component = start_example(
             &server,
             "component",
             &[server.jid("loud.").as_str(), "hush", "127.0.0.1", &listen.port().to_string()],
         );
         until("the component", async || romeo.ping(Some(server.jid("loud."))).await.ok()).await;
         romeo.chat(server.jid("a@loud."), "Hello").await.unwrap();
-        assert_eq!(chat(&mut messages).await.body.as_deref(), Some("HELLO"));
+        assert_eq!(next_chat(&mut messages).await.body.as_deref(), Some("HELLO"));
     }));
 }
 
@@ -108,7 +108,7 @@ fn the_tutorials_bot_builds_from_a_git_url() {
             .next()
             .unwrap()
             .replace("REPOSITORY_URL", &format!("file://{}", root.display()));
-        let manifest = write(
+        let manifest = write_file(
             project.path(),
             "Cargo.toml",
             &format!(
@@ -125,9 +125,9 @@ fn the_tutorials_bot_builds_from_a_git_url() {
         let server = Server::vesta("").await;
         let ((romeo, juliet), log) = (server.romeo_and_juliet().await, project.path().join("log"));
         juliet.close().await;
-        echoes(
+        assert_bot_echoes(
             &server,
-            |arguments| Process::start_program("bot", &target.join("debug/bot"), arguments, &log, &Place::default()),
+            |arguments| Process::start_program("bot", &target.join("debug/bot"), arguments, &log, &ProcessOptions::default()),
             &romeo,
         )
         .await;
@@ -135,7 +135,7 @@ fn the_tutorials_bot_builds_from_a_git_url() {
 }
 
 #[test]
-fn vesta_send_delivers_or_says_why_not() {
+fn vesta_send_delivers_or_reports_the_cause() {
     run(Box::pin(async {
         let server = Server::vesta("").await;
         let ((romeo, _), from, at, ca) = (
@@ -150,9 +150,9 @@ fn vesta_send_delivers_or_says_why_not() {
         };
         let (mut messages, mut offers, mut received, to) =
             (romeo.messages(), romeo.file_offers(), Vec::new(), romeo.account.as_str());
-        send(PASSWORD, &[to], "\u{feff}<disk>\r\n\u{1b}full\n").await.success();
-        assert_eq!(chat(&mut messages).await.body.as_deref(), Some("<disk>\nfull"));
-        let letter = write(server.single().directory(), "letter", "Dear Romeo");
+        send(PASSWORD, &[to], "\u{feff}<disk>\r\n\u{1b}full\n").await.expect_success();
+        assert_eq!(next_chat(&mut messages).await.body.as_deref(), Some("<disk>\nfull"));
+        let letter = write_file(server.single().directory(), "letter", "Dear Romeo");
         let arguments = [romeo.jid.as_str(), "--file", &letter];
         let (sent, accepted) = tokio::join!(send(PASSWORD, &arguments, ""), async {
             next(&mut offers).await.accept(&mut received, &Options::default()).await
@@ -160,7 +160,7 @@ fn vesta_send_delivers_or_says_why_not() {
         assert_eq!((sent.code, accepted.unwrap(), &received[..]), (Some(0), (), &b"Dear Romeo"[..]));
         let room = romeo.join(&server.jid("garden@rooms.").to_bare(), "Romeo", Join::default()).await.unwrap();
         room.set_options(&[]).await.unwrap();
-        send(PASSWORD, &[room.jid().as_str(), "--nick", "Cron", "Done"], "").await.success();
+        send(PASSWORD, &[room.jid().as_str(), "--nick", "Cron", "Done"], "").await.expect_success();
         while next(&mut messages).await.body.as_deref() != Some("Done") {}
         let mistyped = server.jid("gardne@rooms.");
         let failures: [(&str, &[&str], &str); 5] = [
@@ -172,7 +172,7 @@ fn vesta_send_delivers_or_says_why_not() {
         ];
         for (password, arguments, cause) in failures {
             let output = send(password, arguments, "").await;
-            assert!(output.code != Some(0) && output.errors.contains(cause), "{output:?}");
+            assert!(output.code != Some(0) && output.stderr.contains(cause), "{output:?}");
         }
     }));
 }
@@ -183,7 +183,7 @@ fn vesta_send_uploads_a_file_for_an_account() {
         let https = free_address(None);
         let directory = tempfile::tempdir().unwrap();
         let issued =
-            vesta_tests::deployment::Certificate::make_for(directory.path(), vec![DOMAIN.into(), "127.0.0.1".into()]);
+            vesta_tests::deployment::Certificate::generate_for(directory.path(), vec![DOMAIN.into(), "127.0.0.1".into()]);
         let (ca, key) = (issued.certificate.display().to_string(), issued.key.display().to_string());
         let settings = format!(
             "web.https = ['{https}']\nweb.public_url = 'https://{https}'\nhosts = [{{ domain = '{DOMAIN}', certificate = '{ca}', key = '{key}' }}]"
@@ -191,13 +191,13 @@ fn vesta_send_uploads_a_file_for_an_account() {
         let mut single =
             vesta_tests::deployment::Single::start_with(&vesta_tests::deployment::Options::with_overrides(&settings))
                 .await;
-        let (account, letter) = (format!("romeo@{DOMAIN}"), write(directory.path(), "letter.txt", "Dear Romeo"));
+        let (account, letter) = (format!("romeo@{DOMAIN}"), write_file(directory.path(), "letter.txt", "Dear Romeo"));
         single.access.certificate = issued;
         single.access.add_user(&account).await;
         let (romeo, at, mut received) =
             (User::online(single.access.client(&account, 0)).await, single.access.starttls[0].to_string(), Vec::new());
         let (mut messages, password) =
-            (romeo.messages(), write(directory.path(), "password", &format!("{PASSWORD}\n")));
+            (romeo.messages(), write_file(directory.path(), "password", &format!("{PASSWORD}\n")));
         vesta_with(
             &[],
             &[
@@ -217,9 +217,9 @@ fn vesta_send_uploads_a_file_for_an_account() {
             "",
         )
         .await
-        .success();
+        .expect_success();
         romeo
-            .download(&chat(&mut messages).await.attachment.unwrap(), 100, &mut received, &Options::default())
+            .download(&next_chat(&mut messages).await.attachment.unwrap(), 100, &mut received, &Options::default())
             .await
             .unwrap();
         assert_eq!(received, b"Dear Romeo");
@@ -228,7 +228,7 @@ fn vesta_send_uploads_a_file_for_an_account() {
 
 /// The configuration is that of a first run, except for the ports.
 #[test]
-fn files_go_over_https_with_the_ca_that_a_first_run_names() {
+fn upload_over_https_works_with_the_ca_generated_on_first_run() {
     run(Box::pin(async {
         let directory = tempfile::tempdir().unwrap();
         let [starttls, http, https, console, health] = [(); 5].map(|()| free_address(None));
@@ -236,26 +236,26 @@ fn files_go_over_https_with_the_ca_that_a_first_run_names() {
             "clients = {{ starttls = ['{starttls}'], direct_tls = [] }}\nweb = {{ http = ['{http}'], https = ['{https}'] }}\n\
              console.http = '{console}'\nadministration.http = '{health}'"
         );
-        let (config, data) = (write(directory.path(), "vesta.toml", &settings), directory.path().join("data"));
+        let (config, data) = (write_file(directory.path(), "vesta.toml", &settings), directory.path().join("data"));
         let (data, log) = (data.to_str().unwrap(), directory.path().join("log"));
         let mut server =
-            Process::start("vesta", &["serve", "--data", data, "--config", &config], &log, &Place::default());
-        server.logs("Add a user").await;
+            Process::start("vesta", &["serve", "--data", data, "--config", &config], &log, &ProcessOptions::default());
+        server.wait_for_log("Add a user").await;
         let ca = format!("{data}/certificates/localhost.ca.pem");
         assert!(server.log().contains(&format!("    {ca}\n")), "{}", server.log());
         vesta_with(&[], &["ctl", "--data", data, "user", "add", "romeo@localhost"], &format!("{PASSWORD}\n"))
             .await
-            .success();
+            .expect_success();
 
         let trust = vesta_client::Trust::only_pem(&std::fs::read(&ca).unwrap()).unwrap();
         let config = vesta_client::Config::new("romeo@localhost", PASSWORD).unwrap().with_trust(trust);
         let romeo =
             User::online(config.with_server("127.0.0.1", starttls.port(), vesta_client::Security::StartTls)).await;
         let (mut messages, letter, at) =
-            (romeo.messages(), write(directory.path(), "letter", "Dear"), starttls.to_string());
+            (romeo.messages(), write_file(directory.path(), "letter", "Dear"), starttls.to_string());
         let send =
             ["send", "--from", "romeo@localhost", "--server", &at, "--ca", &ca, "romeo@localhost", "--file", &letter];
-        vesta_with(&[("XMPP_PASSWORD", PASSWORD)], &send, "").await.success();
+        vesta_with(&[("XMPP_PASSWORD", PASSWORD)], &send, "").await.expect_success();
         let link = next(&mut messages).await.body.unwrap();
         assert!(link.starts_with(&format!("https://localhost:{}/upload/", https.port())), "{link}");
     }));

@@ -15,7 +15,7 @@ use super::next;
 pub const LIMITS: &str = "limits.bytes_per_second = '1 GiB'\nlimits.stanzas_per_second = 100000.0\n";
 
 pub struct Server {
-    pub make: &'static str,
+    pub implementation: &'static str,
     pub domain: &'static str,
     pub starttls: SocketAddr,
     /// The WebSocket URL and the BOSH URL.
@@ -26,11 +26,11 @@ pub struct Server {
 }
 
 impl Server {
-    pub async fn vesta(more: &str) -> Self {
+    pub async fn vesta(extra_settings: &str) -> Self {
         let (http, proxy) = (free_address(None), free_address(None));
         let options = format!(
             "{LIMITS}web.http = ['{http}']\nweb.public_url = 'http://{http}'\nclients.require_tls = false\nmodules.registration.enabled = true\nmodules.search.enabled = true\n\
-             proxy = {{ enabled = true, listen = ['{proxy}'], public_host = '127.0.0.1' }}\n{more}"
+             proxy = {{ enabled = true, listen = ['{proxy}'], public_host = '127.0.0.1' }}\n{extra_settings}"
         );
         let single = Single::start_with(&Options::with_overrides(&options)).await;
         let (starttls, trust, urls) = (
@@ -38,15 +38,15 @@ impl Server {
             single.access.trust(),
             [format!("ws://{http}/ws"), format!("http://{http}/http-bind")],
         );
-        Self { make: "vesta", domain: DOMAIN, starttls, urls, vesta: Some(single), trust, peer: None }
+        Self { implementation: "vesta", domain: DOMAIN, starttls, urls, vesta: Some(single), trust, peer: None }
     }
 
-    pub async fn peer(make: &'static str) -> Self {
-        let script = PathBuf::from(format!("{}/../loadtest/peers/{make}", env!("CARGO_MANIFEST_DIR")));
+    pub async fn peer(implementation: &'static str) -> Self {
+        let script = PathBuf::from(format!("{}/../loadtest/peers/{implementation}", env!("CARGO_MANIFEST_DIR")));
         let directory = tempfile::tempdir().expect("a directory");
-        let facts = run_program(&script, &["start", &directory.path().to_string_lossy(), "--services"]).await;
+        let script_output = run_program(&script, &["start", &directory.path().to_string_lossy(), "--services"]).await;
         let address = |name| {
-            facts.split_whitespace().find_map(|it| it.strip_prefix(name)?.parse::<SocketAddr>().ok()).expect(name)
+            script_output.split_whitespace().find_map(|it| it.strip_prefix(name)?.parse::<SocketAddr>().ok()).expect(name)
         };
         let (port, trust) = (
             address("http=").port(),
@@ -54,7 +54,7 @@ impl Server {
         );
         let urls = [format!("ws://localhost:{port}/xmpp-websocket"), format!("http://localhost:{port}/http-bind")];
         Self {
-            make,
+            implementation,
             domain: "localhost",
             starttls: address("starttls="),
             urls,
@@ -79,7 +79,7 @@ impl Server {
             config.with_server("127.0.0.1", self.starttls.port(), Security::StartTls).with_trust(self.trust.clone());
         let mut config = Config { require_tls: false, reconnect: None, ..config };
         // ejabberd 23.01 offers channel binding, but supports no binding type that works with TLS 1.3.
-        config.mechanisms.retain(|it| self.make != "ejabberd" || !it.is_plus());
+        config.mechanisms.retain(|it| self.implementation != "ejabberd" || !it.is_plus());
         config
     }
 
@@ -96,7 +96,7 @@ impl Drop for Server {
         if let Some((script, directory)) = &self.peer
             && let Err(error) = std::process::Command::new(script).arg("stop").arg(directory.path()).status()
         {
-            eprintln!("cannot stop {}: {error}", self.make);
+            eprintln!("cannot stop {}: {error}", self.implementation);
         }
     }
 }
@@ -115,12 +115,12 @@ impl User {
         tasks.spawn(events.discard());
         let jid = Jid::from(client.jid().expect("a session"));
         let user = Self { account: jid.to_bare(), client, jid, _events: tasks };
-        user.announce().await;
+        user.send_presence().await;
         user
     }
 
     /// Sends available presence, and waits for the server's echo.
-    pub async fn announce(&self) {
+    pub async fn send_presence(&self) {
         let own = self.jid.clone();
         let mut presence = self.stanzas(move |it| it.from.as_ref() == Some(&own));
         self.set_available().await.expect("a session");

@@ -7,12 +7,12 @@ use vesta_client::{Client, Config};
 use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
 use vesta_tests::run;
 
-use super::apis::chat;
+use super::apis::next_chat;
 use super::server::{Server, User};
-use crate::bridges::{launch_system, write};
+use crate::bridges::{launch_system_program, write_file};
 
 /// Checks that messages arrive intact and in order, in both directions.
-async fn converse(config: Config, romeo: &User) {
+async fn exchange_messages(config: Config, romeo: &User) {
     let juliet = User::online(config).await;
     for (from, to) in [(romeo, &juliet), (&juliet, romeo)] {
         let (mut messages, texts) = (to.messages(), (0..30).map(|it| "<é>".repeat(1 + 50 * it)));
@@ -20,7 +20,7 @@ async fn converse(config: Config, romeo: &User) {
             from.chat(to.jid.clone(), &text).await.expect("a session");
         }
         for text in texts {
-            assert_eq!(chat(&mut messages).await.body, Some(text));
+            assert_eq!(next_chat(&mut messages).await.body, Some(text));
         }
     }
     juliet.close().await;
@@ -28,7 +28,7 @@ async fn converse(config: Config, romeo: &User) {
 
 pub async fn check(server: &Server, romeo: &User) {
     for url in &server.urls {
-        converse(server.config("juliet").with_url(format!("ws://{}", free_address(None))).with_url(url), romeo).await;
+        exchange_messages(server.config("juliet").with_url(format!("ws://{}", free_address(None))).with_url(url), romeo).await;
         assert!(Client::connect(Config { require_tls: true, ..server.config("juliet").with_url(url) }).await.is_err());
     }
 }
@@ -38,23 +38,23 @@ fn every_transport_goes_through_socks5_and_http_proxies() {
     run(Box::pin(async {
         let (server, socks, http) = (Server::vesta("").await, free_address(None), free_address(None));
         let ((romeo, _), directory) = (server.romeo_and_juliet().await, server.single().directory());
-        let _socks = launch_system(
+        let _socks = launch_system_program(
             "microsocks",
             &["-i", "127.0.0.1", "-p", &socks.port().to_string(), "-u", "nurse", "-P", "p@ss"],
             directory,
             socks,
         )
         .await;
-        let settings = write(
+        let settings = write_file(
             directory,
             "tinyproxy.conf",
             &format!("Listen 127.0.0.1\nPort {}\nBasicAuth nurse pass\n", http.port()),
         );
-        let _http = launch_system("tinyproxy", &["-d", "-c", &settings], directory, http).await;
+        let _http = launch_system_program("tinyproxy", &["-d", "-c", &settings], directory, http).await;
         for proxy in [format!("socks5://nurse:p%40ss@{socks}"), format!("http://nurse:pass@{http}")] {
             let config = server.config("juliet").with_proxy(&proxy).unwrap();
             for config in [config.clone(), config.clone().with_url(&server.urls[0]), config.with_url(&server.urls[1])] {
-                converse(config, &romeo).await;
+                exchange_messages(config, &romeo).await;
             }
             let refused =
                 Client::connect(server.config("juliet").with_proxy(&proxy.replace("nurse", "tybalt")).unwrap()).await;

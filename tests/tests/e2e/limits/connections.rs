@@ -4,20 +4,20 @@ use std::net::SocketAddr;
 
 use tokio::net::{TcpSocket, TcpStream};
 use vesta_tests::deployment::{DOMAIN, Single};
-use vesta_tests::player::{Player, header};
-use vesta_tests::raw::Raw;
+use vesta_tests::player::{Player, stream_header};
+use vesta_tests::raw::RawConnection;
 use vesta_xmpp::ns;
 
-use super::user;
+use super::new_user;
 
 /// A connection from 127.0.0.`host`.
-async fn connect(host: u8, to: SocketAddr) -> Raw<TcpStream> {
+async fn connect(host: u8, to: SocketAddr) -> RawConnection<TcpStream> {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(([127, 0, 0, host], 0).into()).expect("a loopback address");
-    Raw(socket.connect(to).await.expect("the listener is open"))
+    RawConnection(socket.connect(to).await.expect("the listener is open"))
 }
 
-async fn send(host: u8, to: SocketAddr, bytes: &str) -> Raw<TcpStream> {
+async fn send(host: u8, to: SocketAddr, bytes: &str) -> RawConnection<TcpStream> {
     let mut connection = connect(host, to).await;
     connection.send(bytes).await;
     connection
@@ -28,22 +28,22 @@ fn request(line: &str, length: usize, body: &str) -> String {
 }
 
 /// Waits for the first response on any of these connections. The connections stay open.
-async fn first_response(connections: &mut [Raw<TcpStream>]) -> String {
-    futures_util::future::select_all(connections.iter_mut().map(|it| Box::pin(it.read_to("\r\n")))).await.0
+async fn first_response(connections: &mut [RawConnection<TcpStream>]) -> String {
+    futures_util::future::select_all(connections.iter_mut().map(|it| Box::pin(it.read_until("\r\n")))).await.0
 }
 
 /// Requests an upload slot, and returns its PUT and GET paths.
-async fn slot(player: &mut Player, size: usize) -> [String; 2] {
+async fn request_slot(player: &mut Player, size: usize) -> [String; 2] {
     let request = format!("<request xmlns='{}' filename='f' size='{size}'/>", ns::HTTP_UPLOAD);
-    let answer = player.ask(&format!("type='get' to='upload.{DOMAIN}'"), &request).await;
+    let answer = player.send_iq(&format!("type='get' to='upload.{DOMAIN}'"), &request).await;
     let url = |name| answer.child(ns::HTTP_UPLOAD, "slot")?.child(ns::HTTP_UPLOAD, name)?.attribute("url");
     ["put", "get"].map(|name| url(name).and_then(|url| Some(url[url.find("/upload/")?..].into())).expect("a slot"))
 }
 
 /// Uploads a file of `size` bytes, and returns its download path.
 async fn upload(player: &mut Player, web: SocketAddr, size: usize) -> String {
-    let [put, get] = slot(player, size).await;
-    let response = send(1, web, &request(&format!("PUT {put}"), size, &"x".repeat(size))).await.read_to("\r\n").await;
+    let [put, get] = request_slot(player, size).await;
+    let response = send(1, web, &request(&format!("PUT {put}"), size, &"x".repeat(size))).await.read_until("\r\n").await;
     assert!(response.contains("201"), "{response}");
     get
 }
@@ -53,28 +53,28 @@ pub async fn probe(server: &Single, [web, proxy]: [SocketAddr; 2], row: &str, na
     let (xmpp, mut stalled) = (server.access.starttls[0], Vec::new());
     let create = format!("<body xmlns='{}' rid='1' to='{DOMAIN}'", ns::HTTP_BIND);
     let post = async |body: String| {
-        send(1, web, &request("POST /http-bind", body.len(), &body)).await.read_to("</body>").await
+        send(1, web, &request("POST /http-bind", body.len(), &body)).await.read_until("</body>").await
     };
     Some(match row {
         "`limits.stanza_before_login`" => {
-            send(1, xmpp, &format!("{}<starttls xmlns='{}'>{}", header(DOMAIN), ns::TLS, "x".repeat(10_000)))
+            send(1, xmpp, &format!("{}<starttls xmlns='{}'>{}", stream_header(DOMAIN), ns::TLS, "x".repeat(10_000)))
                 .await
-                .read_to("</stream:stream>")
+                .read_until("</stream:stream>")
                 .await
         }
         "a stream header's prefixes and language" => {
             let header =
-                header(DOMAIN).replace("<stream:stream", &format!("<stream:stream xmlns:a='{}'", "n".repeat(512)));
-            send(1, xmpp, &header).await.read_to("</stream:stream>").await
+                stream_header(DOMAIN).replace("<stream:stream", &format!("<stream:stream xmlns:a='{}'", "n".repeat(512)));
+            send(1, xmpp, &header).await.read_until("</stream:stream>").await
         }
         "connections before login" => {
             let mut last = String::new();
             while stalled.is_empty() || last.contains("features") {
-                stalled.push(send(2, xmpp, &header(DOMAIN)).await);
-                last = stalled.last_mut()?.read_to("features>").await;
+                stalled.push(send(2, xmpp, &stream_header(DOMAIN)).await);
+                last = stalled.last_mut()?.read_until("features>").await;
                 assert!(stalled.len() < 500, "an eighth of 160 MiB is about 400 connections");
             }
-            user(server, name).await;
+            new_user(server, name).await;
             if last.is_empty() && stalled.len() > 400 { "closed".into() } else { last }
         }
         "a BOSH request before login" => {
@@ -91,31 +91,31 @@ pub async fn probe(server: &Single, [web, proxy]: [SocketAddr; 2], row: &str, na
             refusal
         }
         "uploads in progress" => {
-            let mut player = user(server, name).await;
+            let mut player = new_user(server, name).await;
             for _ in 0..33 {
-                let [put, _] = slot(&mut player, 1_000_000).await;
+                let [put, _] = request_slot(&mut player, 1_000_000).await;
                 stalled.push(send(1, web, &request(&format!("PUT {put}"), 1_000_000, "x")).await);
             }
             let refusal = first_response(&mut stalled).await;
-            upload(&mut user(server, "uploader").await, web, 1_000_000).await;
+            upload(&mut new_user(server, "uploader").await, web, 1_000_000).await;
             refusal
         }
         "downloads in progress" => {
-            let get = request(&format!("GET {}", upload(&mut user(server, name).await, web, 20_000_000).await), 0, "");
+            let get = request(&format!("GET {}", upload(&mut new_user(server, name).await, web, 20_000_000).await), 0, "");
             let mut last = String::new();
             for _ in 0..129 {
                 assert!(stalled.is_empty() || last.contains("200"), "{last}");
                 stalled.push(send(4, web, &get).await);
-                last = stalled.last_mut()?.read_to("\r\n").await.lines().next()?.into();
+                last = stalled.last_mut()?.read_until("\r\n").await.lines().next()?.into();
             }
-            assert!(send(1, web, &get).await.read_to("\r\n").await.contains("200"));
+            assert!(send(1, web, &get).await.read_until("\r\n").await.contains("200"));
             last
         }
         "SOCKS5 connections" => {
             let mut replies = Vec::new();
             for host in [5; 33].into_iter().chain([1]) {
                 stalled.push(send(host, proxy, "\x05\x01\x00").await);
-                replies.push(stalled.last_mut()?.read_to("\x05\x00").await.len());
+                replies.push(stalled.last_mut()?.read_until("\x05\x00").await.len());
             }
             if replies[31..] == [2, 0, 2] { "closed".into() } else { format!("{replies:?}") }
         }

@@ -26,7 +26,7 @@ const MANUAL: &str = include_str!("../../../../docs/operators/limits.md");
 const MEMORY_CAP: u64 = 160 << 20;
 
 /// Limits that other tests cover, each with that test's name. They affect the whole process, take long to reach or cause no refusal.
-const ELSEWHERE: [(&str, &str); 33] = [
+const TESTED_ELSEWHERE: [(&str, &str); 33] = [
     ("room messages for a [hibernating session](mobile.md#sleeping-phones)", "busy_room_loses_its_oldest_messages"),
     ("a response to a request", "a_long_response_arrives"),
     ("a page of a list", "a_page_is_cut_by_the_written_size"),
@@ -64,7 +64,7 @@ const ELSEWHERE: [(&str, &str); 33] = [
 
 /// Options with limits low enough to reach. Messages to `far.example` stay queued, because nothing listens at its address.
 fn options(proxy: SocketAddr) -> Options {
-    let (listener, nobody) = (free_address(None), free_address(None));
+    let (listener, closed_address) = (free_address(None), free_address(None));
     let pubsub =
         "{ nodes_per_account = 2, items_max = 2, item_bytes_max = 100, bytes_max = 2000, subscribers_max = 2 }";
     Options::with_overrides(&format!(
@@ -73,7 +73,7 @@ fn options(proxy: SocketAddr) -> Options {
          proxy = {{ enabled = true, listen = ['{proxy}'], public_host = '127.0.0.1' }}
          [federation]
          starttls = ['{listener}']
-         routes = {{ 'far.example' = '{nobody}' }}
+         routes = {{ 'far.example' = '{closed_address}' }}
          queue_messages = 8
          queue_size = '100 KiB'
          [modules]
@@ -102,7 +102,7 @@ fn rows() -> Vec<[&'static str; 3]> {
 }
 
 /// Creates an account and brings it online.
-async fn user(server: &Single, name: &str) -> Player {
+async fn new_user(server: &Single, name: &str) -> Player {
     server.access.add_user(&format!("{name}@{DOMAIN}")).await;
     Player::online(name, server.access.client(&format!("{name}@{DOMAIN}/pc"), 0)).await
 }
@@ -124,19 +124,19 @@ fn each_limit_refuses_clearly_while_others_are_served() {
     run(async {
         let proxy = free_address(None);
         let mut server = Single::start_with(&options(proxy)).await;
-        let web = crate::web::address(&mut server.process, "http").await;
-        let (mut bystander, current) = (user(&server, "bystander").await, Cell::new(""));
+        let web = crate::web::listener_address(&mut server.process, "http").await;
+        let (mut bystander, current) = (new_user(&server, "bystander").await, Cell::new(""));
         let round_trips = async {
             loop {
                 bystander.ping().await;
-                assert!(server.process.own_bytes() < MEMORY_CAP, "over the cap at {}", current.get());
+                assert!(server.process.anonymous_bytes() < MEMORY_CAP, "over the cap at {}", current.get());
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
         let probes = async {
-            let mut wrong = Vec::new();
+            let mut mismatches = Vec::new();
             for (number, [name, _, outcome]) in rows().into_iter().enumerate() {
-                if ELSEWHERE.iter().any(|(its, _)| *its == name) {
+                if TESTED_ELSEWHERE.iter().any(|(row_name, _)| *row_name == name) {
                     continue;
                 }
                 current.set(name);
@@ -144,13 +144,13 @@ fn each_limit_refuses_clearly_while_others_are_served() {
                 let probe = AssertUnwindSafe(probe(&server, [web, proxy], name, format!("user{number}")));
                 let refusal = probe.catch_unwind().await.unwrap_or_else(|_| "the probe has panicked".into());
                 if !refusal.contains(outcome.split('`').nth(1).unwrap_or("closed")) {
-                    wrong.push(format!(
+                    mismatches.push(format!(
                         "{name}: {}",
                         &refusal[refusal.floor_char_boundary(refusal.len().saturating_sub(400))..]
                     ));
                 }
             }
-            assert!(wrong.is_empty(), "{wrong:#?}");
+            assert!(mismatches.is_empty(), "{mismatches:#?}");
         };
         tokio::select! {
             () = round_trips => {}
@@ -162,13 +162,13 @@ fn each_limit_refuses_clearly_while_others_are_served() {
 #[test]
 fn the_table_has_the_defaults_and_names_existing_tests() {
     run(async {
-        let defaults: toml::Value = toml::from_str(&vesta(&["config", "print-default"], "").await.success()).unwrap();
+        let defaults: toml::Value = toml::from_str(&vesta(&["config", "print-default"], "").await.expect_success()).unwrap();
         for [name, default, _] in rows().into_iter().filter(|[name, ..]| name.starts_with('`')) {
             let value = name.trim_matches('`').split('.').fold(&defaults, |table, key| &table[key]);
             assert_eq!(value.to_string().trim_matches('"'), default, "{name}");
         }
-        for (name, test) in ELSEWHERE {
-            assert!(rows().iter().any(|[its, ..]| *its == name), "{name}");
+        for (name, test) in TESTED_ELSEWHERE {
+            assert!(rows().iter().any(|[row_name, ..]| *row_name == name), "{name}");
             let mut search = std::process::Command::new("git");
             search.args(["grep", "--quiet", &format!("fn {test}"), ":/"]).current_dir(env!("CARGO_MANIFEST_DIR"));
             assert!(search.status().unwrap().success(), "{test}");

@@ -4,11 +4,11 @@ use vesta_tests::deployment::{DOMAIN, Single};
 use vesta_tests::player::Player;
 use vesta_xmpp::ns;
 
-use super::user;
-use crate::login::text;
+use super::new_user;
+use crate::login::to_xml;
 
 /// Logs in and enables stream management. The client sends no acks automatically.
-async fn managed(server: &Single, address: &str) -> Player {
+async fn stream_management_session(server: &Single, address: &str) -> Player {
     let mut player = Player::logged_in(address, server.access.client(address, 0)).await;
     player.send("<enable xmlns='urn:xmpp:sm:3'/>").await;
     player.wait_for("stream management", |it| it.name() == "enabled").await;
@@ -29,18 +29,18 @@ pub async fn probe(server: &Single, row: &str, name: &str) -> Option<String> {
     match row {
         "unacknowledged stanzas of all sessions" => {
             server.access.add_user(&reader).await;
-            let (mut sender, mut sessions) = (user(server, name).await, Vec::new());
+            let (mut sender, mut sessions) = (new_user(server, name).await, Vec::new());
             for number in 0..6 {
-                sessions.push(managed(server, &format!("{reader}/{number}")).await);
+                sessions.push(stream_management_session(server, &format!("{reader}/{number}")).await);
                 flood(&mut sender, &format!("{reader}/{number}"), 15).await;
             }
             sessions[0].ping().await;
-            Some(text(&sessions[5].wait_for("its end", |it| it.is(ns::STREAM, "error")).await))
+            Some(to_xml(&sessions[5].wait_for("its end", |it| it.is(ns::STREAM, "error")).await))
         }
         "stanzas that a slow client has not acknowledged" => {
             server.access.add_user(&reader).await;
             let (mut flooder, mut phone) =
-                (user(server, name).await, managed(server, &format!("{reader}/phone")).await);
+                (new_user(server, name).await, stream_management_session(server, &format!("{reader}/phone")).await);
             let address = phone.address().to_owned();
             flood(&mut flooder, &address, 10).await;
             for _ in 0..10 {
@@ -50,10 +50,10 @@ pub async fn probe(server: &Single, row: &str, name: &str) -> Option<String> {
             phone.ping().await;
             flood(&mut flooder, &address, 30).await;
             let refusal = flooder.wait_for("a refusal", |it| it.attribute("type") == Some("error")).await;
-            let mut friend = user(server, &format!("{name}-friend")).await;
+            let mut friend = new_user(server, &format!("{name}-friend")).await;
             friend.send(&format!("<message id='hello' to='{address}'><body>Hello</body></message>")).await;
             phone.wait_for("the friend's message", |it| it.attribute("id") == Some("hello")).await;
-            Some(text(&refusal))
+            Some(to_xml(&refusal))
         }
         _ => None,
     }

@@ -4,34 +4,34 @@ use vesta_tests::deployment::{DOMAIN, Single};
 use vesta_tests::player::Player;
 use vesta_xmpp::{Element, ns};
 
-use super::user;
-use crate::login::text;
+use super::new_user;
+use crate::login::to_xml;
 
 /// Sends a stanza after replacing `ID` with a fresh id. Returns the answer: a response, a room's echo or a stream error.
-async fn answer(player: &mut Player, stanza: &str) -> Element {
+async fn send_and_get_answer(player: &mut Player, stanza: &str) -> Element {
     let id = player.fresh_id();
     player.try_send(&stanza.replacen("ID", &id, 1)).await;
     let is_answer =
-        |it: &Element| it.is(ns::STREAM, "error") || it.attribute("id").is_some_and(|its| its.starts_with(&id));
+        |it: &Element| it.is(ns::STREAM, "error") || it.attribute("id").is_some_and(|answer_id| answer_id.starts_with(&id));
     player.wait_for(&stanza.chars().take(80).collect::<String>(), is_answer).await
 }
 
 /// Sends the stanzas one by one, and returns the answer to the last. Returns "too early" if an earlier one is refused.
-async fn refusal(player: &mut Player, stanzas: impl IntoIterator<Item = String>) -> String {
+async fn answer_to_last(player: &mut Player, stanzas: impl IntoIterator<Item = String>) -> String {
     let mut stanzas = Vec::from_iter(stanzas);
     let last = stanzas.pop().expect("a stanza");
     for stanza in stanzas {
-        let answer = answer(player, &stanza).await;
+        let answer = send_and_get_answer(player, &stanza).await;
         if answer.attribute("type") == Some("error") {
-            return format!("too early: {}", text(&answer).replace('-', " "));
+            return format!("too early: {}", to_xml(&answer).replace('-', " "));
         }
     }
-    text(&answer(player, &last).await)
+    to_xml(&send_and_get_answer(player, &last).await)
 }
 
 /// Sends `accepted` messages that should pass, and one more that should bounce. Returns that bounce, or "too early" if an earlier message
 /// bounces.
-async fn last_bounce(player: &mut Player, to: impl Fn(usize) -> String, accepted: usize, body: &str) -> String {
+async fn bounce_of_last_message(player: &mut Player, to: impl Fn(usize) -> String, accepted: usize, body: &str) -> String {
     for number in 0..=accepted {
         player
             .send(&format!("<message type='chat' id='{number}' to='{}'><body>{body}</body></message>", to(number)))
@@ -39,13 +39,13 @@ async fn last_bounce(player: &mut Player, to: impl Fn(usize) -> String, accepted
     }
     let error = player.wait_for("an error", |it| it.attribute("type") == Some("error")).await;
     if error.attribute("id") == Some(&accepted.to_string()) {
-        text(&error)
+        to_xml(&error)
     } else {
         format!("too early: {:?}", error.attribute("id"))
     }
 }
 
-fn set(to: &str, payload: String) -> String {
+fn iq_set(to: &str, payload: String) -> String {
     format!(
         "<iq type='set' id='ID'{}>{payload}</iq>",
         if to.is_empty() { String::new() } else { format!(" to='{to}'") }
@@ -53,27 +53,27 @@ fn set(to: &str, payload: String) -> String {
 }
 
 fn pubsub(to: &str, request: String) -> String {
-    set(to, format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB))
+    iq_set(to, format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB))
 }
 
-fn many(count: usize, stanza: impl Fn(usize) -> String) -> Vec<String> {
+fn repeat_with_index(count: usize, stanza: impl Fn(usize) -> String) -> Vec<String> {
     (0..count).map(stanza).collect()
 }
 
 /// Slightly exceeds the limit named `row` from a new account, and returns the server's refusal.
 pub async fn probe(server: &Single, row: &str, name: &str) -> String {
-    let (mut player, row) = (user(server, name).await, row.trim_matches('`'));
+    let (mut player, row) = (new_user(server, name).await, row.trim_matches('`'));
     let filler = |bytes: usize| "x".repeat(bytes);
     let message = |children: String| format!("<message id='ID' to='nobody@nowhere.{DOMAIN}'>{children}</message>");
     let stanzas = match row {
         "limits.stanza" => vec![message(filler(256 << 10))],
         "a stanza's depth" => vec![message("<x>".repeat(64))],
-        "a stanza as it is delivered" => return escaped_id(&mut player).await,
+        "a stanza as it is delivered" => return probe_escaped_id(&mut player).await,
         "a presence" => vec![format!("<presence id='ID'><status>{}</status></presence>", filler(16 << 10))],
         "a stanza after rules and plug-ins" => {
             server
                 .access
-                .administer(&["rule", "add", "grow", "mask", "--pattern", "§", "--text", &filler(10_000)], "")
+                .ctl_with_retry(&["rule", "add", "grow", "mask", "--pattern", "§", "--text", &filler(10_000)], "")
                 .await;
             vec![message(format!("<body>{}</body>", "§".repeat(100_000)))]
         }
@@ -84,33 +84,33 @@ pub async fn probe(server: &Single, row: &str, name: &str) -> String {
             vec![format!("<presence id='ID' to='{}@{DOMAIN}'/>", filler(1_000))]
         }
         "limits.roster_items" => {
-            many(41, |at| set("", format!("<query xmlns='jabber:iq:roster'><item jid='c{at}@a'/></query>")))
+            repeat_with_index(41, |at| iq_set("", format!("<query xmlns='jabber:iq:roster'><item jid='c{at}@a'/></query>")))
         }
         "a roster's addresses, names and groups" => {
-            let groups = many(100, |at| format!("<group>{at:0>1000}</group>")).concat();
-            many(16, |at| {
-                set("", format!("<query xmlns='jabber:iq:roster'><item jid='c{at}@a'>{groups}</item></query>"))
+            let groups = repeat_with_index(100, |at| format!("<group>{at:0>1000}</group>")).concat();
+            repeat_with_index(16, |at| {
+                iq_set("", format!("<query xmlns='jabber:iq:roster'><item jid='c{at}@a'>{groups}</item></query>"))
             })
         }
-        "modules.offline.messages_max" => return offline(server, &mut player).await,
+        "modules.offline.messages_max" => return probe_offline_quota(server, &mut player).await,
         "modules.private.bytes_max" => {
-            vec![set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a'>{}</a></query>", filler(1_000)))]
+            vec![iq_set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a'>{}</a></query>", filler(1_000)))]
         }
         "modules.private.elements_max" => {
-            many(3, |at| set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a{at}'>.</a></query>")))
+            repeat_with_index(3, |at| iq_set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a{at}'>.</a></query>")))
         }
         "modules.vcard.bytes_max" => {
-            vec![set("", format!("<vCard xmlns='vcard-temp'><FN>{}</FN></vCard>", filler(1_000)))]
+            vec![iq_set("", format!("<vCard xmlns='vcard-temp'><FN>{}</FN></vCard>", filler(1_000)))]
         }
         "modules.blocking.items_max" => {
-            many(201, |at| set("", format!("<block xmlns='urn:xmpp:blocking'><item jid='b{at}@a'/></block>")))
+            repeat_with_index(201, |at| iq_set("", format!("<block xmlns='urn:xmpp:blocking'><item jid='b{at}@a'/></block>")))
         }
-        "a block list" => many(2, |request| {
-            let items = many(70, |at| format!("<item jid='{at:0>1000}@a/{request:0>1000}'/>")).concat();
-            set("", format!("<block xmlns='urn:xmpp:blocking'>{items}</block>"))
+        "a block list" => repeat_with_index(2, |request| {
+            let items = repeat_with_index(70, |at| format!("<item jid='{at:0>1000}@a/{request:0>1000}'/>")).concat();
+            iq_set("", format!("<block xmlns='urn:xmpp:blocking'>{items}</block>"))
         }),
         "a push registration" => {
-            vec![set(
+            vec![iq_set(
                 "",
                 format!("<enable xmlns='urn:xmpp:push:0' jid='app@{DOMAIN}' node='n'>{}</enable>", " ".repeat(4_096)),
             )]
@@ -120,26 +120,26 @@ pub async fn probe(server: &Single, row: &str, name: &str) -> String {
             vec![pubsub("", items).replace("'set'", "'get'")]
         }
         "modules.archive.preferences_max" => {
-            let jids = many(3, |at| format!("<jid>p{at}@a</jid>")).concat();
-            vec![set("", format!("<prefs xmlns='{}' default='always'><always>{jids}</always></prefs>", ns::ARCHIVE))]
+            let jids = repeat_with_index(3, |at| format!("<jid>p{at}@a</jid>")).concat();
+            vec![iq_set("", format!("<prefs xmlns='{}' default='always'><always>{jids}</always></prefs>", ns::ARCHIVE))]
         }
         "modules.invitations.open_max" => {
-            many(3, |_| set(DOMAIN, format!("<command xmlns='{}' node='urn:xmpp:invite#invite'/>", ns::COMMANDS)))
+            repeat_with_index(3, |_| iq_set(DOMAIN, format!("<command xmlns='{}' node='urn:xmpp:invite#invite'/>", ns::COMMANDS)))
         }
-        "modules.upload.file_bytes_max" => vec![slot(20_000_001)],
-        "modules.upload.account_bytes_max" => [20_000_000, 20_000_000, 10_000_001].map(slot).into(),
-        "federation.queue_messages" => return last_bounce(&mut player, |_| "a@one.far.example".into(), 4, ".").await,
+        "modules.upload.file_bytes_max" => vec![slot_request(20_000_001)],
+        "modules.upload.account_bytes_max" => [20_000_000, 20_000_000, 10_000_001].map(slot_request).into(),
+        "federation.queue_messages" => return bounce_of_last_message(&mut player, |_| "a@one.far.example".into(), 4, ".").await,
         "federation.queue_size" => {
-            return last_bounce(&mut player, |_| "a@two.far.example".into(), 2, &filler(20_000)).await;
+            return bounce_of_last_message(&mut player, |_| "a@two.far.example".into(), 2, &filler(20_000)).await;
         }
-        "queues to other servers" => return queues(&mut player).await,
-        _ if row.contains("muc") || row.contains("occupant") || row.contains("room") => in_rooms(row, name),
-        _ => return in_pubsub(server, &mut player, row, name).await,
+        "queues to other servers" => return probe_federation_queues(&mut player).await,
+        _ if row.contains("muc") || row.contains("occupant") || row.contains("room") => room_probe_stanzas(row, name),
+        _ => return probe_pubsub(server, &mut player, row, name).await,
     };
-    refusal(&mut player, stanzas).await
+    answer_to_last(&mut player, stanzas).await
 }
 
-fn slot(size: usize) -> String {
+fn slot_request(size: usize) -> String {
     format!(
         "<iq type='get' id='ID' to='upload.{DOMAIN}'><request xmlns='{}' filename='f' size='{size}'/></iq>",
         ns::HTTP_UPLOAD
@@ -148,41 +148,41 @@ fn slot(size: usize) -> String {
 
 /// Sends ids that grow when escaped: each quotation mark becomes 6 bytes. If delivered, the IQ result would end the bystander's stream,
 /// because its client library reads at most 1 MiB per stanza.
-async fn escaped_id(player: &mut Player) -> String {
+async fn probe_escaped_id(player: &mut Player) -> String {
     let id = "\"".repeat(165_000);
     player.send(&format!("<iq type='result' to='bystander@{DOMAIN}/pc' id='{}'/>", "\"".repeat(250_000))).await;
-    text(&answer(player, &format!("<message to='bystander@{DOMAIN}' id='ID{id}'/>")).await).replace("&quot;", "")
+    to_xml(&send_and_get_answer(player, &format!("<message to='bystander@{DOMAIN}' id='ID{id}'/>")).await).replace("&quot;", "")
 }
 
-async fn offline(server: &Single, flooder: &mut Player) -> String {
+async fn probe_offline_quota(server: &Single, flooder: &mut Player) -> String {
     let absent = format!("absent@{DOMAIN}");
     server.access.add_user(&absent).await;
-    let refusal = last_bounce(flooder, |_| absent.clone(), 20, ".").await;
+    let refusal = bounce_of_last_message(flooder, |_| absent.clone(), 20, ".").await;
     assert!(
-        last_bounce(&mut user(server, "friend").await, |_| absent.clone(), 2, "hello")
+        bounce_of_last_message(&mut new_user(server, "friend").await, |_| absent.clone(), 2, "hello")
             .await
             .contains("service-unavailable")
     );
     let mut recipient = Player::logged_in("absent", server.access.client(&absent, 0)).await;
     recipient.send("<presence/>").await;
-    recipient.wait_for("the friend's message", |it| text(it).contains("hello")).await;
+    recipient.wait_for("the friend's message", |it| to_xml(it).contains("hello")).await;
     refusal
 }
 
 /// Opens queues to 2,049 domains, which takes at least one of the four shards over its share of the limit.
-async fn queues(player: &mut Player) -> String {
+async fn probe_federation_queues(player: &mut Player) -> String {
     for number in 0..2_049 {
         player.send(&format!("<message type='headline' to='a@{number}.far.example'/>")).await;
     }
-    text(&player.wait_for("a refusal", |it| text(it).contains("resource-constraint")).await)
+    to_xml(&player.wait_for("a refusal", |it| to_xml(it).contains("resource-constraint")).await)
 }
 
-fn in_rooms(row: &str, name: &str) -> Vec<String> {
+fn room_probe_stanzas(row: &str, name: &str) -> Vec<String> {
     let room = |at: usize| format!("{name}-{at}@rooms.{DOMAIN}");
     let join = |at| format!("<presence id='ID' to='{}/me'><x xmlns='{}'/></presence>", room(at), ns::MUC);
     let unlock =
-        set(&room(0), format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER));
-    let say = |children: String| format!("<message type='groupchat' id='ID' to='{}'>{children}</message>", room(0));
+        iq_set(&room(0), format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER));
+    let groupchat = |children: String| format!("<message type='groupchat' id='ID' to='{}'>{children}</message>", room(0));
     let presence = |rest: String| format!("<presence id='ID' to='{}/me'{rest}</presence>", room(0));
     let invite = |id: &str| {
         format!(
@@ -191,32 +191,32 @@ fn in_rooms(row: &str, name: &str) -> Vec<String> {
             ns::MUC_USER
         )
     };
-    let inside = match row {
-        "modules.muc.limits.rooms_per_account" => return many(3, join),
+    let occupant_stanzas = match row {
+        "modules.muc.limits.rooms_per_account" => return repeat_with_index(3, join),
         // Because of its size, each message uses 10 of the 20 messages allowed per minute.
-        "modules.muc.limits.messages_per_minute" => many(3, |_| say(format!("<body>{}</body>", "x".repeat(37_000)))),
-        "modules.muc.limits.presences_per_minute" => many(3, |at| presence(format!("><status>{at}</status>"))),
+        "modules.muc.limits.messages_per_minute" => repeat_with_index(3, |_| groupchat(format!("<body>{}</body>", "x".repeat(37_000)))),
+        "modules.muc.limits.presences_per_minute" => repeat_with_index(3, |at| presence(format!("><status>{at}</status>"))),
         "modules.muc.limits.requests_per_minute" => vec![["1", "2", "ID"].map(invite).concat()],
-        "a room's affiliations" => many(21, |request| {
+        "a room's affiliations" => repeat_with_index(21, |request| {
             let reason = "x".repeat(1_000);
             let ban =
                 |at| format!("<item jid='u{request}-{at}@a' affiliation='outcast'><reason>{reason}</reason></item>");
-            set(&room(0), format!("<query xmlns='{}'>{}</query>", ns::MUC_ADMIN, many(200, ban).concat()))
+            iq_set(&room(0), format!("<query xmlns='{}'>{}</query>", ns::MUC_ADMIN, repeat_with_index(200, ban).concat()))
         }),
         "changes of a room's roles and affiliations" => {
-            let members = many(501, |at| format!("<item jid='u{at}@a' affiliation='member'/>")).concat();
-            vec![set(&room(0), format!("<query xmlns='{}'>{members}</query>", ns::MUC_ADMIN))]
+            let members = repeat_with_index(501, |at| format!("<item jid='u{at}@a' affiliation='member'/>")).concat();
+            vec![iq_set(&room(0), format!("<query xmlns='{}'>{members}</query>", ns::MUC_ADMIN))]
         }
-        "a room's subject" => vec![say(format!("<subject>{}</subject>", "x".repeat(8 << 10)))],
+        "a room's subject" => vec![groupchat(format!("<subject>{}</subject>", "x".repeat(8 << 10)))],
         "an occupant's presence" => {
             vec![presence(format!(" xmlns:a='{}'>{}", "n".repeat(2_000), "<a:x/>".repeat(2_000)))]
         }
         _ => panic!("no test for the limit {row}"),
     };
-    [join(0), unlock].into_iter().chain(inside).collect()
+    [join(0), unlock].into_iter().chain(occupant_stanzas).collect()
 }
 
-async fn in_pubsub(server: &Single, player: &mut Player, row: &str, name: &str) -> String {
+async fn probe_pubsub(server: &Single, player: &mut Player, row: &str, name: &str) -> String {
     let service = if row.starts_with("modules.pep") { String::new() } else { format!("pubsub.{DOMAIN}") };
     let create = |node: &str| pubsub(&service, format!("<create node='{node}'/>"));
     let publish = |id: String, payload: &str, max_items: &str| {
@@ -229,43 +229,43 @@ async fn in_pubsub(server: &Single, player: &mut Player, row: &str, name: &str) 
         pubsub(&service, format!("<publish node='{name}'>{item}</publish><publish-options>{options}</publish-options>"))
     };
     let stanzas = match row.rsplit('.').next().unwrap_or_default() {
-        "nodes_per_account" => many(3, |at| create(&format!("{name}-{at}"))),
-        "items_max" if service.is_empty() => many(3, |at| publish(at.to_string(), "", "max")),
+        "nodes_per_account" => repeat_with_index(3, |at| create(&format!("{name}-{at}"))),
+        "items_max" if service.is_empty() => repeat_with_index(3, |at| publish(at.to_string(), "", "max")),
         "items_max" => vec![publish("0".into(), "", "3")],
         "item_bytes_max" => vec![publish("0".into(), &"x".repeat(100), "max")],
-        "bytes_max" => many(2, |at| publish(format!("{at:0>1000}"), "", "max")),
+        "bytes_max" => repeat_with_index(2, |at| publish(format!("{at:0>1000}"), "", "max")),
         "subscribers_max" => {
-            let members = many(3, |at| format!("<affiliation jid='m{at}@a' affiliation='member'/>")).concat();
+            let members = repeat_with_index(3, |at| format!("<affiliation jid='m{at}@a' affiliation='member'/>")).concat();
             let request = format!(
                 "<pubsub xmlns='{}'><affiliations node='{name}'>{members}</affiliations></pubsub>",
                 ns::PUBSUB_OWNER
             );
-            vec![create(name), set(&service, request)]
+            vec![create(name), iq_set(&service, request)]
         }
         "nodes_max" => return fill_service(server).await,
         "subscriptions_per_account" => {
             let subscribe = |at| pubsub(&service, format!("<subscribe node='full-{at}' jid='{name}@{DOMAIN}'/>"));
-            let stanzas = many(4, subscribe);
-            let refusal = refusal(player, stanzas).await;
+            let stanzas = repeat_with_index(4, subscribe);
+            let refusal = answer_to_last(player, stanzas).await;
             empty_service(server).await;
             return refusal;
         }
         _ => panic!("no test for the limit {row}"),
     };
-    refusal(player, stanzas).await
+    answer_to_last(player, stanzas).await
 }
 
 /// Creates nodes until the service refuses one. The nodes remain, because the next limit's probe uses them.
 async fn fill_service(server: &Single) -> String {
     let create = |node: usize| pubsub(&format!("pubsub.{DOMAIN}"), format!("<create node='full-{node}'/>"));
     for owner in 0..6 {
-        refusal(&mut user(server, &format!("owner{owner}")).await, [2 * owner, 2 * owner + 1].map(create)).await;
+        answer_to_last(&mut new_user(server, &format!("owner{owner}")).await, [2 * owner, 2 * owner + 1].map(create)).await;
     }
-    refusal(&mut user(server, "late").await, [create(12)]).await
+    answer_to_last(&mut new_user(server, "late").await, [create(12)]).await
 }
 
 async fn empty_service(server: &Single) {
     for node in 0..12 {
-        server.access.administer(&["pubsub", "delete", &format!("pubsub.{DOMAIN}"), &format!("full-{node}")], "").await;
+        server.access.ctl_with_retry(&["pubsub", "delete", &format!("pubsub.{DOMAIN}"), &format!("full-{node}")], "").await;
     }
 }

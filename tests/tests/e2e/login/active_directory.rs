@@ -5,10 +5,10 @@ use std::os::unix::fs::PermissionsExt;
 use vesta_tests::deployment::{DOMAIN, Options, Single};
 use vesta_tests::pki::Ca;
 use vesta_tests::player::Player;
-use vesta_tests::process::{Place, Process, run_program, system_program};
+use vesta_tests::process::{ProcessOptions, Process, run_program, system_program};
 use vesta_tests::{sandbox, until};
 
-use super::{agent, is_closed_with, json, outcome, user};
+use super::{user_agent, assert_closed_with, ctl_json, login_outcome, user_config};
 
 const PASSWORD: &str = "Passw0rd of Verona";
 
@@ -21,14 +21,14 @@ fn users_nested_groups_and_disabled_accounts_work() {
         ca.issue_for_loopback(directory.path());
         std::fs::set_permissions(format!("{path}/server.key"), std::fs::Permissions::from_mode(0o600)).unwrap();
         let config = format!("{path}/dc/etc/smb.conf");
-        let places = ["pid directory", "ncalrpc dir", "winbindd socket directory", "log file"]
+        let path_options = ["pid directory", "ncalrpc dir", "winbindd socket directory", "log file"]
             .map(|name| format!("{name}={path}/{}", name.replace(' ', "-")));
         let tls = [
             format!("tls keyfile={path}/server.key"),
             format!("tls certfile={path}/server.pem"),
             format!("tls cafile={path}/ca.pem"),
         ];
-        let settings: Vec<_> = places.iter().chain(&tls).map(|setting| format!("--option={setting}")).collect();
+        let settings: Vec<_> = path_options.iter().chain(&tls).map(|setting| format!("--option={setting}")).collect();
         let target = format!("--targetdir={path}/dc");
         let provision = [
             "domain",
@@ -67,42 +67,42 @@ fn users_nested_groups_and_disabled_accounts_work() {
             &system_program("samba"),
             &arguments,
             &directory.path().join("log"),
-            &Place::default(),
+            &ProcessOptions::default(),
         );
         until("Samba to listen", async || tokio::net::TcpStream::connect("127.0.0.1:636").await.ok()).await;
 
-        let options = |more: &str| {
+        let options = |extra_settings: &str| {
             Options::with_overrides(&format!(
                 "authentication.providers = ['ldap']\n[authentication.ldap]\nca_file = {:?}\nbase_dn = 'dc=verona,dc=example'\nsync_interval = '1s'\n\
-             bind_dn = 'administrator@verona.example'\nbind_password = '{PASSWORD}'\nuser_filter = '(&(objectCategory=person)(objectClass=user))'\n{more}",
+             bind_dn = 'administrator@verona.example'\nbind_password = '{PASSWORD}'\nuser_filter = '(&(objectCategory=person)(objectClass=user))'\n{extra_settings}",
                 ca.file
             ))
         };
         let by_principal = Single::start_with(&options("urls = ['ldap://localhost']\nusername_attribute = 'userPrincipalName'\nusername_suffix = '@verona.example'")).await;
-        assert_eq!(outcome(&user(&by_principal.access, "ann", PASSWORD)).await, "PLAIN");
+        assert_eq!(login_outcome(&user_config(&by_principal.access, "ann", PASSWORD)).await, "PLAIN");
         let server = Single::start_with(&options(
             "urls = ['ldaps://localhost']\nusername_attribute = 'sAMAccountName'\nshared_groups = ['Staff']",
         ))
         .await;
         let access = &server.access;
-        assert_eq!(outcome(&user(access, "ann", "wrong")).await, "not-authorized");
+        assert_eq!(login_outcome(&user_config(access, "ann", "wrong")).await, "not-authorized");
         until("the synchronization", async || {
-            (json(access, &format!("ldap status {DOMAIN}")).await["groups"] == 1).then_some(())
+            (ctl_json(access, &format!("ldap status {DOMAIN}")).await["groups"] == 1).then_some(())
         })
         .await;
-        assert_eq!(json(access, "user roster ann@vesta.example").await["items"][0]["contact"], "ben@vesta.example");
-        assert_eq!(json(access, "user profile ben@vesta.example").await["name"], "ben Capulet");
+        assert_eq!(ctl_json(access, "user roster ann@vesta.example").await["items"][0]["contact"], "ben@vesta.example");
+        assert_eq!(ctl_json(access, "user profile ben@vesta.example").await["name"], "ben Capulet");
 
-        let phone = user(access, "ann", PASSWORD).with_device(agent("phone"));
+        let phone = user_config(access, "ann", PASSWORD).with_device(user_agent("phone"));
         let (mut ann, mut ben) =
-            (Player::online("ann", phone.clone()).await, Player::online("ben", user(access, "ben", PASSWORD)).await);
+            (Player::online("ann", phone.clone()).await, Player::online("ben", user_config(access, "ben", PASSWORD)).await);
         tool(&["user", "disable", "ben"]).await;
-        is_closed_with(&mut ben, "disabled").await;
-        assert_eq!(outcome(&user(access, "ben", PASSWORD)).await, "not-authorized");
+        assert_closed_with(&mut ben, "disabled").await;
+        assert_eq!(login_outcome(&user_config(access, "ben", PASSWORD)).await, "not-authorized");
         tool(&["user", "enable", "ben"]).await;
-        assert_eq!(outcome(&user(access, "ben", PASSWORD)).await, "PLAIN");
+        assert_eq!(login_outcome(&user_config(access, "ben", PASSWORD)).await, "PLAIN");
         tool(&["user", "setpassword", "ann", "--newpassword", "An0ther password"]).await;
-        is_closed_with(&mut ann, "password has been changed").await;
-        assert_eq!(outcome(&vesta_client::Config { password: "".into(), ..phone }).await, "not-authorized");
+        assert_closed_with(&mut ann, "password has been changed").await;
+        assert_eq!(login_outcome(&vesta_client::Config { password: "".into(), ..phone }).await, "not-authorized");
     });
 }

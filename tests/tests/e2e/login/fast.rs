@@ -9,13 +9,13 @@ use vesta_client::{Backoff, Client, Event, Security};
 use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single};
 use vesta_tests::ledger::relay::Relay;
 use vesta_tests::player::Player;
-use vesta_tests::process::{Place, start_node};
+use vesta_tests::process::{ProcessOptions, start_node_script};
 use vesta_tests::{postgres, run, within};
 
-use super::{agent, is_closed_with, json, opened, outcome, text, user};
+use super::{user_agent, assert_closed_with, ctl_json, open_tls_stream, login_outcome, to_xml, user_config};
 
 const ANN: &str = "ann@vesta.example";
-const REQUEST: &str = "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>";
+const TOKEN_REQUEST: &str = "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>";
 
 /// Sends `<authenticate/>` from one device, and returns the answer.
 pub(super) async fn authenticate(
@@ -23,27 +23,27 @@ pub(super) async fn authenticate(
     device: &str,
     mechanism: &str,
     message: &[u8],
-    more: &str,
+    extra_xml: &str,
 ) -> (Player, Element) {
-    let (mut player, _) = opened(user(access, "ann", "")).await;
+    let (mut player, _) = open_tls_stream(user_config(access, "ann", "")).await;
     let response = format!("<initial-response>{}</initial-response>", encode_base64(message));
-    player.send(&format!("<authenticate xmlns='{}' mechanism='{mechanism}'>{response}<user-agent id='{device}'/>{more}</authenticate>", ns::SASL2)).await;
+    player.send(&format!("<authenticate xmlns='{}' mechanism='{mechanism}'>{response}<user-agent id='{device}'/>{extra_xml}</authenticate>", ns::SASL2)).await;
     let answer = player.receive_element().await;
     (player, answer)
 }
 
-pub(super) async fn with_password(access: &Access, more: &str) -> (Player, Element) {
-    authenticate(access, "phone", "PLAIN", format!("\0ann\0{PASSWORD}").as_bytes(), more).await
+pub(super) async fn with_password(access: &Access, extra_xml: &str) -> (Player, Element) {
+    authenticate(access, "phone", "PLAIN", format!("\0ann\0{PASSWORD}").as_bytes(), extra_xml).await
 }
 
-async fn with_token(access: &Access, device: &str, token: &str, attributes: &str, more: &str) -> (Player, Element) {
+async fn with_token(access: &Access, device: &str, token: &str, attributes: &str, extra_xml: &str) -> (Player, Element) {
     let message = [b"ann\0", fast::client_proof(&token.into(), b"").expose()].concat();
     authenticate(
         access,
         device,
         "HT-SHA-256-NONE",
         &message,
-        &format!("<fast xmlns='{}' {attributes}/>{more}", ns::FAST),
+        &format!("<fast xmlns='{}' {attributes}/>{extra_xml}", ns::FAST),
     )
     .await
 }
@@ -52,12 +52,12 @@ fn token_in(success: &Element) -> String {
     success
         .child(ns::FAST, "token")
         .and_then(|token| token.attribute("token"))
-        .unwrap_or_else(|| panic!("{}", text(success)))
+        .unwrap_or_else(|| panic!("{}", to_xml(success)))
         .into()
 }
 
-async fn is_refused(access: &Access, device: &str, token: &str, attributes: &str) {
-    let answer = text(&with_token(access, device, token, attributes, "").await.1);
+async fn assert_token_refused(access: &Access, device: &str, token: &str, attributes: &str) {
+    let answer = to_xml(&with_token(access, device, token, attributes, "").await.1);
     assert!(answer.starts_with("<failure") && answer.contains("not-authorized"), "{answer}");
 }
 
@@ -67,44 +67,44 @@ fn a_token_is_refused_when_replayed_superseded_stolen_or_revoked() {
         let server = Single::start().await;
         let access = &server.access;
         access.add_user(ANN).await;
-        let first = token_in(&with_password(access, REQUEST).await.1);
-        is_refused(access, "another device", &first, "").await;
+        let first = token_in(&with_password(access, TOKEN_REQUEST).await.1);
+        assert_token_refused(access, "another device", &first, "").await;
         with_token(access, "phone", &first, "count='1'", "").await;
-        is_refused(access, "phone", &first, "count='1'").await;
-        is_refused(access, "phone", &first, "").await;
+        assert_token_refused(access, "phone", &first, "count='1'").await;
+        assert_token_refused(access, "phone", &first, "").await;
         // The previous token stays valid, because the response that carried its successor may have been lost.
         let second = token_in(&with_token(access, "phone", &first, "count='2'", "").await.1);
         let third = token_in(&with_token(access, "phone", &second, "count='1'", "").await.1);
-        is_refused(access, "phone", &first, "count='3'").await;
+        assert_token_refused(access, "phone", &first, "count='3'").await;
         assert_eq!(with_token(access, "phone", &third, "invalidate='true'", "").await.1.name(), "success");
-        is_refused(access, "phone", &third, "").await;
+        assert_token_refused(access, "phone", &third, "").await;
 
         for (command, undo) in [("passwd", None), ("lock", Some("unlock"))] {
-            let token = token_in(&with_password(access, REQUEST).await.1);
-            access.administer(&["user", command, ANN], &format!("{PASSWORD}\n")).await;
-            is_refused(access, "phone", &token, "").await;
+            let token = token_in(&with_password(access, TOKEN_REQUEST).await.1);
+            access.ctl_with_retry(&["user", command, ANN], &format!("{PASSWORD}\n")).await;
+            assert_token_refused(access, "phone", &token, "").await;
             if let Some(undo) = undo {
-                access.administer(&["user", undo, ANN], "").await;
+                access.ctl_with_retry(&["user", undo, ANN], "").await;
             }
         }
 
         for is_by_user in [true, false] {
-            let (mut phone, success) = with_password(access, &format!("{REQUEST}<bind xmlns='{}'/>", ns::BIND2)).await;
-            let devices = json(access, &format!("user clients {ANN}")).await;
+            let (mut phone, success) = with_password(access, &format!("{TOKEN_REQUEST}<bind xmlns='{}'/>", ns::BIND2)).await;
+            let devices = ctl_json(access, &format!("user clients {ANN}")).await;
             let (device, id) = (&devices["items"][0], devices["items"][0]["id"].as_str().unwrap());
             assert!(device["connected"] == true && device["has_token"] == true, "{device}");
             if is_by_user {
-                let mut desk = Player::logged_in("desk", user(access, "ann", PASSWORD)).await;
+                let mut desk = Player::logged_in("desk", user_config(access, "ann", PASSWORD)).await;
                 assert!(
-                    text(&desk.ask("type='get'", "<list xmlns='urn:xmpp:cam:0'/>").await)
+                    to_xml(&desk.send_iq("type='get'", "<list xmlns='urn:xmpp:cam:0'/>").await)
                         .contains(&format!("id='{id}' type='session' connected='true'"))
                 );
-                desk.ask("type='set'", &format!("<revoke xmlns='urn:xmpp:cam:0' id='{id}'/>")).await;
+                desk.send_iq("type='set'", &format!("<revoke xmlns='urn:xmpp:cam:0' id='{id}'/>")).await;
             } else {
-                access.administer(&["user", "revoke", ANN, id], "").await;
+                access.ctl_with_retry(&["user", "revoke", ANN, id], "").await;
             }
-            is_closed_with(&mut phone, "revoked").await;
-            is_refused(access, "phone", &token_in(&success), "").await;
+            assert_closed_with(&mut phone, "revoked").await;
+            assert_token_refused(access, "phone", &token_in(&success), "").await;
         }
     });
 }
@@ -117,14 +117,14 @@ fn one_exchange_binds_and_enables_features_and_another_resumes() {
         access.add_user(ANN).await;
         let features = "<enable xmlns='urn:xmpp:sm:3' resume='true'/><enable xmlns='urn:xmpp:carbons:2'/><inactive xmlns='urn:xmpp:csi:0'/>";
         let bind = format!("<bind xmlns='{}'><tag>Phone</tag>{features}</bind>", ns::BIND2);
-        let (mut phone, success) = with_password(access, &format!("{REQUEST}{bind}")).await;
+        let (mut phone, success) = with_password(access, &format!("{TOKEN_REQUEST}{bind}")).await;
         let address = success.child(ns::SASL2, "authorization-identifier").unwrap().text();
         assert!(address.starts_with("ann@vesta.example/Phone."), "{address}");
         let enabled = success.child(ns::BIND2, "bound").unwrap().child(ns::STREAM_MANAGEMENT, "enabled").unwrap();
         assert!(phone.receive_element().await.child(ns::BIND, "bind").is_none());
-        phone.vanish();
+        phone.drop_connection();
 
-        let mut desk = Player::online("desk", user(access, "ann", PASSWORD)).await;
+        let mut desk = Player::online("desk", user_config(access, "ann", PASSWORD)).await;
         desk.send("<message to='ben@vesta.example' type='chat'><body>copied</body></message>").await;
         desk.ping().await;
         let elsewhere = Access { starttls: access.starttls[1..].to_vec(), ..access.clone() };
@@ -135,8 +135,8 @@ fn one_exchange_binds_and_enables_features_and_another_resumes() {
             resumed.child(ns::STREAM_MANAGEMENT, "resumed").is_some() && resumed.child(ns::BIND2, "bound").is_none(),
             "{resumed:?}"
         );
-        assert!(text(&phone.receive_element().await).contains("copied"));
-        let session = json(access, &format!("session show {address}")).await;
+        assert!(to_xml(&phone.receive_element().await).contains("copied"));
+        let session = ctl_json(access, &format!("session show {address}")).await;
         assert_eq!(
             (&session["mechanism"], &session["key_exchange"]),
             (&"HT-SHA-256-NONE".into(), &"X25519MLKEM768".into())
@@ -151,8 +151,8 @@ fn one_exchange_binds_and_enables_features_and_another_resumes() {
             &format!("<resume xmlns='urn:xmpp:sm:3' h='0' previd='1-x'/>{bind}"),
         )
         .await;
-        assert!(bound.child(ns::STREAM_MANAGEMENT, "failed").is_some() && text(&bound).contains(&address), "{bound:?}");
-        assert!(text(phone.receive_the_rest().await.last().unwrap()).contains("conflict"));
+        assert!(bound.child(ns::STREAM_MANAGEMENT, "failed").is_some() && to_xml(&bound).contains(&address), "{bound:?}");
+        assert!(to_xml(phone.receive_until_closed().await.last().unwrap()).contains("conflict"));
     });
 }
 
@@ -163,7 +163,7 @@ fn the_client_library_resumes_with_its_token_and_falls_back_to_the_password() {
         let (access, store) = (&server.access, Arc::new(Mutex::new(None)));
         access.add_user(ANN).await;
         let relay = Relay::start(access.direct_tls[0]).await;
-        let mut config = user(access, "ann", PASSWORD).with_device(agent("phone")).with_token_store(store.clone());
+        let mut config = user_config(access, "ann", PASSWORD).with_device(user_agent("phone")).with_token_store(store.clone());
         (config.server, config.reconnect) = (vesta_client::Server::Discover, Some(Backoff::default()));
         let config = config.with_server("127.0.0.1", relay.address.port(), Security::DirectTls);
         let (client, mut events) = Client::connect(config.clone()).await.unwrap();
@@ -172,37 +172,37 @@ fn the_client_library_resumes_with_its_token_and_falls_back_to_the_password() {
         relay.cut();
         within("the resumption", async { while !matches!(events.next().await.unwrap(), Event::Resumed) {} }).await;
         client.ping(None).await.unwrap();
-        assert_eq!(json(access, &format!("session show {address}")).await["mechanism"], "HT-SHA-256-EXPR");
+        assert_eq!(ctl_json(access, &format!("session show {address}")).await["mechanism"], "HT-SHA-256-EXPR");
         assert!(client.session().unwrap().features.child(ns::CLIENT_STATE, "csi").is_some());
         client.close().await;
 
         let without_password = vesta_client::Config { password: "".into(), ..config.clone() };
-        assert_eq!(outcome(&without_password).await, "HT-SHA-256-EXPR");
+        assert_eq!(login_outcome(&without_password).await, "HT-SHA-256-EXPR");
         let revoked = store.load();
-        access.administer(&["user", "passwd", ANN], &format!("{PASSWORD}\n")).await;
-        assert_eq!(outcome(&without_password).await, "not-authorized");
+        access.ctl_with_retry(&["user", "passwd", ANN], &format!("{PASSWORD}\n")).await;
+        assert_eq!(login_outcome(&without_password).await, "not-authorized");
         assert!(store.load().is_none());
         store.save(revoked);
-        assert_eq!(outcome(&config).await, "SCRAM-SHA-512-PLUS");
-        assert_eq!(outcome(&config).await, "HT-SHA-256-EXPR");
+        assert_eq!(login_outcome(&config).await, "SCRAM-SHA-512-PLUS");
+        assert_eq!(login_outcome(&config).await, "HT-SHA-256-EXPR");
     });
 }
 
 #[test]
 fn an_account_with_only_sha1_gains_the_stronger_verifiers() {
     run(async {
-        let database = postgres::database().await;
+        let database = postgres::create_database().await;
         let server = Single::start_with(&Options::with_overrides(&format!("storage.url = '{database}'"))).await;
         server.access.add_user(ANN).await;
         postgres::execute(&database, "DELETE FROM credentials WHERE hash <> (SELECT MIN(hash) FROM credentials)").await;
         let only = |hash| vesta_client::Config {
             mechanisms: vec![Mechanism::Scram { hash, plus: true }],
-            ..user(&server.access, "ann", PASSWORD)
+            ..user_config(&server.access, "ann", PASSWORD)
         };
-        assert_eq!(outcome(&only(Hash::Sha512)).await, "not-authorized");
-        assert_eq!(outcome(&only(Hash::Sha1).with_device(agent("phone"))).await, "SCRAM-SHA-1-PLUS");
+        assert_eq!(login_outcome(&only(Hash::Sha512)).await, "not-authorized");
+        assert_eq!(login_outcome(&only(Hash::Sha1).with_device(user_agent("phone"))).await, "SCRAM-SHA-1-PLUS");
         for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
-            assert!(outcome(&only(hash)).await.starts_with("SCRAM"));
+            assert!(login_outcome(&only(hash)).await.starts_with("SCRAM"));
         }
     });
 }
@@ -212,17 +212,17 @@ fn xmpp_js_logs_in_with_sasl2_and_resumes_with_fast() {
     run(async {
         let server = Single::start().await;
         server.access.add_user(ANN).await;
-        let place = Place {
+        let place = ProcessOptions {
             environment: vec![(
                 "NODE_EXTRA_CA_CERTS".into(),
                 server.access.certificate.certificate.display().to_string(),
             )],
-            ..Place::default()
+            ..ProcessOptions::default()
         };
         let url = format!("xmpp://{}", server.access.starttls[0]);
-        start_node("fast.js", &[&url, DOMAIN, "ann", PASSWORD], &server.directory().join("node.log"), &place)
+        start_node_script("fast.js", &[&url, DOMAIN, "ann", PASSWORD], &server.directory().join("node.log"), &place)
             .await
-            .logs("passed")
+            .wait_for_log("passed")
             .await;
     });
 }

@@ -8,22 +8,22 @@ use vesta_tests::player::Player;
 use vesta_tests::{run, until};
 
 use super::slapd::{BASE, SERVICE_PASSWORD, Slapd, group, person};
-use super::{agent, is_closed_with, json, mechanisms, opened, outcome, text, user};
+use super::{user_agent, assert_closed_with, ctl_json, mechanisms, open_tls_stream, login_outcome, to_xml, user_config};
 
-pub(super) fn options(ca: &Ca, urls: &[String], more: &str) -> Options {
+pub(super) fn options(ca: &Ca, urls: &[String], extra_settings: &str) -> Options {
     Options::with_overrides(&format!(
         "modules.search.enabled = true\nauthentication.providers = ['ldap', 'internal']\n[authentication.ldap]\nurls = {urls:?}\nca_file = {:?}\n\
-         base_dn = '{BASE}'\nbind_dn = 'cn=vesta,{BASE}'\nbind_password = '{SERVICE_PASSWORD}'\n{more}",
+         base_dn = '{BASE}'\nbind_dn = 'cn=vesta,{BASE}'\nbind_password = '{SERVICE_PASSWORD}'\n{extra_settings}",
         ca.file
     ))
 }
 
-pub(super) fn member(access: &Access, name: &str) -> vesta_client::Config {
-    user(access, name, &format!("{name}'s password"))
+pub(super) fn ldap_user(access: &Access, name: &str) -> vesta_client::Config {
+    user_config(access, name, &format!("{name}'s password"))
 }
 
-async fn plain(access: &Access, name: &str, password: &str) -> String {
-    let (mut player, _) = opened(user(access, "x", "")).await;
+async fn plain_login(access: &Access, name: &str, password: &str) -> String {
+    let (mut player, _) = open_tls_stream(user_config(access, "x", "")).await;
     player
         .send(&format!(
             "<auth xmlns='{}' mechanism='PLAIN'>{}</auth>",
@@ -31,11 +31,11 @@ async fn plain(access: &Access, name: &str, password: &str) -> String {
             encode_base64(format!("\0{name}\0{password}").as_bytes())
         ))
         .await;
-    text(&player.receive_element().await)
+    to_xml(&player.receive_element().await)
 }
 
 async fn roster(player: &mut Player) -> Vec<String> {
-    let answer = player.ask("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
+    let answer = player.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
     answer
         .children()
         .flat_map(Element::children)
@@ -57,54 +57,54 @@ fn logins_survive_one_server_and_fail_temporarily_without_any() {
         .await;
         let access = &server.access;
         access.add_user("local@vesta.example").await;
-        assert_eq!(mechanisms(&opened(member(access, "ann")).await.1), ["PLAIN"]);
+        assert_eq!(mechanisms(&open_tls_stream(ldap_user(access, "ann")).await.1), ["PLAIN"]);
         until("the first synchronization", async || {
-            json(access, &format!("ldap status {DOMAIN}")).await["finished"].as_str().map(drop)
+            ctl_json(access, &format!("ldap status {DOMAIN}")).await["finished"].as_str().map(drop)
         })
         .await;
-        assert_eq!(json(access, &format!("user count {DOMAIN}")).await["users"], 1);
+        assert_eq!(ctl_json(access, &format!("user count {DOMAIN}")).await["users"], 1);
 
-        let mut ann = Player::online("ann", member(access, "ann")).await;
-        assert!(text(&ann.ask("type='get'", "<vCard xmlns='vcard-temp'/>").await).contains("<FN>ann Capulet</FN>"));
-        assert_eq!(outcome(&user(access, "local", PASSWORD)).await, "PLAIN");
+        let mut ann = Player::online("ann", ldap_user(access, "ann")).await;
+        assert!(to_xml(&ann.send_iq("type='get'", "<vCard xmlns='vcard-temp'/>").await).contains("<FN>ann Capulet</FN>"));
+        assert_eq!(login_outcome(&user_config(access, "local", PASSWORD)).await, "PLAIN");
         assert!(
             access
                 .ctl(&["user", "passwd", "ann@vesta.example"], "other\n")
                 .await
-                .errors
+                .stderr
                 .contains("the provider ldap manages")
         );
 
-        let wrong = plain(access, "ann", "wrong").await;
+        let wrong = plain_login(access, "ann", "wrong").await;
         assert!(wrong.contains("not-authorized"), "{wrong}");
         for name in ["ann", "nobody"] {
-            let before = first.requests();
-            assert_eq!(plain(access, name, "wrong").await, wrong);
-            assert_eq!(first.requests() - before, 2, "{name}");
+            let before = first.request_count();
+            assert_eq!(plain_login(access, name, "wrong").await, wrong);
+            assert_eq!(first.request_count() - before, 2, "{name}");
         }
         // The LDAP server treats a DN with an empty password as an anonymous bind, which must not count as a login.
-        assert_eq!(plain(access, "ann", "").await, wrong);
+        assert_eq!(plain_login(access, "ann", "").await, wrong);
         for name in ["*", "a*", "ann)(uid=*", "ann\\", "\\61nn", "uid=ann,dc=verona,dc=example", "ann,dc=verona"] {
-            assert_eq!(plain(access, name, "ann's password").await, wrong, "{name}");
+            assert_eq!(plain_login(access, name, "ann's password").await, wrong, "{name}");
         }
-        assert!(plain(access, "ANN", "ann's password").await.starts_with("<success"));
+        assert!(plain_login(access, "ANN", "ann's password").await.starts_with("<success"));
 
         first.process.kill().await;
-        assert_eq!(outcome(&member(access, "ben")).await, "PLAIN");
+        assert_eq!(login_outcome(&ldap_user(access, "ben")).await, "PLAIN");
         second.process.kill().await;
         for name in ["ben", "nobody"] {
-            assert_eq!(outcome(&member(access, name)).await, "temporary-auth-failure");
+            assert_eq!(login_outcome(&ldap_user(access, name)).await, "temporary-auth-failure");
         }
-        assert_eq!(outcome(&user(access, "local", PASSWORD)).await, "PLAIN");
+        assert_eq!(login_outcome(&user_config(access, "local", PASSWORD)).await, "PLAIN");
         assert!(
-            json(access, &format!("ldap sync {DOMAIN}")).await["problems"][0]
+            ctl_json(access, &format!("ldap sync {DOMAIN}")).await["problems"][0]
                 .as_str()
                 .unwrap()
                 .contains("cannot connect")
         );
         ann.ping().await;
         first.restart().await;
-        until("the directory to be back", async || (outcome(&member(access, "ben")).await == "PLAIN").then_some(()))
+        until("the directory to be back", async || (login_outcome(&ldap_user(access, "ben")).await == "PLAIN").then_some(()))
             .await;
     });
 }
@@ -116,10 +116,10 @@ fn a_server_from_an_unknown_ca_gets_no_password() {
         let slapd = Slapd::start(&Ca::new(directory.path(), "unknown"), &person("ann")).await;
         let urls = [format!("ldap://{}", slapd.ldap), format!("ldaps://{}", slapd.ldaps)];
         let server = Single::start_with(&options(&Ca::new(directory.path(), "ca"), &urls, "")).await;
-        assert_eq!(outcome(&member(&server.access, "ann")).await, "temporary-auth-failure");
+        assert_eq!(login_outcome(&ldap_user(&server.access, "ann")).await, "temporary-auth-failure");
         let test = server.access.ctl(&["ldap", "test", DOMAIN], "").await;
-        assert!(test.code != Some(0) && test.out.contains("UnknownIssuer"), "{test:?}");
-        assert_eq!(slapd.requests(), 0);
+        assert!(test.code != Some(0) && test.stdout.contains("UnknownIssuer"), "{test:?}");
+        assert_eq!(slapd.request_count(), 0);
     });
 }
 
@@ -135,43 +135,43 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
         ];
         let slapd =
             Slapd::start(&ca, &(["ann", "ben", "cleo", "dan", "eve"].map(person).concat() + &groups.concat())).await;
-        let more = "sync_interval = '1s'\npage_size = 2\nshared_groups = ['Staff']\nroom_members = ['sales@rooms.vesta.example=sales']\nroles.operator = ['Admins']";
-        let cluster = Cluster::start_with(&options(&ca, &[format!("ldaps://{}", slapd.ldaps)], more)).await;
+        let extra_settings = "sync_interval = '1s'\npage_size = 2\nshared_groups = ['Staff']\nroom_members = ['sales@rooms.vesta.example=sales']\nroles.operator = ['Admins']";
+        let cluster = Cluster::start_with(&options(&ca, &[format!("ldaps://{}", slapd.ldaps)], extra_settings)).await;
         let access = &cluster.access;
-        access.administer(&["room", "create", "sales@rooms.vesta.example", "--owner", "ann@vesta.example"], "").await;
-        let lists = async |command: &str, expected: &[&str]| {
+        access.ctl_with_retry(&["room", "create", "sales@rooms.vesta.example", "--owner", "ann@vesta.example"], "").await;
+        let wait_for_list = async |command: &str, expected: &[&str]| {
             let names = async || {
-                Vec::from_iter(json(access, command).await["items"].as_array().unwrap().iter().map(|it| {
+                Vec::from_iter(ctl_json(access, command).await["items"].as_array().unwrap().iter().map(|it| {
                     it.as_object().unwrap().values().next().unwrap().as_str().unwrap().replace("@vesta.example", "")
                 }))
             };
             until(&format!("{command} to list {expected:?}"), async || (names().await == expected).then_some(())).await;
         };
-        lists("room affiliations sales@rooms.vesta.example", &["ann", "ben", "cleo"]).await;
-        lists("role list", &["ann", "ben"]).await;
-        lists(&format!("user list {DOMAIN}"), &["ann", "ben", "cleo"]).await;
+        wait_for_list("room affiliations sales@rooms.vesta.example", &["ann", "ben", "cleo"]).await;
+        wait_for_list("role list", &["ann", "ben"]).await;
+        wait_for_list(&format!("user list {DOMAIN}"), &["ann", "ben", "cleo"]).await;
 
-        let mut ann = Player::online("ann", member(access, "ann")).await;
+        let mut ann = Player::online("ann", ldap_user(access, "ann")).await;
         assert_eq!(roster(&mut ann).await, ["ben", "cleo"]);
         slapd.change("uid=cleo", "changetype: modify\nreplace: cn\ncn: Cleopatra").await;
         let search = "<query xmlns='jabber:iq:search'><email>cleo@mail.example</email></query>";
-        assert!(text(&ann.ask("type='set' to='search.vesta.example'", search).await).contains("cleo@vesta.example"));
+        assert!(to_xml(&ann.send_iq("type='set' to='search.vesta.example'", search).await).contains("cleo@vesta.example"));
         until("the new name", async || {
-            (json(access, "user profile cleo@vesta.example").await["name"] == "Cleopatra").then_some(())
+            (ctl_json(access, "user profile cleo@vesta.example").await["name"] == "Cleopatra").then_some(())
         })
         .await;
 
-        let phone = member(access, "ben").with_device(agent("phone"));
+        let phone = ldap_user(access, "ben").with_device(user_agent("phone"));
         let mut ben = Player::online("ben", phone.clone()).await;
         slapd.change("uid=ben", "changetype: delete").await;
-        is_closed_with(&mut ben, "disabled").await;
-        assert_eq!(outcome(&phone).await, "not-authorized");
-        lists("room affiliations sales@rooms.vesta.example", &["ann", "cleo"]).await;
-        lists("role list", &["ann"]).await;
+        assert_closed_with(&mut ben, "disabled").await;
+        assert_eq!(login_outcome(&phone).await, "not-authorized");
+        wait_for_list("room affiliations sales@rooms.vesta.example", &["ann", "cleo"]).await;
+        wait_for_list("role list", &["ann"]).await;
         assert_eq!(roster(&mut ann).await, ["cleo"]);
 
         let steps =
-            access.administer(&["ldap", "test", DOMAIN, "--user", "dan", "--password"], "dan's password\n").await;
+            access.ctl_with_retry(&["ldap", "test", DOMAIN, "--user", "dan", "--password"], "dan's password\n").await;
         assert!(steps.contains("read 4 users and 3 groups") && steps.contains("the password is right"), "{steps}");
     });
 }
@@ -184,7 +184,7 @@ fn a_directory_is_set_up_at_run_time_without_showing_its_password() {
         let server = Single::start().await;
         let (access, url, service) = (&server.access, format!("ldap://{}", slapd.ldap), format!("cn=vesta,{BASE}"));
         assert!(
-            access.ctl(&["ldap", "configure", DOMAIN, "--logins", "on"], "").await.errors.contains("urls must list")
+            access.ctl(&["ldap", "configure", DOMAIN, "--logins", "on"], "").await.stderr.contains("urls must list")
         );
         let fields = [
             "--urls",
@@ -199,10 +199,10 @@ fn a_directory_is_set_up_at_run_time_without_showing_its_password() {
             "on",
             "--bind-password",
         ];
-        access.administer(&[&["ldap", "configure", DOMAIN], &fields[..]].concat(), SERVICE_PASSWORD).await;
-        until("the new provider", async || (outcome(&member(access, "ann")).await == "PLAIN").then_some(())).await;
+        access.ctl_with_retry(&[&["ldap", "configure", DOMAIN], &fields[..]].concat(), SERVICE_PASSWORD).await;
+        until("the new provider", async || (login_outcome(&ldap_user(access, "ann")).await == "PLAIN").then_some(())).await;
         for command in [format!("ldap show {DOMAIN}"), format!("setting list --domain {DOMAIN}"), "audit list".into()] {
-            let shown = json(access, &command).await.to_string();
+            let shown = ctl_json(access, &command).await.to_string();
             assert!(shown.contains(&service) && !shown.contains(SERVICE_PASSWORD), "{shown}");
         }
     });
@@ -226,18 +226,18 @@ fn a_login_takes_two_requests_among_50000_users_with_a_group_of_5000() {
         ))
         .await;
         let report = until("the synchronization", async || {
-            Some(json(&server.access, &format!("ldap status {DOMAIN}")).await).filter(|it| it["finished"].is_string())
+            Some(ctl_json(&server.access, &format!("ldap status {DOMAIN}")).await).filter(|it| it["finished"].is_string())
         })
         .await;
         assert_eq!(
             (&report["users"], &report["updated"], &report["problems"]),
             (&50_000.into(), &5_000.into(), &serde_json::json!([]))
         );
-        assert_eq!(outcome(&member(&server.access, "u49999")).await, "PLAIN");
-        let before = slapd.requests();
-        let mut member = Player::online("member", member(&server.access, "u7")).await;
-        assert_eq!(slapd.requests() - before, 2);
+        assert_eq!(login_outcome(&ldap_user(&server.access, "u49999")).await, "PLAIN");
+        let before = slapd.request_count();
+        let mut member = Player::online("member", ldap_user(&server.access, "u7")).await;
+        assert_eq!(slapd.request_count() - before, 2);
         assert_eq!(roster(&mut member).await.len(), 4_999);
-        assert_eq!(json(&server.access, &format!("ldap sync {DOMAIN}")).await["updated"], 0);
+        assert_eq!(ctl_json(&server.access, &format!("ldap sync {DOMAIN}")).await["updated"], 0);
     });
 }

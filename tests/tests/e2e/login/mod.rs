@@ -18,12 +18,12 @@ use vesta_client::{Config, Error, Stream};
 use vesta_tests::deployment::{Access, DOMAIN};
 use vesta_tests::player::Player;
 
-pub fn text(element: &Element) -> String {
+pub fn to_xml(element: &Element) -> String {
     String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
 }
 
 /// A client configuration that allows every SASL mechanism, including PLAIN.
-pub fn user(access: &Access, name: &str, password: &str) -> Config {
+pub fn user_config(access: &Access, name: &str, password: &str) -> Config {
     Config {
         password: password.into(),
         mechanisms: Mechanism::ALL.to_vec(),
@@ -31,12 +31,12 @@ pub fn user(access: &Access, name: &str, password: &str) -> Config {
     }
 }
 
-fn agent(id: &str) -> UserAgent {
+fn user_agent(id: &str) -> UserAgent {
     UserAgent { id: id.into(), software: "Tester".into(), device: "Phone".into() }
 }
 
 /// Tries to log in. Returns the SASL mechanism on success, or the error condition on failure.
-pub async fn outcome(config: &Config) -> String {
+pub async fn login_outcome(config: &Config) -> String {
     match Box::pin(Stream::connect(config)).await {
         Ok((stream, _)) => stream.mechanism().into(),
         Err(Error::Negotiation(Failure::Authentication(failure))) => failure.condition.name().into(),
@@ -45,11 +45,11 @@ pub async fn outcome(config: &Config) -> String {
 }
 
 /// Opens a stream over TLS without authenticating. Returns the client and the stream features.
-pub async fn opened(config: Config) -> (Player, Element) {
+pub async fn open_tls_stream(config: Config) -> (Player, Element) {
     let mut player = Player::new("client", config);
     player.connect().await;
-    player.secure().await;
-    player.open().await;
+    player.start_tls().await;
+    player.open_stream().await;
     let features = player.receive_element().await;
     (player, features)
 }
@@ -58,12 +58,12 @@ fn mechanisms(features: &Element) -> Vec<String> {
     features.child(ns::SASL, "mechanisms").into_iter().flat_map(Element::children).map(Element::text).collect()
 }
 
-pub async fn json(access: &Access, command: &str) -> Value {
+pub async fn ctl_json(access: &Access, command: &str) -> Value {
     let arguments: Vec<_> = ["--json"].into_iter().chain(command.split(' ')).collect();
-    serde_json::from_str(&access.administer(&arguments, "").await).expect("JSON")
+    serde_json::from_str(&access.ctl_with_retry(&arguments, "").await).expect("JSON")
 }
 
-pub async fn is_closed_with(player: &mut Player, words: &str) {
-    let last = player.receive_the_rest().await.pop().map(|error| text(&error)).unwrap_or_default();
-    assert!(last.contains("not-authorized") && last.contains(words), "{last}");
+pub async fn assert_closed_with(player: &mut Player, reason: &str) {
+    let last = player.receive_until_closed().await.pop().map(|error| to_xml(&error)).unwrap_or_default();
+    assert!(last.contains("not-authorized") && last.contains(reason), "{last}");
 }

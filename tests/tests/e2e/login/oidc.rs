@@ -7,22 +7,22 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use vesta_client::xmpp::ns;
 use vesta_client::xmpp::sasl::{decode_base64, encode_base64};
 use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, free_address};
-use vesta_tests::process::{Place, Process, start_node};
+use vesta_tests::process::{ProcessOptions, Process, start_node_script};
 use vesta_tests::run;
 
-use super::{agent, json, opened, outcome, text, user};
+use super::{user_agent, ctl_json, open_tls_stream, login_outcome, to_xml, user_config};
 
 pub(super) const SECRET: &str = "a secret: with & and %";
 
 pub(super) async fn start(port: u16, log: &Path) -> Process {
-    let mut provider = start_node("provider.js", &[&port.to_string()], log, &Place::default()).await;
-    provider.logs("listening").await;
+    let mut provider = start_node_script("provider.js", &[&port.to_string()], log, &ProcessOptions::default()).await;
+    provider.wait_for_log("listening").await;
     provider
 }
 
 pub(super) fn bearer(access: &Access, name: &str, token: &str) -> vesta_client::Config {
     let token = vesta_client::xmpp::Secret::from(token);
-    user(access, name, "").with_access_token(move || std::future::ready(Ok(token.clone())))
+    user_config(access, name, "").with_access_token(move || std::future::ready(Ok(token.clone())))
 }
 
 #[test]
@@ -39,11 +39,11 @@ fn only_valid_tokens_of_the_provider_log_in() {
         let mint = async |query: &str| {
             http.get(format!("http://{address}/mint?{query}")).send().await.unwrap().text().await.unwrap()
         };
-        let try_token = async |name: &str, token: &str| outcome(&bearer(access, name, token)).await;
+        let try_token = async |name: &str, token: &str| login_outcome(&bearer(access, name, token)).await;
 
         let jwt = mint("user=ann&jwt={}").await;
         assert_eq!(try_token("ann", &jwt).await, "OAUTHBEARER");
-        assert_eq!(json(access, "user profile ann@vesta.example").await["name"], "ann of Verona");
+        assert_eq!(ctl_json(access, "user profile ann@vesta.example").await["name"], "ann of Verona");
         assert_eq!(try_token("ben", &jwt).await, "invalid-authzid");
         for claims in [
             r#"{"exp":1000000000}"#,
@@ -73,8 +73,8 @@ fn only_valid_tokens_of_the_provider_log_in() {
 
         let opaque = mint("user=ben").await;
         assert_eq!(try_token("ben", &mint("user=ben&client=other").await).await, "not-authorized");
-        let phone = bearer(access, "ben", &opaque).with_device(agent("phone"));
-        assert_eq!((outcome(&phone).await, outcome(&phone).await), ("OAUTHBEARER".into(), "HT-SHA-256-EXPR".into()));
+        let phone = bearer(access, "ben", &opaque).with_device(user_agent("phone"));
+        assert_eq!((login_outcome(&phone).await, login_outcome(&phone).await), ("OAUTHBEARER".into(), "HT-SHA-256-EXPR".into()));
         let revocation = http
             .post(format!("http://{address}/token/revocation"))
             .basic_auth("vesta", Some("a+secret%3A+with+%26+and+%25"));
@@ -87,7 +87,7 @@ fn only_valid_tokens_of_the_provider_log_in() {
         assert_eq!(try_token("ben", &opaque).await, "not-authorized");
 
         // A client without a token is sent the provider's discovery URL. A client with a token need not send its JID.
-        let (mut client, _) = opened(user(access, "x", "")).await;
+        let (mut client, _) = open_tls_stream(user_config(access, "x", "")).await;
         let auth = |token: &str| {
             format!(
                 "<auth xmlns='{}' mechanism='OAUTHBEARER'>{}</auth>",
@@ -99,14 +99,14 @@ fn only_valid_tokens_of_the_provider_log_in() {
         let challenge = String::from_utf8(decode_base64(&client.receive_element().await.text()).unwrap()).unwrap();
         assert!(challenge.contains(&format!("http://{address}/.well-known/openid-configuration")), "{challenge}");
         client.send(&format!("<response xmlns='{}'>AQ==</response>", ns::SASL)).await;
-        assert!(text(&client.receive_element().await).contains("not-authorized"));
+        assert!(to_xml(&client.receive_element().await).contains("not-authorized"));
         client.send(&auth(&mint("user=cleo&jwt={}").await)).await;
         assert_eq!(client.receive_element().await.name(), "success");
-        assert_eq!(json(access, "user show cleo@vesta.example").await["status"], "active");
-        access.administer(&["user", "lock", "cleo@vesta.example"], "").await;
+        assert_eq!(ctl_json(access, "user show cleo@vesta.example").await["status"], "active");
+        access.ctl_with_retry(&["user", "lock", "cleo@vesta.example"], "").await;
         assert_eq!(try_token("cleo", &mint("user=cleo&jwt={}").await).await, "account-disabled");
 
-        let steps = access.administer(&["oidc", "test", DOMAIN, "--token"], &jwt).await;
+        let steps = access.ctl_with_retry(&["oidc", "test", DOMAIN, "--token"], &jwt).await;
         assert!(
             steps.contains("accepts the client id and secret") && steps.contains("valid for ann@vesta.example"),
             "{steps}"

@@ -5,16 +5,16 @@ use vesta_tests::pki::Ca;
 use vesta_tests::player::Player;
 use vesta_tests::{run, until};
 
-use super::ldap::member;
+use super::ldap::ldap_user;
 use super::oidc::{SECRET, bearer};
-use super::policy::certified;
+use super::policy::user_with_certificate;
 use super::slapd::{BASE, SERVICE_PASSWORD, Slapd, group, person};
-use super::{is_closed_with, json, ldap, oidc, opened, outcome, text, user};
+use super::{assert_closed_with, ctl_json, ldap, oidc, open_tls_stream, login_outcome, to_xml, user_config};
 use crate::plugins::ctl;
-use crate::verona::address;
+use crate::fixtures::address;
 
 async fn provider_of(access: &Access, name: &str) -> serde_json::Value {
-    json(access, &format!("user show {}", address(name))).await["provider"].take()
+    ctl_json(access, &format!("user show {}", address(name))).await["provider"].take()
 }
 
 async fn set_providers(access: &Access, providers: &str) {
@@ -22,7 +22,7 @@ async fn set_providers(access: &Access, providers: &str) {
 }
 
 #[test]
-fn a_stored_password_ends_when_the_directory_takes_its_account_over() {
+fn stored_password_stops_working_when_ldap_takes_over_the_account() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
         let (ca, admins) = (Ca::new(directory.path(), "ca"), group("admins", ["uid=bot"]));
@@ -38,48 +38,48 @@ fn a_stored_password_ends_when_the_directory_takes_its_account_over() {
             access.add_user(&address(name)).await;
         }
         ctl(access, &format!("role grant {} administrator", address("boss"))).await;
-        let mut ben = Player::online("ben", user(access, "ben", PASSWORD)).await;
+        let mut ben = Player::online("ben", user_config(access, "ben", PASSWORD)).await;
         set_providers(access, "ldap,internal").await;
         until("the directory to take ann's account over", async || {
-            (outcome(&member(access, "ann")).await == "PLAIN").then_some(())
+            (login_outcome(&ldap_user(access, "ann")).await == "PLAIN").then_some(())
         })
         .await;
-        assert_eq!(outcome(&user(access, "bot", PASSWORD)).await, "PLAIN");
+        assert_eq!(login_outcome(&user_config(access, "bot", PASSWORD)).await, "PLAIN");
 
         // Ben never logs in through LDAP. The LDAP entry `bot` is created after the internal account of that name.
         for entry in [person("bot"), admins] {
             let (dn, attributes) = entry.trim_start_matches("dn: ").split_once('\n').unwrap();
             slapd.change(dn.split(',').next().unwrap(), &format!("changetype: add\n{}", attributes.trim_end())).await;
         }
-        let problems = json(access, &format!("ldap sync {DOMAIN}")).await["problems"].to_string();
+        let problems = ctl_json(access, &format!("ldap sync {DOMAIN}")).await["problems"].to_string();
         assert!(problems.contains("set-provider boss@") && problems.contains("set-provider bot@"), "{problems}");
-        is_closed_with(&mut ben, "another identity provider").await;
+        assert_closed_with(&mut ben, "another identity provider").await;
         assert!(!ctl(access, "role list").await.contains("bot@"));
         assert!(ctl(access, "audit list").await.contains("provider ldap"));
         for name in ["boss", "bot"] {
-            assert_eq!(outcome(&member(access, name)).await, "not-authorized", "{name}");
-            assert_eq!(outcome(&user(access, name, PASSWORD)).await, "PLAIN", "{name}");
+            assert_eq!(login_outcome(&ldap_user(access, name)).await, "not-authorized", "{name}");
+            assert_eq!(login_outcome(&user_config(access, name, PASSWORD)).await, "PLAIN", "{name}");
         }
 
         ctl(access, &format!("user set-provider {} ldap", address("boss"))).await;
-        assert_eq!(outcome(&member(access, "boss")).await, "PLAIN");
+        assert_eq!(login_outcome(&ldap_user(access, "boss")).await, "PLAIN");
         assert_eq!(provider_of(access, "boss").await, "ldap");
         for name in ["ann", "ben", "boss"] {
             slapd.change(&format!("uid={name}"), "changetype: delete").await;
-            assert_eq!(outcome(&user(access, name, PASSWORD)).await, "not-authorized", "{name}");
+            assert_eq!(login_outcome(&user_config(access, name, PASSWORD)).await, "not-authorized", "{name}");
         }
         slapd.process.kill().await;
-        assert_eq!(outcome(&user(access, "ann", PASSWORD)).await, "temporary-auth-failure");
+        assert_eq!(login_outcome(&user_config(access, "ann", PASSWORD)).await, "temporary-auth-failure");
         set_providers(access, "internal").await;
         until("the host to forget the directory", async || {
-            (outcome(&user(access, "ann", PASSWORD)).await == "not-authorized").then_some(())
+            (login_outcome(&user_config(access, "ann", PASSWORD)).await == "not-authorized").then_some(())
         })
         .await;
         let refused = access.ctl(&["user", "passwd", &address("ann")], "a new one\n").await;
-        assert!(refused.errors.contains("the provider ldap manages"), "{refused:?}");
-        access.administer(&["user", "set-provider", &address("ann"), "internal", "--password"], "a new one\n").await;
+        assert!(refused.stderr.contains("the provider ldap manages"), "{refused:?}");
+        access.ctl_with_retry(&["user", "set-provider", &address("ann"), "internal", "--password"], "a new one\n").await;
         assert_eq!(provider_of(access, "ann").await, "internal");
-        assert_ne!(outcome(&user(access, "ann", "a new one")).await, "not-authorized");
+        assert_ne!(login_outcome(&user_config(access, "ann", "a new one")).await, "not-authorized");
     });
 }
 
@@ -93,26 +93,26 @@ fn a_certificate_opens_an_account_only_while_the_directory_admits_its_user() {
         let providers = format!("['certificate', 'ldap']\nauthentication.client_ca_file = {:?}", ca.file);
         options.overrides = options.overrides.replace("['ldap', 'internal']", &providers);
         let server = Single::start_with(&options).await;
-        let holder = |name| certified(&server.access, name, &ca, &[&address(name)]);
-        let mut ann = Player::online("ann", holder("ann")).await;
-        assert_eq!(outcome(&holder("sensor")).await, "EXTERNAL");
+        let certificate_user = |name| user_with_certificate(&server.access, name, &ca, &[&address(name)]);
+        let mut ann = Player::online("ann", certificate_user("ann")).await;
+        assert_eq!(login_outcome(&certificate_user("sensor")).await, "EXTERNAL");
 
         slapd.change("uid=ann", "changetype: delete").await;
-        assert_eq!(outcome(&holder("ann")).await, "account-disabled");
-        json(&server.access, &format!("ldap sync {DOMAIN}")).await;
-        is_closed_with(&mut ann, "disabled").await;
+        assert_eq!(login_outcome(&certificate_user("ann")).await, "account-disabled");
+        ctl_json(&server.access, &format!("ldap sync {DOMAIN}")).await;
+        assert_closed_with(&mut ann, "disabled").await;
         slapd.process.kill().await;
-        assert_eq!(outcome(&holder("ann")).await, "account-disabled");
-        assert_eq!(outcome(&holder("sensor")).await, "EXTERNAL");
+        assert_eq!(login_outcome(&certificate_user("ann")).await, "account-disabled");
+        assert_eq!(login_outcome(&certificate_user("sensor")).await, "EXTERNAL");
     });
 }
 
 async fn register(access: &Access, name: &str) -> String {
-    let (mut player, _) = opened(user(access, name, "")).await;
+    let (mut player, _) = open_tls_stream(user_config(access, name, "")).await;
     let query =
         format!("<query xmlns='jabber:iq:register'><username>{name}</username><password>{PASSWORD}</password></query>");
     player.send(&format!("<iq type='set' id='r'>{query}</iq>")).await;
-    text(&player.receive_element().await)
+    to_xml(&player.receive_element().await)
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn single_sign_on_shares_no_account_with_a_stranger_and_gets_no_stored_role() {
         let (access, http) = (&cluster.access, reqwest::Client::builder().no_proxy().build().unwrap());
         let sign_on = async |name: &str, at_provider: &str| {
             let minted = http.get(format!("http://{issuer}/mint?user={at_provider}&jwt={{}}")).send().await.unwrap();
-            outcome(&bearer(access, name, &minted.text().await.unwrap())).await
+            login_outcome(&bearer(access, name, &minted.text().await.unwrap())).await
         };
         assert!(register(access, "chief").await.contains("type='result'"));
         assert!(register(access, "warden").await.contains("<conflict"));
@@ -142,20 +142,20 @@ fn single_sign_on_shares_no_account_with_a_stranger_and_gets_no_stored_role() {
             assert_eq!(sign_on(name, at_provider).await, "not-authorized", "{at_provider}");
         }
 
-        let mut stranger = Player::online("stranger", user(access, "chief", PASSWORD)).await;
+        let mut stranger = Player::online("stranger", user_config(access, "chief", PASSWORD)).await;
         ctl(access, &format!("user set-provider {} oidc", address("chief"))).await;
-        is_closed_with(&mut stranger, "another identity provider").await;
+        assert_closed_with(&mut stranger, "another identity provider").await;
         for name in ["chief", "ann"] {
             assert_eq!(sign_on(name, name).await, "OAUTHBEARER", "{name}");
-            assert_eq!(outcome(&user(access, name, PASSWORD)).await, "not-authorized", "{name}");
+            assert_eq!(login_outcome(&user_config(access, name, PASSWORD)).await, "not-authorized", "{name}");
             let refused = access.ctl(&["user", "passwd", &address(name)], "mine\n").await;
-            assert!(refused.errors.contains("the provider oidc manages"), "{refused:?}");
+            assert!(refused.stderr.contains("the provider oidc manages"), "{refused:?}");
         }
     });
 }
 
 #[test]
-fn roles_from_a_directory_end_when_it_leaves_the_list() {
+fn ldap_roles_are_revoked_when_the_provider_is_removed() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
         let ca = Ca::new(directory.path(), "ca");
@@ -169,7 +169,7 @@ fn roles_from_a_directory_end_when_it_leaves_the_list() {
         let access = &server.access;
         set_providers(access, "ldap,internal").await;
         until("ann's role", async || ctl(access, "role list").await.contains("ann@").then_some(())).await;
-        assert!(!access.ctl(&["console", "setup"], "").await.errors.is_empty());
+        assert!(!access.ctl(&["console", "setup"], "").await.stderr.is_empty());
 
         set_providers(access, "internal").await;
         assert_eq!(ctl(access, "role list").await, "");

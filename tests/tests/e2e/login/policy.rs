@@ -13,7 +13,7 @@ use vesta_tests::pki::Ca;
 use vesta_tests::player::Player;
 use vesta_tests::{run, until};
 
-use super::{agent, json, mechanisms, opened, outcome, text, user};
+use super::{user_agent, ctl_json, mechanisms, open_tls_stream, login_outcome, to_xml, user_config};
 
 fn tls(
     access: &Access,
@@ -32,7 +32,7 @@ fn tls(
 }
 
 /// A client configuration with a client certificate for these JIDs.
-pub(super) fn certified(access: &Access, name: &str, ca: &Ca, addresses: &[&str]) -> Config {
+pub(super) fn user_with_certificate(access: &Access, name: &str, ca: &Ca, addresses: &[&str]) -> Config {
     let name_of = |address: &&str| {
         SanType::OtherName((vec![1, 3, 6, 1, 5, 5, 7, 8, 5], OtherNameValue::Utf8String(address.to_string())))
     };
@@ -40,7 +40,7 @@ pub(super) fn certified(access: &Access, name: &str, ca: &Ca, addresses: &[&str]
     let key = PrivateKeyDer::try_from(issued.key.serialize_der()).expect("a key");
     let tls =
         tls(access, &rustls::version::TLS13, true).with_client_auth_cert(vec![issued.certificate.der().clone()], key);
-    user(access, name, "").with_client_certificate(Arc::new(tls.expect("a certificate that fits its key")))
+    user_config(access, name, "").with_client_certificate(Arc::new(tls.expect("a certificate that fits its key")))
 }
 
 #[test]
@@ -54,14 +54,14 @@ fn a_certificate_logs_in_only_as_an_address_that_the_ca_has_certified() {
         )))
         .await;
         let log_in = async |name: &str, ca: &Ca, addresses: &[&str]| {
-            outcome(&certified(&server.access, name, ca, addresses)).await
+            login_outcome(&user_with_certificate(&server.access, name, ca, addresses)).await
         };
         assert_eq!(log_in("ann", &ca, &["ben@vesta.example", "ann@vesta.example"]).await, "EXTERNAL");
         assert_eq!(log_in("ann", &ca, &["ben@vesta.example"]).await, "invalid-authzid");
         for (ca, addresses) in [(&unknown, &["ann@vesta.example"][..]), (&ca, &[]), (&ca, &["ann@other.example"])] {
             assert!(log_in("ann", ca, addresses).await.contains("offers no mechanism"));
         }
-        assert_eq!(json(&server.access, &format!("user count {DOMAIN}")).await["users"], 1);
+        assert_eq!(ctl_json(&server.access, &format!("user count {DOMAIN}")).await["users"], 1);
     });
 }
 
@@ -73,29 +73,29 @@ fn guests_chat_locally_and_leave_nothing_behind() {
             Options { hosts: vec![guests.into()], ..Options::with_overrides("federation.starttls = ['127.0.0.1:0']") };
         let server = Single::start_with(&options).await;
         let access = &server.access;
-        access.administer(&["setting", "set", "authentication.providers", "anonymous", "--domain", guests], "").await;
+        access.ctl_with_retry(&["setting", "set", "authentication.providers", "anonymous", "--domain", guests], "").await;
         let config = access.client(guests, 0).anonymous();
         until("the new provider", async || {
-            (mechanisms(&opened(config.clone()).await.1) == ["ANONYMOUS"]).then_some(())
+            (mechanisms(&open_tls_stream(config.clone()).await.1) == ["ANONYMOUS"]).then_some(())
         })
         .await;
-        assert!(outcome(&user(access, "ann", "").anonymous()).await.contains("offers no mechanism"));
+        assert!(login_outcome(&user_config(access, "ann", "").anonymous()).await.contains("offers no mechanism"));
         access.add_user("ann@vesta.example").await;
-        let mut ann = Player::online("ann", user(access, "ann", PASSWORD)).await;
-        for config in [config.clone(), config.with_device(agent("kiosk"))] {
+        let mut ann = Player::online("ann", user_config(access, "ann", PASSWORD)).await;
+        for config in [config.clone(), config.with_device(user_agent("kiosk"))] {
             let mut guest = Player::online("guest", config).await;
             assert!(
-                text(&guest.ask("type='get'", "<query xmlns='http://jabber.org/protocol/disco#info'/>").await)
+                to_xml(&guest.send_iq("type='get'", "<query xmlns='http://jabber.org/protocol/disco#info'/>").await)
                     .contains("type='anonymous'")
             );
             guest.send("<message to='ann@vesta.example' type='chat'><body>hello</body></message><message to='x@remote.example' type='chat'/>").await;
-            ann.wait_for("the greeting", |it| text(it).contains("hello")).await;
-            guest.wait_for("the refusal", |it| text(it).contains("not-allowed")).await;
+            ann.wait_for("the greeting", |it| to_xml(it).contains("hello")).await;
+            guest.wait_for("the refusal", |it| to_xml(it).contains("not-allowed")).await;
             assert_reaches_no_other_server_indirectly(&mut guest, guests).await;
-            assert_eq!(json(access, &format!("user count {guests}")).await["users"], 1);
-            guest.leave().await;
+            assert_eq!(ctl_json(access, &format!("user count {guests}")).await["users"], 1);
+            guest.close_stream().await;
             until("the account's removal", async || {
-                (json(access, &format!("user count {guests}")).await["users"] == 0).then_some(())
+                (ctl_json(access, &format!("user count {guests}")).await["users"] == 0).then_some(())
             })
             .await;
         }
@@ -115,19 +115,19 @@ fn weak_passwords_and_weak_connections_are_refused_with_the_reason() {
         let access = &server.access;
         for (password, reason) in [("short", "fewer than 12 characters"), ("Correct Horse Battery", "common passwords")]
         {
-            let errors = access.ctl(&["user", "add", "ann@vesta.example"], password).await.errors;
+            let errors = access.ctl(&["user", "add", "ann@vesta.example"], password).await.stderr;
             assert!(errors.contains(reason), "{errors}");
         }
         access.add_user("ann@vesta.example").await;
-        let ann = user(access, "ann", PASSWORD);
-        assert_eq!(outcome(&ann).await, "SCRAM-SHA-512-PLUS");
-        assert!(!text(&opened(ann.clone()).await.1).contains("HT-SHA-256-NONE"));
+        let ann = user_config(access, "ann", PASSWORD);
+        assert_eq!(login_outcome(&ann).await, "SCRAM-SHA-512-PLUS");
+        assert!(!to_xml(&open_tls_stream(ann.clone()).await.1).contains("HT-SHA-256-NONE"));
         let unbound = vec![Mechanism::Plain, Mechanism::Scram { hash: Hash::Sha256, plus: false }];
-        assert!(outcome(&Config { mechanisms: unbound, ..ann.clone() }).await.contains("offers no mechanism"));
+        assert!(login_outcome(&Config { mechanisms: unbound, ..ann.clone() }).await.contains("offers no mechanism"));
         for (version, reason) in
             [(&rustls::version::TLS12, "requires TLS 1.3"), (&rustls::version::TLS13, "X25519MLKEM768")]
         {
-            let refusal = outcome(
+            let refusal = login_outcome(
                 &ann.clone().with_trust(Trust::Custom(Arc::new(tls(access, version, false).with_no_client_auth()))),
             )
             .await;
@@ -143,14 +143,14 @@ async fn assert_reaches_no_other_server_indirectly(guest: &mut Player, host: &st
     const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
     let (room, remote) = (format!("lobby@rooms.{host}"), "x@remote.example");
     guest.send(&format!("<presence to='{room}/guest'><x xmlns='{MUC}'/></presence>")).await;
-    guest.wait_for("the subject", |it| text(it).contains("<subject")).await;
+    guest.wait_for("the subject", |it| to_xml(it).contains("<subject")).await;
     guest
         .send(&format!("<message to='{room}' id='invite'><x xmlns='{MUC}#user'><invite to='{remote}'/></x></message>"))
         .await;
     assert!(
-        text(&guest.wait_for("the refusal", |it| it.attribute("id") == Some("invite")).await).contains("Guests cannot")
+        to_xml(&guest.wait_for("the refusal", |it| it.attribute("id") == Some("invite")).await).contains("Guests cannot")
     );
-    guest.ask("type='set'", &format!("<pubsub xmlns='{PUBSUB}'><create node='n'/></pubsub>")).await;
+    guest.send_iq("type='set'", &format!("<pubsub xmlns='{PUBSUB}'><create node='n'/></pubsub>")).await;
     let admins = format!("<field var='muc#roomconfig_roomadmins'><value>{remote}</value></field>");
     let subscription =
         format!("<subscriptions node='n'><subscription jid='{remote}' subscription='subscribed'/></subscriptions>");
@@ -166,7 +166,7 @@ async fn assert_reaches_no_other_server_indirectly(guest: &mut Player, host: &st
         (String::new(), format!("<pubsub xmlns='{PUBSUB}#owner'>{subscription}</pubsub>")),
         (String::new(), "<enable xmlns='urn:xmpp:push:0' jid='push.remote.example' node='n'/>".into()),
     ] {
-        let answer = text(&guest.ask(&format!("type='set' {to}"), &request).await);
+        let answer = to_xml(&guest.send_iq(&format!("type='set' {to}"), &request).await);
         assert!(answer.contains("Guests cannot"), "{answer}");
     }
 }

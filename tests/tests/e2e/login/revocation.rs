@@ -7,26 +7,26 @@ use vesta_tests::player::Player;
 use vesta_tests::run;
 
 use super::fast::with_password;
-use super::{agent, is_closed_with, json, opened, text, user};
+use super::{user_agent, assert_closed_with, ctl_json, open_tls_stream, to_xml, user_config};
 use crate::plugins::ctl;
-use crate::verona::address;
+use crate::fixtures::address;
 
 const ANN: &str = "ann@vesta.example";
 const BIND: &str = "<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>";
 
 /// Returns a stream that has authenticated but has not bound a resource.
-async fn unbound(access: &Access) -> Player {
-    let (mut player, _) = opened(user(access, "ann", "")).await;
+async fn unbound_stream(access: &Access) -> Player {
+    let (mut player, _) = open_tls_stream(user_config(access, "ann", "")).await;
     let message = encode_base64(format!("\0ann\0{PASSWORD}").as_bytes());
     player.send(&format!("<auth xmlns='{}' mechanism='PLAIN'>{message}</auth>", ns::SASL)).await;
     assert_eq!(player.receive_element().await.name(), "success");
     player.stream().restart();
-    player.open().await;
+    player.open_stream().await;
     player.receive_element().await;
     player
 }
 
-async fn streams_from_before_get_no_session(access: &Access) {
+async fn assert_revoked_streams_cannot_bind(access: &Access) {
     access.add_user(ANN).await;
     for commands in [
         &["user passwd ANN"][..],
@@ -35,54 +35,54 @@ async fn streams_from_before_get_no_session(access: &Access) {
         &["user remove ANN", "user add ANN"],
         &["user lock ANN"],
     ] {
-        let mut streams = [unbound(access).await, with_password(access, "").await.0];
+        let mut streams = [unbound_stream(access).await, with_password(access, "").await.0];
         for command in commands {
-            access.administer(&Vec::from_iter(command.replace("ANN", ANN).split(' ')), &format!("{PASSWORD}\n")).await;
+            access.ctl_with_retry(&Vec::from_iter(command.replace("ANN", ANN).split(' ')), &format!("{PASSWORD}\n")).await;
         }
         for stream in &mut streams {
             stream.send(BIND).await;
-            is_closed_with(stream, "").await;
+            assert_closed_with(stream, "").await;
         }
     }
     ctl(access, &format!("user unlock {ANN}")).await;
     let (mut revoked, _) = with_password(access, "").await;
-    let device = json(access, &format!("user clients {ANN}")).await["items"][0]["id"].take();
+    let device = ctl_json(access, &format!("user clients {ANN}")).await["items"][0]["id"].take();
     ctl(access, &format!("user revoke {ANN} {}", device.as_str().expect("an id"))).await;
     revoked.send(BIND).await;
-    is_closed_with(&mut revoked, "revoked").await;
+    assert_closed_with(&mut revoked, "revoked").await;
 
-    let mut current = unbound(access).await;
+    let mut current = unbound_stream(access).await;
     current.send(BIND).await;
     assert_eq!(current.receive_element().await.attribute("type"), Some("result"));
 }
 
 #[test]
-fn a_stream_gets_no_session_after_its_access_has_ended() {
+fn stream_cannot_bind_after_its_access_is_revoked() {
     run(async {
-        streams_from_before_get_no_session(&Single::start().await.access).await;
-        streams_from_before_get_no_session(&Cluster::start().await.access).await;
+        assert_revoked_streams_cannot_bind(&Single::start().await.access).await;
+        assert_revoked_streams_cannot_bind(&Cluster::start().await.access).await;
     });
 }
 
 #[test]
-fn a_stream_from_before_a_new_password_cannot_resume_the_session_that_has_set_it() {
+fn stream_authenticated_with_the_old_password_cannot_resume() {
     run(async {
         let server = Single::start_with(&Options::with_overrides("modules.registration.enabled = true")).await;
         server.access.add_user(ANN).await;
         let (mut thief, mut ann) =
-            (unbound(&server.access).await, Player::logged_in("ann", user(&server.access, "ann", PASSWORD)).await);
+            (unbound_stream(&server.access).await, Player::logged_in("ann", user_config(&server.access, "ann", PASSWORD)).await);
         ann.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
         let id = ann.receive_element().await.attribute("id").expect("resumption").to_owned();
         let change = "<query xmlns='jabber:iq:register'><username>ann</username><password>another</password></query>";
-        assert_eq!(ann.ask("type='set'", change).await.attribute("type"), Some("result"));
+        assert_eq!(ann.send_iq("type='set'", change).await.attribute("type"), Some("result"));
         thief.send(&format!("<resume xmlns='urn:xmpp:sm:3' previd='{id}' h='1'/>")).await;
-        assert!(text(&thief.receive_element().await).contains("not-authorized"));
+        assert!(to_xml(&thief.receive_element().await).contains("not-authorized"));
         ann.ping().await;
     });
 }
 
 #[test]
-fn push_registrations_end_with_their_device_and_with_the_password() {
+fn device_revocation_and_password_change_remove_push_registrations() {
     run(async {
         let server = Single::start().await;
         let access = &server.access;
@@ -90,23 +90,23 @@ fn push_registrations_end_with_their_device_and_with_the_password() {
         access.add_user(&address("pusher")).await;
         let mut pusher = Player::online("pusher", access.client(&format!("pusher@{DOMAIN}/app"), 0)).await;
         let enable = async |device: &str| {
-            let mut ann = Player::logged_in("ann", user(access, "ann", PASSWORD).with_device(agent(device))).await;
+            let mut ann = Player::logged_in("ann", user_config(access, "ann", PASSWORD).with_device(user_agent(device))).await;
             let request = format!("<enable xmlns='urn:xmpp:push:0' jid='pusher@{DOMAIN}/app' node='{device}'/>");
-            assert_eq!(ann.ask("type='set'", &request).await.attribute("type"), Some("result"));
-            ann.leave().await;
+            assert_eq!(ann.send_iq("type='set'", &request).await.attribute("type"), Some("result"));
+            ann.close_stream().await;
         };
         // Notifications are sent in registration order, so the first one proves that no older registration remains.
         let mut first_notified = async |expected: &str| {
             pusher.send(&format!("<message to='{ANN}' type='chat'><body>wake up</body></message>")).await;
-            let notification = text(&pusher.wait_for("a notification", |it| text(it).contains("<publish")).await);
+            let notification = to_xml(&pusher.wait_for("a notification", |it| to_xml(it).contains("<publish")).await);
             assert!(notification.contains(&format!("node='{expected}'")), "{notification}");
         };
         enable("stolen").await;
-        let device = json(access, &format!("user clients {ANN}")).await["items"][0]["id"].take();
+        let device = ctl_json(access, &format!("user clients {ANN}")).await["items"][0]["id"].take();
         enable("kept").await;
         ctl(access, &format!("user revoke {ANN} {}", device.as_str().unwrap())).await;
         first_notified("kept").await;
-        access.administer(&["user", "passwd", ANN], &format!("{PASSWORD}\n")).await;
+        access.ctl_with_retry(&["user", "passwd", ANN], &format!("{PASSWORD}\n")).await;
         enable("new").await;
         first_notified("new").await;
     });
@@ -120,11 +120,11 @@ fn a_registration_without_an_address_is_for_the_host_of_its_stream() {
             ..Options::with_overrides("modules.registration.enabled = true")
         };
         let server = Single::start_with(&options).await;
-        let (mut player, _) = opened(server.access.client("ann@other.vesta.example", 0)).await;
+        let (mut player, _) = open_tls_stream(server.access.client("ann@other.vesta.example", 0)).await;
         player.send("<iq type='set' id='r'><query xmlns='jabber:iq:register'><username>ann</username><password>pw</password></query></iq>").await;
         assert_eq!(player.receive_element().await.attribute("type"), Some("result"));
         for (host, users) in [(DOMAIN, 0), ("other.vesta.example", 1)] {
-            assert_eq!(json(&server.access, &format!("user count {host}")).await["users"], users, "{host}");
+            assert_eq!(ctl_json(&server.access, &format!("user count {host}")).await["users"], users, "{host}");
         }
     });
 }

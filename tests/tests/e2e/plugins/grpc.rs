@@ -6,11 +6,11 @@ use vesta_tests::{run, until};
 
 use super::{ctl, online, start_python};
 use crate::federation::user::{User, xml};
-use crate::login::{json, outcome, user};
-use crate::verona::address;
+use crate::login::{ctl_json, login_outcome, user_config};
+use crate::fixtures::address;
 
 /// Sends `word` repeatedly until the recipient receives it as `expected`.
-async fn until_arrives_as(from: &User, to: &mut User, word: &str, expected: &str) {
+async fn send_until_received_as(from: &User, to: &mut User, word: &str, expected: &str) {
     until(expected, async || {
         from.send(format!("<message to='{}' type='chat' id='probe'><body>{word}</body></message>", to.full));
         xml(&to.expect(&["id='probe'"]).await).contains(&format!("<body>{expected}</body>")).then_some(())
@@ -38,10 +38,10 @@ fn the_word_filter_is_added_disabled_and_removed_on_all_routers() {
         ] {
             ctl(access, &format!("plugin {command}")).await;
             for sender in &senders {
-                until_arrives_as(sender, &mut romeo, "a Plague!", expected).await;
+                send_until_received_as(sender, &mut romeo, "a Plague!", expected).await;
             }
             if command.starts_with("enable") {
-                let listed = &json(access, "plugin list").await["items"][0];
+                let listed = &ctl_json(access, "plugin list").await["items"][0];
                 assert!(listed["status"] == "working" && listed["calls"].as_u64() >= Some(12), "{listed}");
                 (0..200).for_each(|number| senders[0].chat(&romeo.bare, &format!("n{number}")));
                 for number in 0..200 {
@@ -75,28 +75,28 @@ fn a_plug_in_filters_answers_authenticates_and_sends() {
             "probe http://{listen} --kinds chat --recipients {juliet_address} --namespaces urn:example:oracle --events login --authenticates"
         );
         let arguments = format!("plugin add {fields} --timeout 10s --secret");
-        access.administer(&Vec::from_iter(arguments.split(' ')), "hush\n").await;
+        access.ctl_with_retry(&Vec::from_iter(arguments.split(' ')), "hush\n").await;
         let mut users = Vec::new();
         for name in ["romeo", "juliet", "nurse"] {
             access.add_user(&address(name)).await;
-            users.push(User::online(user(access, name, PASSWORD)).await);
+            users.push(User::online(user_config(access, name, PASSWORD)).await);
         }
         let [romeo, juliet, nurse] = &mut users[..] else { unreachable!() };
         nurse.expect(&[&format!("from='{DOMAIN}'"), ">saw login<"]).await;
-        assert_eq!(outcome(&user(access, "guest", "sesame")).await, "PLAIN");
-        assert_eq!(outcome(&user(access, "guest", "barley")).await, "not-authorized");
+        assert_eq!(login_outcome(&user_config(access, "guest", "sesame")).await, "PLAIN");
+        assert_eq!(login_outcome(&user_config(access, "guest", "barley")).await, "not-authorized");
 
         assert!(
-            romeo.ask("type='get'", "<query xmlns='urn:example:oracle'/>").await.contains(&format!(">{}<", romeo.full))
+            romeo.send_iq("type='get'", "<query xmlns='urn:example:oracle'/>").await.contains(&format!(">{}<", romeo.full))
         );
         assert!(
             romeo
-                .ask(&format!("type='set' to='{DOMAIN}'"), "<query xmlns='urn:example:oracle'/>")
+                .send_iq(&format!("type='set' to='{DOMAIN}'"), "<query xmlns='urn:example:oracle'/>")
                 .await
                 .contains("<not-allowed")
         );
         let features = romeo
-            .ask(&format!("type='get' to='{DOMAIN}'"), "<query xmlns='http://jabber.org/protocol/disco#info'/>")
+            .send_iq(&format!("type='get' to='{DOMAIN}'"), "<query xmlns='http://jabber.org/protocol/disco#info'/>")
             .await;
         assert!(features.contains("urn:example:oracle"));
 
@@ -126,8 +126,8 @@ fn a_plug_in_filters_answers_authenticates_and_sends() {
         juliet.expect(&[&format!("<body>{}</body>", juliet.bare)]).await;
 
         // A stanza that is still at the plug-in is delivered even if its sender closes the stream.
-        let mut brief = Player::logged_in("brief", user(access, "nurse", PASSWORD)).await;
-        brief
+        let mut short_session = Player::logged_in("brief", user_config(access, "nurse", PASSWORD)).await;
+        short_session
             .send(&format!(
                 "<message to='{juliet_address}' type='chat' id='last'><body>slow</body></message></stream:stream>"
             ))
@@ -141,10 +141,10 @@ fn a_plug_in_filters_answers_authenticates_and_sends() {
         probe.kill().await;
         romeo.chat(&juliet.bare, "closed");
         romeo.expect(&["id='closed'", "<internal-server-error"]).await;
-        assert_eq!(json(access, "plugin list").await["items"][0]["status"], "failing");
-        assert_eq!(outcome(&user(access, "guest", "sesame")).await, "temporary-auth-failure");
+        assert_eq!(ctl_json(access, "plugin list").await["items"][0]["status"], "failing");
+        assert_eq!(login_outcome(&user_config(access, "guest", "sesame")).await, "temporary-auth-failure");
         ctl(access, &format!("plugin set {fields}")).await;
-        until_arrives_as(romeo, juliet, "reject", "reject").await;
+        send_until_received_as(romeo, juliet, "reject", "reject").await;
         assert!(!ctl(access, "audit list").await.contains("hush"));
     });
 }

@@ -7,11 +7,11 @@ mod webhooks;
 use std::path::Path;
 
 use vesta_tests::deployment::{Access, DOMAIN, Options, Single};
-use vesta_tests::process::{Place, Process, binary, run_program};
+use vesta_tests::process::{ProcessOptions, Process, binary, run_program};
 use vesta_tests::{http, run, until};
 
 use crate::federation::user::User;
-use crate::verona::address;
+use crate::fixtures::address;
 
 /// Starts a script with the Python interpreter that has gRPC installed. `script` is relative to the repository.
 async fn start_python(script: &str, arguments: &[&str], log: &Path) -> Process {
@@ -24,9 +24,9 @@ async fn start_python(script: &str, arguments: &[&str], log: &Path) -> Process {
         Path::new(python.trim()),
         &[&[path.as_str()], arguments].concat(),
         log,
-        &Place::default(),
+        &ProcessOptions::default(),
     );
-    process.logs("listening").await;
+    process.wait_for_log("listening").await;
     process
 }
 
@@ -41,11 +41,11 @@ pub async fn online<const N: usize>(access: &Access, names: [&str; N]) -> [User;
 
 /// Runs `vesta ctl` with `command`, split at spaces, and returns its output.
 pub async fn ctl(access: &Access, command: &str) -> String {
-    access.administer(&Vec::from_iter(command.split(' ')), "").await
+    access.ctl_with_retry(&Vec::from_iter(command.split(' ')), "").await
 }
 
 #[test]
-fn an_extension_brings_its_configuration_commands_jobs_routes_export_and_metrics() {
+fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() {
     run(async {
         let web = vesta_tests::deployment::free_address(None);
         let mut single = Single::start_with(&Options::with_overrides(&format!("web.http = ['{web}']"))).await;
@@ -54,11 +54,11 @@ fn an_extension_brings_its_configuration_commands_jobs_routes_export_and_metrics
             (binary().with_file_name("vesta-example-extension"), single.directory().join("extended.toml"));
         let original = std::fs::read_to_string(single.directory().join("vesta.toml")).unwrap();
         std::fs::write(&config, original + "\n[extensions.brevity]\ncharacters_max = 5\n").unwrap();
-        let (config, data) = (config.to_str().unwrap(), single.access.administered.to_str().unwrap());
+        let (config, data) = (config.to_str().unwrap(), single.access.admin_data_directory.to_str().unwrap());
         assert!(
             vesta_tests::process::vesta(&["config", "check", config], "")
                 .await
-                .errors
+                .stderr
                 .contains("no extension \"brevity\"")
         );
 
@@ -68,7 +68,7 @@ fn an_extension_brings_its_configuration_commands_jobs_routes_export_and_metrics
             &program,
             &["serve", "--data", data, "--config", config],
             &log,
-            &Place::default(),
+            &ProcessOptions::default(),
         );
         until("the server", async || http::get(single.http, "/readyz").await.filter(|it| it.0 == 200)).await;
         let [mut romeo, mut juliet] = online(&single.access, ["romeo", "juliet"]).await;

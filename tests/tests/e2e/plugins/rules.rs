@@ -40,7 +40,7 @@ fn rules_reject_mask_report_and_accept() {
             ("X! drop", "lower-case"),
         ] {
             let errors =
-                access.ctl(&Vec::from_iter(["rule", "add"].into_iter().chain(arguments.split(' '))), "").await.errors;
+                access.ctl(&Vec::from_iter(["rule", "add"].into_iter().chain(arguments.split(' '))), "").await.stderr;
             assert!(errors.contains(cause), "{errors}");
         }
 
@@ -54,8 +54,8 @@ fn rules_reject_mask_report_and_accept() {
 
         until("the group to be read", async || {
             tybalt.chat(&romeo.bare, "villain");
-            tybalt.ask(&format!("type='get' to='{}'", romeo.bare), "<ping xmlns='urn:xmpp:ping'/>").await;
-            tybalt.unread.iter().any(|it| xml(it).contains("Peace!")).then_some(())
+            tybalt.send_iq(&format!("type='get' to='{}'", romeo.bare), "<ping xmlns='urn:xmpp:ping'/>").await;
+            tybalt.unmatched.iter().any(|it| xml(it).contains("Peace!")).then_some(())
         })
         .await;
         tybalt.chat(&juliet.bare, "cousin");
@@ -75,7 +75,7 @@ fn rules_reject_mask_report_and_accept() {
 }
 
 #[test]
-fn a_rule_between_two_users_also_holds_through_a_room() {
+fn rule_between_two_users_also_applies_through_a_room() {
     run(async {
         let single = Single::start().await;
         let [mut romeo, mut tybalt] = online(&single.access, ["romeo", "tybalt"]).await;

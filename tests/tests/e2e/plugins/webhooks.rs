@@ -4,10 +4,10 @@ use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
 use vesta_tests::{postgres, run, until};
 
 use super::{ctl, online, start_python};
-use crate::login::json;
-use crate::verona::address;
+use crate::login::ctl_json;
+use crate::fixtures::address;
 
-async fn events_outlive_a_crash_and_are_signed(storage: &str) {
+async fn assert_events_survive_a_crash_and_are_signed(storage: &str) {
     let mut single = Single::start_with(&Options::with_overrides(&format!(
         "plugins.private_ranges = ['127.0.0.1']\nstorage.url = '{storage}'"
     )))
@@ -17,17 +17,17 @@ async fn events_outlive_a_crash_and_are_signed(storage: &str) {
     let [mut romeo] = online(&single.access, ["romeo"]).await;
     single.access.add_user(&address("juliet")).await;
     romeo.chat(&address("juliet"), "confidential");
-    romeo.enter(&format!("garden@rooms.{DOMAIN}"), "romeo").await;
+    romeo.join_room(&format!("garden@rooms.{DOMAIN}"), "romeo").await;
     let report = "<item jid='tybalt@example.com'><report xmlns='urn:xmpp:reporting:1' reason='urn:xmpp:reporting:abuse'/></item>";
-    romeo.ask("type='set'", &format!("<block xmlns='urn:xmpp:blocking'>{report}</block>")).await;
-    let all_are = async |single: &Single, what: &str, holds: fn(&serde_json::Value) -> bool| {
-        until(what, async || {
-            let deliveries = json(&single.access, "webhook deliveries crm").await;
-            deliveries["items"].as_array().filter(|all| all.len() == 6 && all.iter().all(holds)).map(drop)
+    romeo.send_iq("type='set'", &format!("<block xmlns='urn:xmpp:blocking'>{report}</block>")).await;
+    let wait_for_deliveries = async |single: &Single, description: &str, predicate: fn(&serde_json::Value) -> bool| {
+        until(description, async || {
+            let deliveries = ctl_json(&single.access, "webhook deliveries crm").await;
+            deliveries["items"].as_array().filter(|all| all.len() == 6 && all.iter().all(predicate)).map(drop)
         })
         .await;
     };
-    all_are(&single, "failed attempts", |it| {
+    wait_for_deliveries(&single, "failed attempts", |it| {
         it["status"] == "pending" && it["response"].as_str().is_some_and(|it| it.contains("refused"))
     })
     .await;
@@ -38,7 +38,7 @@ async fn events_outlive_a_crash_and_are_signed(storage: &str) {
             .await;
     single.restart().await;
     ctl(&single.access, "webhook retry crm").await;
-    all_are(&single, "deliveries", |it| it["status"] == "delivered").await;
+    wait_for_deliveries(&single, "deliveries", |it| it["status"] == "delivered").await;
     ctl(&single.access, "webhook test crm").await;
     let log = receiver.log();
     for start in [
@@ -56,13 +56,13 @@ async fn events_outlive_a_crash_and_are_signed(storage: &str) {
 }
 
 #[test]
-fn events_outlive_a_crash_in_sqlite() {
-    run(events_outlive_a_crash_and_are_signed("sqlite"));
+fn events_survive_a_crash_in_sqlite() {
+    run(assert_events_survive_a_crash_and_are_signed("sqlite"));
 }
 
 #[test]
-fn events_outlive_a_crash_in_postgresql() {
-    run(async { events_outlive_a_crash_and_are_signed(&postgres::database().await).await });
+fn events_survive_a_crash_in_postgresql() {
+    run(async { assert_events_survive_a_crash_and_are_signed(&postgres::create_database().await).await });
 }
 
 #[test]
@@ -70,11 +70,11 @@ fn private_addresses_are_refused_by_number_and_by_name() {
     run(async {
         let (single, listener) = (Single::start().await, std::net::TcpListener::bind("127.0.0.1:0").unwrap());
         let port = listener.local_addr().unwrap().port();
-        let refused = single.access.ctl(&["webhook", "add", "a", &format!("http://127.0.0.1:{port}")], "").await.errors;
+        let refused = single.access.ctl(&["webhook", "add", "a", &format!("http://127.0.0.1:{port}")], "").await.stderr;
         assert!(refused.contains("plugins.private_ranges"), "{refused}");
         ctl(&single.access, &format!("webhook add b http://localhost:{port}")).await;
         let tested = single.access.ctl(&["webhook", "test", "b"], "").await;
-        assert!(tested.out.contains("private address"), "{}", tested.out);
+        assert!(tested.stdout.contains("private address"), "{}", tested.stdout);
         listener.set_nonblocking(true).unwrap();
         assert!(listener.accept().is_err());
     });

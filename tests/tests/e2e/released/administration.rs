@@ -8,20 +8,20 @@ use vesta_tests::process::Process;
 use vesta_tests::transcript::Bindings;
 
 use crate::administration::console_url;
-use crate::login::{json, outcome};
+use crate::login::{ctl_json, login_outcome};
 use crate::plugins::ctl;
 
 const PUBLIC_URL: &str = "https://chat.vesta.example";
 /// Settings that open the listeners on free ports, and disable the expiry of uploaded files.
 pub const SETTINGS: &str = "console.http = '127.0.0.1:0'\nweb.http = ['127.0.0.1:0']\nweb.https = ['127.0.0.1:0']\n\
     web.public_url = 'https://chat.vesta.example'\nmodules.upload.keep_seconds = 0";
-const FILE: &str = "A plague o' both your houses";
+const FILE_CONTENT: &str = "A plague o' both your houses";
 
 fn http() -> reqwest::Client {
     reqwest::Client::builder().no_proxy().build().expect("a client")
 }
 
-pub async fn write(access: &Access, host: &str, ids: &mut Bindings) {
+pub async fn write_data(access: &Access, host: &str, ids: &mut Bindings) {
     for name in ["mercutio", "benvolio", "prince", "paris"] {
         access.add_user(&format!("{name}@{host}")).await;
     }
@@ -34,11 +34,11 @@ pub async fn write(access: &Access, host: &str, ids: &mut Bindings) {
     ] {
         ctl(access, &command).await;
     }
-    let issued = json(access, "token create script viewer --lifetime 3650d").await;
+    let issued = ctl_json(access, "token create script viewer --lifetime 3650d").await;
     ids.0.insert("token".into(), issued["token"].as_str().expect("a token").into());
 }
 
-pub async fn read(access: &Access, router: &Process, host: &str, ids: &Bindings) {
+pub async fn verify_data(access: &Access, router: &Process, host: &str, ids: &Bindings) {
     for (command, expected) in [
         ("role list".into(), "prince@"),
         (format!("group show {host} Court"), "prince@"),
@@ -50,25 +50,25 @@ pub async fn read(access: &Access, router: &Process, host: &str, ids: &Bindings)
     let users = http().get(format!("{}/api/v1/users", console_url(router))).bearer_auth(&ids.0["token"]);
     assert_eq!(users.send().await.expect("a response").status(), 200);
     let paris = access.client(&format!("paris@{host}"), 0);
-    assert_eq!(outcome(&paris).await, "not-authorized");
+    assert_eq!(login_outcome(&paris).await, "not-authorized");
     ctl(access, &format!("user unlock paris@{host}")).await;
     Player::logged_in("paris", paris).await;
 }
 
 pub async fn upload(access: &Access, process: &mut Process, host: &str, ids: &mut Bindings) {
     let mut user = Player::logged_in("prince", access.client(&format!("prince@{host}"), 0)).await;
-    let request = format!("<request xmlns='{}' filename='curse.txt' size='{}'/>", ns::HTTP_UPLOAD, FILE.len());
-    let response = user.ask(&format!("type='get' to='upload.{host}'"), &request).await;
+    let request = format!("<request xmlns='{}' filename='curse.txt' size='{}'/>", ns::HTTP_UPLOAD, FILE_CONTENT.len());
+    let response = user.send_iq(&format!("type='get' to='upload.{host}'"), &request).await;
     let slot = response.child(ns::HTTP_UPLOAD, "slot").expect("a slot");
     let [put, get] =
         ["put", "get"].map(|name| slot.child(ns::HTTP_UPLOAD, name)?.attribute("url")?.strip_prefix(PUBLIC_URL));
-    let url = format!("http://{}{}", crate::web::address(process, "http").await, put.expect("a URL"));
-    assert_eq!(http().put(url).body(FILE).send().await.expect("a response").status(), 201);
+    let url = format!("http://{}{}", crate::web::listener_address(process, "http").await, put.expect("a URL"));
+    assert_eq!(http().put(url).body(FILE_CONTENT).send().await.expect("a response").status(), 201);
     ids.0.insert("file".into(), get.expect("a URL").into());
 }
 
 pub async fn download(process: &mut Process, ids: &Bindings) {
     let response =
-        http().get(format!("http://{}{}", crate::web::address(process, "http").await, ids.0["file"])).send().await;
-    assert_eq!(response.expect("a response").text().await.expect("text"), FILE);
+        http().get(format!("http://{}{}", crate::web::listener_address(process, "http").await, ids.0["file"])).send().await;
+    assert_eq!(response.expect("a response").text().await.expect("text"), FILE_CONTENT);
 }

@@ -11,7 +11,7 @@ use std::process::Command;
 
 use vesta_tests::deployment::{Access, Cluster, Options, Single};
 use vesta_tests::process::{Process, vesta};
-use vesta_tests::transcript::{Bindings, Transcript, continue_with};
+use vesta_tests::transcript::{Bindings, Transcript, run_with_bindings};
 use vesta_tests::{postgres, run};
 
 /// A release, identified by its commit hash.
@@ -43,11 +43,11 @@ impl Release {
     }
 
     fn options(self, data: Option<&str>) -> Options {
-        let (base, data) = (self.read("vesta.toml"), data.map(|name| self.file(name)));
+        let (base, data_archive) = (self.read("vesta.toml"), data.map(|name| self.file(name)));
         // The harness sets this key by its original name, which every release accepts.
         let base = base.replace("\ndrain_timeout =", "\ndrain =");
         let overrides = if self == FIRST { "" } else { administration::SETTINGS }.into();
-        Options { base, data, overrides, ..Options::with_hosts([self.host()]) }
+        Options { base, data_archive, overrides, ..Options::with_hosts([self.host()]) }
     }
 
     /// Loads the ids that the release's server sent to its clients during the recording.
@@ -56,23 +56,23 @@ impl Release {
     }
 
     /// Reads back all durable data. `router` serves the console.
-    async fn find_everything(self, access: &Access, router: &Process, ids: &str) {
-        continue_with(&self.transcript("read"), access, self.client_ids(ids)).await;
+    async fn verify_stored_data(self, access: &Access, router: &Process, ids: &str) {
+        run_with_bindings(&self.transcript("read"), access, self.client_ids(ids)).await;
         if self != FIRST {
-            administration::read(access, router, &self.host(), &self.client_ids(ids)).await;
-            continue_with(&self.transcript("read_features"), access, self.client_ids(ids)).await;
+            administration::verify_data(access, router, &self.host(), &self.client_ids(ids)).await;
+            run_with_bindings(&self.transcript("read_features"), access, self.client_ids(ids)).await;
         }
     }
 
     async fn open_postgres(self) {
-        let (database, mut psql) = (postgres::database().await, Command::new("psql"));
-        succeed(
+        let (database, mut psql) = (postgres::create_database().await, Command::new("psql"));
+        run_to_success(
             psql.args(["--quiet", "--no-psqlrc", "-v", "ON_ERROR_STOP=1", &database, "-f"])
                 .arg(self.file("postgres.sql")),
         );
-        let cluster = Cluster::start_of(1, &self.options(Some("raft.tar.gz")), &database).await;
-        continue_with(&self.transcript("read_session"), &cluster.access, self.client_ids("postgres-ids.json")).await;
-        self.find_everything(&cluster.access, &cluster.routers[0].process, "postgres-ids.json").await;
+        let cluster = Cluster::start_with_routers(1, &self.options(Some("raft.tar.gz")), &database).await;
+        run_with_bindings(&self.transcript("read_session"), &cluster.access, self.client_ids("postgres-ids.json")).await;
+        self.verify_stored_data(&cluster.access, &cluster.routers[0].process, "postgres-ids.json").await;
     }
 }
 
@@ -81,7 +81,7 @@ fn sqlite_data_backups_and_default_configurations_of_the_releases_open() {
     run(async {
         for (release, data) in [(FIRST, "sqlite.tar.gz"), (SECOND, "sqlite.tar.gz"), (SECOND, "backup.tar.gz")] {
             let mut single = Single::start_with(&release.options(Some(data))).await;
-            release.find_everything(&single.access, &single.process, "sqlite-ids.json").await;
+            release.verify_stored_data(&single.access, &single.process, "sqlite-ids.json").await;
             if release != FIRST {
                 administration::download(&mut single.process, &release.client_ids("sqlite-ids.json")).await;
             }
@@ -103,15 +103,15 @@ fn an_export_of_the_release_is_imported() {
         let mut single = Single::start_with(&SECOND.options(None)).await;
         assert!(single.process.terminate().await.success());
         let paths =
-            [SECOND.file("export.xml"), single.access.administered.clone(), single.directory().join("vesta.toml")];
+            [SECOND.file("export.xml"), single.access.admin_data_directory.clone(), single.directory().join("vesta.toml")];
         let [export, data, config] = paths.each_ref().map(|path| path.to_str().unwrap());
-        vesta(&["import", "xep0227", export, "--data", data, "--config", config], "").await.success();
+        vesta(&["import", "xep0227", export, "--data", data, "--config", config], "").await.expect_success();
         single.restart().await;
-        continue_with(&SECOND.transcript("read_features"), &single.access, SECOND.client_ids("sqlite-ids.json")).await;
+        run_with_bindings(&SECOND.transcript("read_features"), &single.access, SECOND.client_ids("sqlite-ids.json")).await;
     });
 }
 
-fn succeed(command: &mut Command) -> String {
+fn run_to_success(command: &mut Command) -> String {
     let output = command.output().expect("the program is installed");
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).expect("text")

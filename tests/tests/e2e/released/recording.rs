@@ -6,10 +6,10 @@ use std::process::Command;
 use vesta_tests::deployment::{Access, Cluster, Single};
 use vesta_tests::player::Player;
 use vesta_tests::process::vesta;
-use vesta_tests::transcript::{Bindings, continue_with, perform};
+use vesta_tests::transcript::{Bindings, run_with_bindings, run_transcript};
 use vesta_tests::{http, postgres, run, until};
 
-use super::{Release, SECOND, administration, succeed};
+use super::{Release, SECOND, administration, run_to_success};
 
 const RELEASE: Release = SECOND;
 /// More presence changes than a shard's Raft log holds before it takes a snapshot.
@@ -24,9 +24,9 @@ fn write_ids(name: &str, ids: &Bindings) {
 }
 
 async fn store_everything(access: &Access) -> Bindings {
-    let mut ids = perform(&RELEASE.transcript("write"), access).await;
-    administration::write(access, &RELEASE.host(), &mut ids).await;
-    continue_with(&RELEASE.transcript("write_features"), access, ids).await
+    let mut ids = run_transcript(&RELEASE.transcript("write"), access).await;
+    administration::write_data(access, &RELEASE.host(), &mut ids).await;
+    run_with_bindings(&RELEASE.transcript("write_features"), access, ids).await
 }
 
 #[test]
@@ -34,7 +34,7 @@ async fn store_everything(access: &Access) -> Bindings {
 fn record_a_release() {
     assert!(!RELEASE.file("raft.tar.gz").exists(), "release {} is already recorded", RELEASE.0);
     run(async {
-        write("vesta.toml", vesta(&["config", "print-default"], "").await.success());
+        write("vesta.toml", vesta(&["config", "print-default"], "").await.expect_success());
         record_single().await;
         record_cluster().await;
     });
@@ -49,23 +49,23 @@ async fn record_single() {
     let paths = [
         directory.join("backup"),
         RELEASE.file("export.xml"),
-        single.access.administered.clone(),
+        single.access.admin_data_directory.clone(),
         directory.join("vesta.toml"),
     ];
     let [backup, export, data, config] = paths.each_ref().map(|path| path.to_str().expect("a plain path"));
     for (command, target) in [("backup", backup), ("export", export)] {
-        vesta(&[command, target, "--data", data, "--config", config], "").await.success();
+        vesta(&[command, target, "--data", data, "--config", config], "").await.expect_success();
     }
     pack(&paths[0], "backup.tar.gz");
     assert!(single.process.terminate().await.success());
-    pack(&single.access.administered, "sqlite.tar.gz");
+    pack(&single.access.admin_data_directory, "sqlite.tar.gz");
 }
 
 async fn record_cluster() {
-    let database = postgres::database().await;
-    let mut cluster = Cluster::start_of(1, &RELEASE.options(None), &database).await;
+    let database = postgres::create_database().await;
+    let mut cluster = Cluster::start_with_routers(1, &RELEASE.options(None), &database).await;
     let ids = store_everything(&cluster.access).await;
-    write_ids("postgres-ids.json", &continue_with(&RELEASE.transcript("write_session"), &cluster.access, ids).await);
+    write_ids("postgres-ids.json", &run_with_bindings(&RELEASE.transcript("write_session"), &cluster.access, ids).await);
     force_snapshot(&cluster.access).await;
     for manager in &mut cluster.managers {
         manager.process.kill().await;
@@ -74,8 +74,8 @@ async fn record_cluster() {
     let unlinked = async || (http::metric(router.http, "vesta_router_managers").await == Some(0)).then_some(());
     until("the router to lose its connection managers", unlinked).await;
     assert!(router.process.terminate().await.success());
-    pack(&router.data(), "raft.tar.gz");
-    let dump = succeed(Command::new("pg_dump").args(["--no-owner", "--no-privileges", &database]));
+    pack(&router.data_directory(), "raft.tar.gz");
+    let dump = run_to_success(Command::new("pg_dump").args(["--no-owner", "--no-privileges", &database]));
     // Older versions of psql do not know these two commands.
     let is_portable = |line: &&str| !line.starts_with("\\restrict") && !line.starts_with("\\unrestrict");
     write("postgres.sql", dump.lines().filter(is_portable).map(|line| format!("{line}\n")).collect());
@@ -89,11 +89,11 @@ async fn force_snapshot(access: &Access) {
         player.send(&format!("<presence><status>{number}</status></presence>")).await;
         player.wait_for("its own presence", |it| it.name() == "presence").await;
     }
-    player.leave().await;
+    player.close_stream().await;
 }
 
 fn pack(directory: &Path, archive: &str) {
     let mut tar = Command::new("tar");
     tar.args(["--sparse", "--exclude=*.sock", "--owner=0", "--group=0", "--numeric-owner", "-czf"]);
-    succeed(tar.arg(RELEASE.file(archive)).arg("-C").arg(directory).arg("."));
+    run_to_success(tar.arg(RELEASE.file(archive)).arg("-C").arg(directory).arg("."));
 }

@@ -5,15 +5,15 @@ use std::path::Path;
 
 use serde_json::json;
 use vesta_tests::deployment::{Certificate, Cluster, DOMAIN, free_address};
-use vesta_tests::process::{Place, Process, system_program};
+use vesta_tests::process::{ProcessOptions, Process, system_program};
 use vesta_tests::{run, until};
 
-use super::{address, options};
+use super::{listener_address, options};
 
 fn start(program: &str, arguments: &str, directory: &Path) -> Process {
     let environment = [("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0")];
     let place =
-        Place { environment: environment.map(|(name, value)| (name.into(), value.into())).into(), ..Place::default() };
+        ProcessOptions { environment: environment.map(|(name, value)| (name.into(), value.into())).into(), ..ProcessOptions::default() };
     let (arguments, log): (Vec<_>, _) = (arguments.split(' ').collect(), directory.join(format!("{program}.log")));
     Process::start_program(program, &system_program(program), &arguments, &log, &place)
 }
@@ -28,10 +28,10 @@ fn one_manager_orders_and_all_use_the_certificate() {
         let temporary = tempfile::tempdir().unwrap();
         let directory = temporary.path();
         let [acme, management, dns, dns_management, port_80] = [(); 5].map(|()| free_address(None));
-        let own = Certificate::make_for(directory, vec!["127.0.0.1".into()]);
+        let pebble_certificate = Certificate::generate_for(directory, vec!["127.0.0.1".into()]);
         let config = json!({ "pebble": {
             "listenAddress": acme, "managementListenAddress": management, "httpPort": port_80.port(), "tlsPort": 1,
-            "certificate": own.certificate, "privateKey": own.key,
+            "certificate": pebble_certificate.certificate, "privateKey": pebble_certificate.key,
         }});
         std::fs::write(directory.join("pebble.json"), config.to_string()).unwrap();
         let arguments =
@@ -39,31 +39,31 @@ fn one_manager_orders_and_all_use_the_certificate() {
         let _dns = start("pebble-challtestsrv", &arguments, directory);
         let mut pebble =
             start("pebble", &format!("-config {}/pebble.json -dnsserver {dns}", directory.display()), directory);
-        pebble.logs("ACME directory available").await;
+        pebble.wait_for_log("ACME directory available").await;
 
         let settings = format!(
             "hosts = [{{ domain = '{DOMAIN}' }}]\nconsole.https = '127.0.0.1:0'\n[acme]\nenabled = true\nhttp = []\ndirectory = 'https://{acme}/dir'\nca = {:?}",
-            own.certificate
+            pebble_certificate.certificate
         );
         // This listener acts as the load balancer on port 80. ACME challenges wait in its backlog until the managers' addresses are known.
         let balancer = tokio::net::TcpListener::bind(port_80).await.unwrap();
         let mut cluster = Cluster::start_with(&options(&settings)).await;
-        let first = address(&mut cluster.managers[0].process, "http").await;
-        let second = address(&mut cluster.managers[1].process, "http").await;
+        let first = listener_address(&mut cluster.managers[0].process, "http").await;
+        let second = listener_address(&mut cluster.managers[1].process, "http").await;
         let balance = async {
             let mut connections = tokio::task::JoinSet::new();
             for manager in [first, second].into_iter().cycle() {
-                let (mut near, _) = balancer.accept().await.unwrap();
-                let mut far = tokio::net::TcpStream::connect(manager).await.unwrap();
-                connections.spawn(async move { tokio::io::copy_bidirectional(&mut near, &mut far).await });
+                let (mut inbound, _) = balancer.accept().await.unwrap();
+                let mut upstream = tokio::net::TcpStream::connect(manager).await.unwrap();
+                connections.spawn(async move { tokio::io::copy_bidirectional(&mut inbound, &mut upstream).await });
             }
         };
         let check = async {
-            let trust = reqwest::Certificate::from_der(&own.der).unwrap();
+            let trust = reqwest::Certificate::from_der(&pebble_certificate.der).unwrap();
             let root = client(trust, "unused", management).get(format!("https://{management}/roots/0")).send().await;
             let root = reqwest::Certificate::from_pem(&root.unwrap().bytes().await.unwrap()).unwrap();
             for manager in &mut cluster.managers {
-                let https = address(&mut manager.process, "https").await;
+                let https = listener_address(&mut manager.process, "https").await;
                 for name in [DOMAIN, "chat.vesta.example"] {
                     let (client, url) =
                         (client(root.clone(), name, https), format!("https://{name}:{}/ws", https.port()));

@@ -6,7 +6,7 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Single};
 use vesta_tests::run;
 use vesta_xmpp::{Element, ns};
 
-use super::{address, auth, body, chat, http, online, options};
+use super::{listener_address, auth, body, chat, http, online, options};
 
 /// A client behind a round-robin load balancer.
 struct Client {
@@ -56,7 +56,7 @@ fn session_works_behind_a_round_robin_load_balancer() {
         let mut cluster = Cluster::start_with(&options("")).await;
         let mut managers = Vec::new();
         for manager in &mut cluster.managers {
-            managers.push(address(&mut manager.process, "http").await);
+            managers.push(listener_address(&mut manager.process, "http").await);
         }
         let mut juliet = online(&cluster.access, "juliet").await;
         cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
@@ -90,7 +90,7 @@ fn large_requests_pass_at_every_manager_after_login() {
         let mut cluster = Cluster::start_with(&options("")).await;
         let mut managers = Vec::new();
         for manager in &mut cluster.managers {
-            managers.push(address(&mut manager.process, "http").await);
+            managers.push(listener_address(&mut manager.process, "http").await);
         }
         cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
         let mut client = Client::log_in(managers).await;
@@ -114,7 +114,7 @@ fn large_requests_pass_at_every_manager_after_login() {
 fn bad_requests_get_their_terminal_conditions() {
     run(async {
         let mut server = Single::start_with(&options("")).await;
-        let http = address(&mut server.process, "http").await;
+        let http = listener_address(&mut server.process, "http").await;
         let mut juliet = online(&server.access, "juliet").await;
         server.access.add_user(&format!("romeo@{DOMAIN}")).await;
         for (request, condition) in [
@@ -152,7 +152,7 @@ fn a_message_during_a_page_load_reaches_the_next_page() {
         let mut cluster = Cluster::start_with(&options("")).await;
         let mut managers = Vec::new();
         for manager in &mut cluster.managers {
-            managers.push(address(&mut manager.process, "http").await);
+            managers.push(listener_address(&mut manager.process, "http").await);
         }
         let mut juliet = online(&cluster.access, "juliet").await;
         cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
@@ -173,13 +173,13 @@ fn a_message_during_a_page_load_reaches_the_next_page() {
 
 /// Simulates a page that unloads: the server receives the request and the end of the connection together.
 #[test]
-fn a_request_counts_although_its_connection_closes_at_once() {
+fn request_is_processed_although_its_connection_closes_immediately() {
     use std::io::Write;
     run(async {
         let mut cluster = Cluster::start_with(&options("")).await;
         let mut managers = Vec::new();
         for manager in &mut cluster.managers {
-            managers.push(address(&mut manager.process, "http").await);
+            managers.push(listener_address(&mut manager.process, "http").await);
         }
         let mut juliet = online(&cluster.access, "juliet").await;
         cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;

@@ -7,12 +7,12 @@ use reqwest::Response;
 use tokio::io::AsyncWriteExt;
 use vesta_tests::deployment::{Cluster, DOMAIN, Single, free_address};
 use vesta_tests::player::Player;
-use vesta_tests::process::{Place, Process};
-use vesta_tests::raw::Raw;
+use vesta_tests::process::{ProcessOptions, Process};
+use vesta_tests::raw::RawConnection;
 use vesta_tests::{run, until};
 use vesta_xmpp::ns;
 
-use super::{PUBLIC_URL, address, http, online, options};
+use super::{PUBLIC_URL, listener_address, http, online, options};
 
 /// The PUT and GET paths of an upload slot.
 struct Slot {
@@ -23,7 +23,7 @@ struct Slot {
 async fn slot(user: &mut Player, name: &str, size: usize, media_type: &str) -> Slot {
     let request =
         format!("<request xmlns='{}' filename='{name}' size='{size}' content-type='{media_type}'/>", ns::HTTP_UPLOAD);
-    let response = user.ask(&format!("type='get' to='upload.{DOMAIN}'"), &request).await;
+    let response = user.send_iq(&format!("type='get' to='upload.{DOMAIN}'"), &request).await;
     let path = |name| {
         let url = response.child(ns::HTTP_UPLOAD, "slot")?.child(ns::HTTP_UPLOAD, name)?.attribute("url")?;
         url.strip_prefix(PUBLIC_URL).map(str::to_owned)
@@ -53,7 +53,7 @@ fn count_files(directory: &Path) -> usize {
 fn only_the_announced_upload_is_accepted_and_no_browser_can_run_it() {
     run(async {
         let mut server = Single::start_with(&options("")).await;
-        let web = address(&mut server.process, "http").await;
+        let web = listener_address(&mut server.process, "http").await;
         let mut romeo = online(&server.access, "romeo").await;
         let Slot { put: path, get: link } = slot(&mut romeo, "ä &quot;1?.png", 10, "image/png").await;
         assert_eq!(get(web, &link, None).await.status(), 404);
@@ -61,11 +61,11 @@ fn only_the_announced_upload_is_accepted_and_no_browser_can_run_it() {
             assert_eq!(put(web, &altered, b"0123456789").await, 403, "{altered}");
         }
         assert_eq!([put(web, &path, b"012345678").await, put(web, &path, b"01234567890").await], [400, 400]);
-        let mut broken = Raw::connect(web).await;
+        let mut broken = RawConnection::connect(web).await;
         broken
             .send(format!("PUT {path} HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\nExpect: 100-continue\r\n\r\n"))
             .await;
-        assert!(broken.read_to("\r\n\r\n").await.starts_with("HTTP/1.1 100"));
+        assert!(broken.read_until("\r\n\r\n").await.starts_with("HTTP/1.1 100"));
         broken.send("01234").await;
         assert_eq!(put(web, &path, b"9876543210").await, 409);
         drop(broken);
@@ -105,12 +105,12 @@ fn slots_and_files_expire() {
     run(async {
         let settings = "modules.upload = { slot_seconds = 5, keep_seconds = 5 }\nfiles.sweep_interval = '1s'";
         let mut server = Single::start_with(&options(settings)).await;
-        let web = address(&mut server.process, "http").await;
+        let web = listener_address(&mut server.process, "http").await;
         let mut romeo = online(&server.access, "romeo").await;
         let (unused, used) = (slot(&mut romeo, "a", 1, "a/b").await, slot(&mut romeo, "b", 1, "a/b").await);
         assert_eq!(put(web, &used.put, b"1").await, 201);
-        server.process.logs("deleted expired files").await;
-        assert_eq!(count_files(&server.access.administered.join("files")), 0);
+        server.process.wait_for_log("deleted expired files").await;
+        assert_eq!(count_files(&server.access.admin_data_directory.join("files")), 0);
         assert_eq!(get(web, &used.get, None).await.status(), 404);
         assert_eq!(put(web, &unused.put, b"1").await, 403);
     });
@@ -118,11 +118,11 @@ fn slots_and_files_expire() {
 
 /// The account's buffer quota allows ten of the 24 uploads at a time.
 #[test]
-fn uploads_that_wait_do_not_block_the_others_on_their_connection() {
+fn queued_uploads_do_not_block_others_on_the_same_connection() {
     run(async {
         const SIZE: usize = 1 << 20;
         let mut server = Single::start_with(&options("limits.memory = '160 MiB'")).await;
-        let (https, mut romeo) = (address(&mut server.process, "https").await, online(&server.access, "romeo").await);
+        let (https, mut romeo) = (listener_address(&mut server.process, "https").await, online(&server.access, "romeo").await);
         let root = reqwest::Certificate::from_der(&server.access.certificate.der).unwrap();
         let client = reqwest::Client::builder().no_proxy().resolve(DOMAIN, https).tls_certs_only([root]);
         let client = client.timeout(vesta_tests::WAIT_TIMEOUT).build().unwrap();
@@ -143,18 +143,18 @@ fn memory_does_not_grow_with_the_size_of_a_file() {
     run(async {
         const SIZE: usize = 100 << 20;
         let mut server = Single::start_with(&options("")).await;
-        let web = address(&mut server.process, "http").await;
+        let web = listener_address(&mut server.process, "http").await;
         let slot = slot(&mut online(&server.access, "romeo").await, "large", SIZE, "a/b").await;
-        let (before, mut peak) = (server.process.own_bytes(), 0);
-        let mut upload = Raw::connect(web).await;
+        let (before, mut peak) = (server.process.anonymous_bytes(), 0);
+        let mut upload = RawConnection::connect(web).await;
         upload.send(format!("PUT {} HTTP/1.1\r\nHost: a\r\nContent-Length: {SIZE}\r\n\r\n", slot.put)).await;
         for _ in 0..SIZE >> 20 {
             upload.0.write_all(&vec![7; 1 << 20]).await.unwrap();
-            peak = peak.max(server.process.own_bytes());
+            peak = peak.max(server.process.anonymous_bytes());
         }
-        assert!(upload.read_to("\r\n\r\n").await.starts_with("HTTP/1.1 201"));
+        assert!(upload.read_until("\r\n\r\n").await.starts_with("HTTP/1.1 201"));
         let (mut download, mut received) = (get(web, &slot.get, None).await, 0);
-        peak = peak.max(server.process.own_bytes());
+        peak = peak.max(server.process.anonymous_bytes());
         while let Some(chunk) = download.chunk().await.unwrap() {
             received += chunk.len();
         }
@@ -190,14 +190,14 @@ async fn s3_server(directory: &Path) -> (Process, SocketAddr) {
     }
     let arguments: Vec<_> = arguments.split(' ').collect();
     let process =
-        Process::start_program("weed", Path::new(weed.trim()), &arguments, &directory.join("log"), &Place::default());
+        Process::start_program("weed", Path::new(weed.trim()), &arguments, &directory.join("log"), &ProcessOptions::default());
     until("the bucket", async || http().put(format!("http://{s3}/files")).send().await.ok()?.error_for_status().ok())
         .await;
     (process, s3)
 }
 
 #[test]
-fn file_in_s3_is_served_by_any_manager_and_goes_with_its_account() {
+fn file_in_s3_is_served_by_any_manager_and_deleted_with_its_account() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
         let (_weed, s3) = s3_server(directory.path()).await;
@@ -207,8 +207,8 @@ fn file_in_s3_is_served_by_any_manager_and_goes_with_its_account() {
             "[files]\ns3_bucket = 'files'\ns3_endpoint = 'http://{s3}'\ns3_access_key_id = 'id'\ns3_secret_file = {secret:?}\nsweep_interval = '1s'"
         );
         let mut cluster = Cluster::start_with(&options(&settings)).await;
-        let first = address(&mut cluster.managers[0].process, "http").await;
-        let second = address(&mut cluster.managers[1].process, "http").await;
+        let first = listener_address(&mut cluster.managers[0].process, "http").await;
+        let second = listener_address(&mut cluster.managers[1].process, "http").await;
         let (mut romeo, mut juliet) = (online(&cluster.access, "romeo").await, online(&cluster.access, "juliet").await);
         let bytes: Vec<u8> = (0..12_000_000u32).map(|number| (number % 251) as u8).collect();
         let (large, small) = (slot(&mut romeo, "a", bytes.len(), "a/b").await, slot(&mut juliet, "b", 1, "a/b").await);
@@ -220,7 +220,7 @@ fn file_in_s3_is_served_by_any_manager_and_goes_with_its_account() {
 
         let objects = async || get(s3, "/files?list-type=2", None).await.text().await.unwrap().matches("<Key>").count();
         assert_eq!(objects().await, 2);
-        cluster.access.administer(&["user", "remove", &format!("romeo@{DOMAIN}")], "").await;
+        cluster.access.ctl_with_retry(&["user", "remove", &format!("romeo@{DOMAIN}")], "").await;
         assert_eq!(get(second, &large.get, None).await.status(), 404);
         until("the object to be deleted", async || (objects().await == 1).then_some(())).await;
         assert_eq!(get(first, &small.get, None).await.text().await.unwrap(), "1");

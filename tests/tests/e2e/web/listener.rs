@@ -2,16 +2,16 @@
 
 use serde_json::Value;
 use vesta_tests::deployment::{DOMAIN, Single};
-use vesta_tests::raw::Raw;
+use vesta_tests::raw::RawConnection;
 use vesta_tests::run;
 
-use super::{address, http, options};
+use super::{listener_address, http, options};
 
 #[test]
 fn host_meta_is_served_over_http_2_to_any_origin() {
     run(async {
         let mut server = Single::start_with(&options("web.public_ips = ['192.0.2.1']")).await;
-        let https = address(&mut server.process, "https").await;
+        let https = listener_address(&mut server.process, "https").await;
         let root = reqwest::Certificate::from_der(&server.access.certificate.der).unwrap();
         let client =
             reqwest::Client::builder().no_proxy().resolve(DOMAIN, https).tls_certs_only([root]).build().unwrap();
@@ -39,7 +39,7 @@ fn host_meta_is_served_over_http_2_to_any_origin() {
 fn bosh_allows_only_configured_origins() {
     run(async {
         let mut server = Single::start_with(&options("web.origins = ['https://app.example.net']")).await;
-        let url = format!("http://{}/http-bind", address(&mut server.process, "http").await);
+        let url = format!("http://{}/http-bind", listener_address(&mut server.process, "http").await);
         let preflight = async |origin| {
             http().request(reqwest::Method::OPTIONS, &url).header("Origin", origin).send().await.unwrap()
         };
@@ -56,7 +56,7 @@ fn limits_apply_to_the_client_behind_a_trusted_proxy() {
     run(async {
         let settings = "clients.trusted_proxies = ['127.0.0.1']\nlimits.connections_per_address = 1";
         let mut server = Single::start_with(&options(settings)).await;
-        let http = address(&mut server.process, "http").await;
+        let http = listener_address(&mut server.process, "http").await;
         let mut open = Vec::new();
         for (proxy_header, forwarded, status) in [
             ("", "192.0.2.1", "101"),
@@ -66,18 +66,18 @@ fn limits_apply_to_the_client_behind_a_trusted_proxy() {
             ("PROXY TCP4 192.0.2.3 127.0.0.1 1 2\r\n", "192.0.2.1", "101"),
             ("", "192.0.2.3", "429"),
         ] {
-            let mut raw = Raw::connect(http).await;
+            let mut raw = RawConnection::connect(http).await;
             raw.send(format!(
                 "{proxy_header}GET /ws HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n\
                  Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: xmpp\r\nX-Forwarded-For: {forwarded}\r\n\r\n"
             ))
             .await;
-            let response = raw.read_to("\r\n\r\n").await;
+            let response = raw.read_until("\r\n\r\n").await;
             assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{forwarded}: {response}");
             open.push(raw);
         }
-        let mut raw = Raw::connect(http).await;
+        let mut raw = RawConnection::connect(http).await;
         raw.send("POST /http-bind HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n").await;
-        assert!(raw.read_to("</body>").await.contains("bad-request"), "POST is not a PROXY protocol header");
+        assert!(raw.read_until("</body>").await.contains("bad-request"), "POST is not a PROXY protocol header");
     });
 }

@@ -20,15 +20,15 @@ use vesta_xmpp::scan::Item;
 const PUBLIC_URL: &str = "https://chat.vesta.example";
 
 /// Options that open the web listeners on free ports.
-fn options(more: &str) -> Options {
+fn options(extra_settings: &str) -> Options {
     Options::with_overrides(&format!(
-        "web.http = ['127.0.0.1:0']\nweb.https = ['127.0.0.1:0']\nweb.public_url = '{PUBLIC_URL}'\n{more}"
+        "web.http = ['127.0.0.1:0']\nweb.https = ['127.0.0.1:0']\nweb.public_url = '{PUBLIC_URL}'\n{extra_settings}"
     ))
 }
 
 /// The address of a process's listener for `scheme`.
-pub async fn address(process: &mut Process, scheme: &str) -> SocketAddr {
-    process.logs("web clients can connect").await;
+pub async fn listener_address(process: &mut Process, scheme: &str) -> SocketAddr {
+    process.wait_for_log("web clients can connect").await;
     let log = process.log();
     let (_, rest) = log.rsplit_once(&format!(" {scheme}=[")).expect("the address is logged");
     rest.split(']').next().and_then(|address| address.parse().ok()).expect("an address")
@@ -55,7 +55,7 @@ async fn websocket(address: SocketAddr, config: &Config, is_secure: bool) -> Str
 }
 
 /// Returns the next element called `name`, and skips everything before it.
-async fn next(stream: &mut Stream, name: &str) -> Element {
+async fn next_element(stream: &mut Stream, name: &str) -> Element {
     loop {
         let element = match within(name, stream.next()).await.expect("the stream goes on") {
             Item::Stanza(stanza) => stanza.to_element().expect("valid XML"),

@@ -9,11 +9,11 @@ use tokio_tungstenite::tungstenite::client::ClientRequestBuilder;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use vesta_client::Stream;
 use vesta_tests::deployment::{Cluster, DOMAIN, Single};
-use vesta_tests::player::header;
+use vesta_tests::player::stream_header;
 use vesta_tests::{run, within};
 use vesta_xmpp::Element;
 
-use super::{address, auth, body, chat, next, online, options, websocket};
+use super::{listener_address, auth, body, chat, next_element, online, options, websocket};
 
 const OPEN: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='vesta.example' version='1.0'/>";
 
@@ -37,7 +37,7 @@ async fn connect(
 fn bad_input_ends_only_its_own_connection() {
     run(async {
         let mut server = Single::start_with(&options("web.origins = ['https://App.example.net/']")).await;
-        let (http, own) = (address(&mut server.process, "http").await, "https://vesta.example");
+        let (http, own) = (listener_address(&mut server.process, "http").await, "https://vesta.example");
         let mut juliet = online(&server.access, "juliet").await;
         assert_eq!(connect(http, "/ws", "chat", own).await.err(), Some(400));
         for origin in ["https://other.example", "null"] {
@@ -72,13 +72,13 @@ fn bad_input_ends_only_its_own_connection() {
 
 async fn resume(stream: &mut Stream, id: &str, handled: usize) {
     for (request, response) in [
-        (header(DOMAIN), "features"),
+        (stream_header(DOMAIN), "features"),
         (auth(), "success"),
-        (header(DOMAIN), "features"),
+        (stream_header(DOMAIN), "features"),
         (format!("<resume xmlns='urn:xmpp:sm:3' previd='{id}' h='{handled}'/>"), "resumed"),
     ] {
         stream.send_raw(request.as_bytes()).await.expect("it is connected");
-        next(stream, response).await;
+        next_element(stream, response).await;
         if response == "success" {
             stream.restart();
         }
@@ -89,20 +89,20 @@ async fn resume(stream: &mut Stream, id: &str, handled: usize) {
 fn session_resumes_at_another_manager_and_over_tcp() {
     run(async {
         let mut cluster = Cluster::start_with(&options("")).await;
-        let first = address(&mut cluster.managers[0].process, "https").await;
-        let second = address(&mut cluster.managers[1].process, "http").await;
+        let first = listener_address(&mut cluster.managers[0].process, "https").await;
+        let second = listener_address(&mut cluster.managers[1].process, "http").await;
         let mut juliet = online(&cluster.access, "juliet").await;
         cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
         let config = cluster.access.client(&format!("romeo@{DOMAIN}/pc"), 1);
         let mut romeo = websocket(first, &config, true).await;
         romeo.negotiate(&config).await.unwrap();
         romeo.send_raw(b"<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await.unwrap();
-        let id = next(&mut romeo, "enabled").await.attribute("id").unwrap().to_owned();
+        let id = next_element(&mut romeo, "enabled").await.attribute("id").unwrap().to_owned();
         let long = "é".repeat(100_000);
         romeo.send_raw(chat("juliet", &long).as_bytes()).await.unwrap();
         juliet.wait_for("romeo's message", |it| body(it) == long).await;
         juliet.send(&chat("romeo", "0")).await;
-        assert_eq!(body(&next(&mut romeo, "message").await), "0");
+        assert_eq!(body(&next_element(&mut romeo, "message").await), "0");
 
         juliet.send(&chat("romeo", "1")).await;
         cluster.managers[0].process.kill().await;
@@ -110,13 +110,13 @@ fn session_resumes_at_another_manager_and_over_tcp() {
         romeo = websocket(second, &config, false).await;
         resume(&mut romeo, &id, 1).await;
         for text in ["1", "2"] {
-            assert_eq!(body(&next(&mut romeo, "message").await), text);
+            assert_eq!(body(&next_element(&mut romeo, "message").await), text);
         }
 
         juliet.send(&chat("romeo", "3")).await;
         romeo = Stream::from_transport(TcpStream::connect(cluster.access.direct_tls[1]).await.unwrap(), &config);
         romeo.secure(&config, true).await.unwrap();
         resume(&mut romeo, &id, 3).await;
-        assert_eq!(body(&next(&mut romeo, "message").await), "3");
+        assert_eq!(body(&next_element(&mut romeo, "message").await), "3");
     });
 }

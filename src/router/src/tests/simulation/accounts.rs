@@ -40,7 +40,7 @@ async fn start_cluster(seed: u64, archives: Archives) -> World {
         Arc::new(xep0160_offline::OfflineMessages::new(&xep0160_offline::Config::default())),
         Arc::new(xep0280_carbons::Carbons),
     ];
-    if archives == Archives::Kept {
+    if archives == Archives::Enabled {
         let config = xep0313_archive::Config { page_max: 500, ..Default::default() };
         modules.insert(0, Arc::new(xep0313_archive::Archive::new(&config)));
     }
@@ -66,7 +66,7 @@ async fn run_with_faults(harness: &mut Harness<ChatUser>, seed: u64, archives: A
     harness.add_users(OFFLINE_USERS).await;
     harness.settle().await;
     let seen = (0..).zip(&harness.users).map(|(number, user)| {
-        (number, Account { events: user.events.clone(), archive: harness.archive(&account(number)), backwards: None })
+        (number, Account { events: user.events.clone(), archive: harness.archive(&account(number)), reverse_ids: None })
     });
     let history = History(seen.collect());
     let mut violations = harness.cluster_violations();

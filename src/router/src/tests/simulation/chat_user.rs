@@ -80,7 +80,7 @@ impl SimulatedUser for ChatUser {
             ClientEvent::SessionStarted(unacked) => self.start_session(unacked),
             ClientEvent::Resumed => self.record(Event::Resumed),
             ClientEvent::Received(stanza) => self.handle_stanza(&stanza),
-            ClientEvent::Acked(stanza) => parse_line(&stanza).into_iter().for_each(|line| self.record(Event::Counted(line))),
+            ClientEvent::Acked(stanza) => parse_line(&stanza).into_iter().for_each(|line| self.record(Event::Acked(line))),
             ClientEvent::Disconnected => self.record(Event::Disconnected),
         }
     }
@@ -135,7 +135,7 @@ impl ChatUser {
             StanzaType::Message(MessageType::Error) => {
                 let line = stanza.id.as_deref().and_then(Line::from_id).expect("an answer to a line");
                 tracing::debug!(talker = self.number, ?line, from = ?stanza.from, answer = ?stanza.to_element(), "refused");
-                self.record(Event::Refused(line));
+                self.record(Event::Bounced(line));
             }
             // A result of the archive query at the start of the session.
             StanzaType::Message(_) if is_archive_result(stanza) => {}

@@ -109,7 +109,7 @@ fn run_scenario<P: Future<Output = Outcome> + 'static>(scenario: impl FnOnce(u64
 #[test]
 #[ignore = "the other tests start it, in a process for each seed"]
 fn one_seed() {
-    run_scenario(|seed| accounts::run(seed, runs::bug_from_env(), Archives::Kept));
+    run_scenario(|seed| accounts::run(seed, runs::bug_from_env(), Archives::Enabled));
 }
 
 #[test]

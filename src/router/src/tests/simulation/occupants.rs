@@ -24,7 +24,7 @@ pub(super) fn is_last_message_refused(events: &[Event], room: u32) -> bool {
         Event::Sent(line) if line.to == room => Some(*line),
         _ => None,
     });
-    last.is_some_and(|line| events.contains(&Event::Refused(line)))
+    last.is_some_and(|line| events.contains(&Event::Bounced(line)))
 }
 
 #[cfg(test)]
@@ -44,7 +44,7 @@ mod tests {
     #[test]
     fn occupant_counts_as_removed_if_its_last_message_is_refused() {
         let line = |to, sequence| Line { from: 1, to, sequence };
-        let events = [Event::Sent(line(7, 1)), Event::Refused(line(7, 1)), Event::Sent(line(7, 2))];
+        let events = [Event::Sent(line(7, 1)), Event::Bounced(line(7, 1)), Event::Sent(line(7, 2))];
         assert!(!is_last_message_refused(&events, 7), "it may have been too late for the first one");
         assert!(is_last_message_refused(&events[..2], 7) && !is_last_message_refused(&events[..2], 8));
     }

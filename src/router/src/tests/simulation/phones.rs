@@ -30,12 +30,12 @@ struct Phones {
 
 /// Runs the scenario with one seed. Accounts have archives if the seed is even.
 pub(super) async fn run(seed: u64) -> Outcome {
-    let (start, archives) = (Instant::now(), if seed.is_multiple_of(2) { Archives::Kept } else { Archives::None });
+    let (start, archives) = (Instant::now(), if seed.is_multiple_of(2) { Archives::Enabled } else { Archives::None });
     let mut modules: Vec<Arc<dyn Module>> = vec![
         Arc::new(xep0160_offline::OfflineMessages::new(&Default::default())),
         Arc::new(xep0357_push::Push(Default::default())),
     ];
-    if archives == Archives::Kept {
+    if archives == Archives::Enabled {
         modules.insert(0, Arc::new(xep0313_archive::Archive::new(&Default::default())));
     }
     let world = start_routers(seed, modules).await;
@@ -64,7 +64,7 @@ pub(super) async fn run(seed: u64) -> Outcome {
     violations
         .extend(renewed.map(|it| RuleViolation::new("SessionKept", format!("{} has lost its session", account(it.number)))));
     let seen = harness.users.iter().map(|it| {
-        (it.number, Account { events: it.events.clone(), archive: harness.archive(&account(it.number)), backwards: None })
+        (it.number, Account { events: it.events.clone(), archive: harness.archive(&account(it.number)), reverse_ids: None })
     });
     let history = History(seen.collect());
     violations.extend(check_with(archives, &history).into_iter().map(RuleViolation::from));

@@ -198,7 +198,7 @@ fn violations_for(users: &[ChatUser], occupant: &ChatUser, room: u32, archive: &
     let received: Vec<Line> =
         seen.iter().filter_map(|it| if let Event::Received(line) = it { Some(*line) } else { None }).collect();
     let events = users.iter().flat_map(|it| it.events.iter().cloned());
-    let mut violations = check(&History::of_room(room, events, seen, archive));
+    let mut violations = check(&History::for_room(room, events, seen, archive));
     let is_visitor = |number: u32| VISITORS.contains(&(number as usize));
     violations.retain(|it| it.rule != Rule::AllDelivered || !(was_disconnected(occupant) || is_visitor(occupant.number)));
     let mut broken: Vec<_> = violations.into_iter().map(RuleViolation::from).collect();

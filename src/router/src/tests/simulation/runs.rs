@@ -35,7 +35,7 @@ impl RuleViolation {
 
 impl From<Violation> for RuleViolation {
     fn from(violation: Violation) -> Self {
-        Self::new(format!("{:?}", violation.rule), violation.what)
+        Self::new(format!("{:?}", violation.rule), violation.description)
     }
 }
 
@@ -70,7 +70,7 @@ impl Outcome {
     pub(super) fn from_history(seed: u64, start: Instant, violations: Vec<RuleViolation>, history: &History) -> Self {
         let seen = summary(history);
         println!("seed {seed}: {seen:?}");
-        Self::new(seed, start, violations, seen.counted, history)
+        Self::new(seed, start, violations, seen.acked, history)
     }
 
     /// Prints the report line for the parent process.

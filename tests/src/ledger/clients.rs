@@ -18,54 +18,54 @@ use super::history::{self, Account, History, Row};
 use super::line::Line;
 use crate::deployment::{Access, DOMAIN};
 use crate::player::Player;
-use crate::{BETWEEN_QUESTIONS, WAIT_TIMEOUT, until, within};
+use crate::{POLL_INTERVAL, WAIT_TIMEOUT, until, within};
 
 /// The number of accounts in a run, and their message rate.
 #[derive(Clone, Copy, Debug)]
-pub struct Plan {
+pub struct Workload {
     /// The number of pairs of online accounts that write to each other.
     pub pairs: u32,
     /// The number of offline accounts, which log in only at the end.
-    pub away: u32,
+    pub offline_accounts: u32,
     /// The pause between two messages of one account.
-    pub pace: Duration,
+    pub message_interval: Duration,
 }
 
 /// The resource of every client.
 const RESOURCE: &str = "ledger";
 /// How many archives are read at the same time.
-const AUDITORS: usize = 4;
+const CONCURRENT_ARCHIVE_READS: usize = 4;
 /// One in this many archives is read in both directions.
-const BACKWARDS_EVERY: u32 = 4;
+const REVERSE_READ_EVERY: u32 = 4;
 /// One in this many messages goes to an offline account.
-const AWAY_EVERY: usize = 5;
+const OFFLINE_RECIPIENT_EVERY: usize = 5;
 /// While a client is stalled (not reading), one in this many messages goes to a recipient other than that client.
-const NOT_TO_THE_DEAF_EVERY: usize = 4;
+const OTHER_RECIPIENT_EVERY: usize = 4;
 /// Means that no client is stalled. No offline account has this number.
-const NOBODY: u32 = 0;
+const NO_ACCOUNT: u32 = 0;
 
 /// All clients of a run.
-pub struct Crew {
-    plan: Plan,
-    run: Arc<str>,
+pub struct Clients {
+    workload: Workload,
+    run_id: Arc<str>,
     access: Access,
     members: Vec<Member>,
-    post: Arc<Post>,
+    latencies: Arc<LatencyTracker>,
     /// The account whose client is not reading, which receives most messages.
-    deaf: Arc<AtomicU32>,
+    stalled_account: Arc<AtomicU32>,
     stop: CancellationToken,
     tasks: JoinSet<()>,
 }
 
 /// A client of an offline account that has enabled XEP-0198 and reads nothing. Dropping it disconnects the client.
-pub struct Deaf {
+pub struct StalledClient {
     _player: Player,
-    deaf: Arc<AtomicU32>,
+    stalled_account: Arc<AtomicU32>,
 }
 
-impl Drop for Deaf {
+impl Drop for StalledClient {
     fn drop(&mut self) {
-        self.deaf.store(NOBODY, Ordering::Relaxed);
+        self.stalled_account.store(NO_ACCOUNT, Ordering::Relaxed);
     }
 }
 
@@ -73,19 +73,19 @@ impl Drop for Deaf {
 struct Member {
     number: u32,
     client: Client,
-    record: Arc<Record>,
+    record: Arc<EventRecord>,
 }
 
 /// The events that one client has recorded so far.
 #[derive(Default)]
-struct Record {
+struct EventRecord {
     events: Mutex<Vec<history::Event>>,
     /// Messages that the server has acknowledged.
-    counted: AtomicUsize,
+    acked: AtomicUsize,
     /// Messages that the client library has accepted for sending.
-    taken: AtomicUsize,
+    submitted: AtomicUsize,
     received: AtomicUsize,
-    refused: AtomicUsize,
+    bounced: AtomicUsize,
     disconnections: AtomicUsize,
     new_sessions: AtomicUsize,
     /// Whether its contact's available presence has arrived.
@@ -94,25 +94,25 @@ struct Record {
 
 /// The end-to-end latencies of messages.
 #[derive(Default)]
-struct Post {
+struct LatencyTracker {
     /// The send times of the messages in flight.
-    under_way: Mutex<HashMap<Line, Instant>>,
-    taken: Mutex<Vec<(Line, Duration)>>,
+    in_flight: Mutex<HashMap<Line, Instant>>,
+    samples: Mutex<Vec<(Line, Duration)>>,
 }
 
-impl Post {
-    fn sent(&self, line: Line) {
-        self.under_way.lock().expect("nobody panics with it").insert(line, Instant::now());
+impl LatencyTracker {
+    fn record_send(&self, line: Line) {
+        self.in_flight.lock().expect("nobody panics with it").insert(line, Instant::now());
     }
 
-    fn came(&self, line: Line) {
-        if let Some(sent) = self.under_way.lock().expect("nobody panics with it").remove(&line) {
-            self.taken.lock().expect("nobody panics with it").push((line, sent.elapsed()));
+    fn record_arrival(&self, line: Line) {
+        if let Some(sent) = self.in_flight.lock().expect("nobody panics with it").remove(&line) {
+            self.samples.lock().expect("nobody panics with it").push((line, sent.elapsed()));
         }
     }
 }
 
-impl Record {
+impl EventRecord {
     fn add(&self, event: history::Event) {
         self.events.lock().expect("nobody panics with it").push(event);
     }
@@ -120,11 +120,11 @@ impl Record {
 
 /// Configures a client that knows every server address and prefers the one chosen by `number`. Its timeouts are short, so that it notices
 /// faults quickly.
-pub(super) fn alert(access: &Access, address: &str, number: usize) -> Config {
+pub(super) fn failover_config(access: &Access, address: &str, number: usize) -> Config {
     let mut config = access.client(address, number);
     for other in 1..access.starttls.len() {
-        let place = access.starttls[(number + other) % access.starttls.len()];
-        config = config.with_server(place.ip().to_string(), place.port(), vesta_client::Security::StartTls);
+        let server = access.starttls[(number + other) % access.starttls.len()];
+        config = config.with_server(server.ip().to_string(), server.port(), vesta_client::Security::StartTls);
     }
     config.keepalive = Keepalive::Ping(Duration::from_secs(2));
     config.timeouts.connect = Duration::from_secs(2);
@@ -138,41 +138,41 @@ pub(super) fn account(number: u32) -> BareJid {
     BareJid::parse(&format!("member-{number}@{DOMAIN}")).expect("a bare JID")
 }
 
-fn number_of(jid: &Jid) -> Option<u32> {
+fn account_number(jid: &Jid) -> Option<u32> {
     jid.local()?.strip_prefix("member-")?.parse().ok()
 }
 
-impl Crew {
+impl Clients {
     /// Creates the accounts and logs in the online ones. The accounts of each pair see each other's presence. `access` lists the server
     /// addresses. Every client knows all of them, and the clients prefer different ones.
     ///
     /// # Panics
     /// The server refuses a step.
-    pub async fn assemble(plan: Plan, run: &str, administered: &Access, access: Access) -> Self {
-        for number in 0..plan.pairs * 2 + plan.away {
-            administered.add_user(account(number).as_str()).await;
+    pub async fn start(workload: Workload, run_id: &str, admin_access: &Access, access: Access) -> Self {
+        for number in 0..workload.pairs * 2 + workload.offline_accounts {
+            admin_access.add_user(account(number).as_str()).await;
         }
-        let (run, stop) = (Arc::<str>::from(run), CancellationToken::new());
-        let (members, post, deaf, tasks) = (Vec::new(), Arc::default(), Arc::default(), JoinSet::new());
-        let mut crew = Self { plan, run, access, members, post, deaf, stop, tasks };
-        for number in 0..plan.pairs * 2 {
-            crew.join(number).await;
+        let (run_id, stop) = (Arc::<str>::from(run_id), CancellationToken::new());
+        let (members, latencies, stalled_account, tasks) = (Vec::new(), Arc::default(), Arc::default(), JoinSet::new());
+        let mut clients = Self { workload, run_id, access, members, latencies, stalled_account, stop, tasks };
+        for number in 0..workload.pairs * 2 {
+            clients.log_in_member(number).await;
         }
         until("every member to see its contact", async || {
-            crew.members.iter().all(|it| it.record.sees_contact.load(Ordering::Relaxed)).then_some(())
+            clients.members.iter().all(|it| it.record.sees_contact.load(Ordering::Relaxed)).then_some(())
         })
         .await;
-        crew
+        clients
     }
 
-    async fn join(&mut self, number: u32) {
+    async fn log_in_member(&mut self, number: u32) {
         let config =
             Config { management: Some(Management { resend: true, ..Management::default() }), ..self.config(number) };
         let (client, events) = within("a member to log in", Client::connect(config)).await.expect("it is let in");
-        let record = Arc::new(Record::default());
+        let record = Arc::new(EventRecord::default());
         let contact = account(number ^ 1);
-        let notes = (record.clone(), self.post.clone());
-        self.tasks.spawn(read(client.clone(), events, contact.clone(), self.run.clone(), notes));
+        let recorders = (record.clone(), self.latencies.clone());
+        self.tasks.spawn(record_events(client.clone(), events, contact.clone(), self.run_id.clone(), recorders));
         within("a member's roster", client.roster(None)).await.expect("a roster");
         client.approve_subscription(&contact).await.expect("there is a session");
         client.subscribe(&contact).await.expect("there is a session");
@@ -181,16 +181,16 @@ impl Crew {
     }
 
     fn config(&self, number: u32) -> Config {
-        alert(&self.access, &format!("{}/{RESOURCE}", account(number)), number as usize)
+        failover_config(&self.access, &format!("{}/{RESOURCE}", account(number)), number as usize)
     }
 
     /// Makes all clients send messages until [`Clients::stop_and_drain`].
-    pub fn write(&mut self) {
+    pub fn start_sending(&mut self) {
         for member in &self.members {
-            let targets = Targets { own: member.number, plan: self.plan, deaf: self.deaf.clone() };
-            let notes = (member.record.clone(), self.post.clone());
-            let (run, stop) = (self.run.clone(), self.stop.clone());
-            self.tasks.spawn(write(member.client.clone(), targets, run, notes, self.plan.pace, stop));
+            let recipients = Recipients { sender: member.number, workload: self.workload, stalled_account: self.stalled_account.clone() };
+            let recorders = (member.record.clone(), self.latencies.clone());
+            let (run_id, stop) = (self.run_id.clone(), self.stop.clone());
+            self.tasks.spawn(send_messages(member.client.clone(), recipients, run_id, recorders, self.workload.message_interval, stop));
         }
     }
 
@@ -198,26 +198,26 @@ impl Crew {
     ///
     /// # Panics
     /// The login fails.
-    pub async fn deafen(&self) -> Deaf {
-        let number = self.plan.pairs * 2;
+    pub async fn start_stalled_client(&self) -> StalledClient {
+        let number = self.workload.pairs * 2;
         let mut player = Player::logged_in("the deaf one", self.config(number)).await;
         player.send(&format!("<enable xmlns='{}'/><presence/>", ns::STREAM_MANAGEMENT)).await;
-        self.deaf.store(number, Ordering::Relaxed);
-        Deaf { _player: player, deaf: self.deaf.clone() }
+        self.stalled_account.store(number, Ordering::Relaxed);
+        StalledClient { _player: player, stalled_account: self.stalled_account.clone() }
     }
 
     /// How many messages the server has acknowledged.
-    pub fn counted(&self) -> usize {
-        self.sum(|record| &record.counted)
+    pub fn acked(&self) -> usize {
+        self.sum(|record| &record.acked)
     }
 
     /// How many messages the client library has accepted for sending.
-    pub fn taken(&self) -> usize {
-        self.sum(|record| &record.taken)
+    pub fn submitted(&self) -> usize {
+        self.sum(|record| &record.submitted)
     }
 
     /// How many clients are online and sending.
-    pub fn members(&self) -> usize {
+    pub fn online_count(&self) -> usize {
         self.members.len()
     }
 
@@ -232,15 +232,15 @@ impl Crew {
     }
 
     /// The end-to-end latency of each message that has arrived since the last call.
-    pub fn times(&self) -> Vec<Duration> {
-        let taken = std::mem::take(&mut *self.post.taken.lock().expect("nobody panics with it"));
-        taken.into_iter().map(|(_, time)| time).collect()
+    pub fn take_latencies(&self) -> Vec<Duration> {
+        let samples = std::mem::take(&mut *self.latencies.samples.lock().expect("nobody panics with it"));
+        samples.into_iter().map(|(_, time)| time).collect()
     }
 
     /// The highest latency of each pair of contacts, in ascending order. The samples remain available to [`Clients::take_latencies`].
-    pub fn slowest_of_pairs(&self) -> Vec<Duration> {
+    pub fn max_latency_per_pair(&self) -> Vec<Duration> {
         let mut slowest = HashMap::<u32, Duration>::new();
-        for (line, time) in self.post.taken.lock().expect("nobody panics with it").iter() {
+        for (line, time) in self.latencies.samples.lock().expect("nobody panics with it").iter() {
             let slowest = slowest.entry(line.from / 2).or_default();
             *slowest = time.max(slowest).to_owned();
         }
@@ -249,29 +249,29 @@ impl Crew {
         slowest
     }
 
-    fn sum(&self, of: impl Fn(&Record) -> &AtomicUsize) -> usize {
-        self.members.iter().map(|member| of(&member.record).load(Ordering::Relaxed)).sum()
+    fn sum(&self, counter: impl Fn(&EventRecord) -> &AtomicUsize) -> usize {
+        self.members.iter().map(|member| counter(&member.record).load(Ordering::Relaxed)).sum()
     }
 
     /// Waits until the server has acknowledged a new message from every client, and `messages` more in total.
     ///
     /// # Panics
     /// A client makes no progress.
-    pub async fn goes_on(&self, messages: usize) {
-        let counted = |member: &Member| member.record.counted.load(Ordering::Relaxed);
-        let before: Vec<_> = self.members.iter().map(counted).collect();
+    pub async fn wait_for_progress(&self, messages: usize) {
+        let acked = |member: &Member| member.record.acked.load(Ordering::Relaxed);
+        let before: Vec<_> = self.members.iter().map(acked).collect();
         let all_before: usize = before.iter().sum();
-        let late = || {
+        let stuck_members = || {
             let members = self.members.iter().zip(&before);
-            members.filter(|(it, before)| counted(it) <= **before).map(|(it, _)| it.number).collect::<Vec<_>>()
+            members.filter(|(it, before)| acked(it) <= **before).map(|(it, _)| it.number).collect::<Vec<_>>()
         };
-        let everybody = async {
-            while !late().is_empty() || self.counted() < all_before + messages {
-                tokio::time::sleep(BETWEEN_QUESTIONS).await;
+        let progress = async {
+            while !stuck_members().is_empty() || self.acked() < all_before + messages {
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
-        if tokio::time::timeout(WAIT_TIMEOUT, everybody).await.is_err() {
-            panic!("members {:?} made no progress; {} messages were acked", late(), self.counted() - all_before);
+        if tokio::time::timeout(WAIT_TIMEOUT, progress).await.is_err() {
+            panic!("members {:?} made no progress; {} messages were acked", stuck_members(), self.acked() - all_before);
         }
     }
 
@@ -279,17 +279,17 @@ impl Crew {
     ///
     /// # Panics
     /// A message is never acknowledged.
-    pub async fn quiet(&mut self) {
+    pub async fn stop_and_drain(&mut self) {
         self.stop.cancel();
-        until("all sent messages to be acked", async || (self.counted() >= self.taken()).then_some(())).await;
+        until("all sent messages to be acked", async || (self.acked() >= self.submitted()).then_some(())).await;
         // Each client sends a final message to itself. Once that returns, the client has no messages of its own in flight, and those of
         // other senders were handled before they were acknowledged.
         for member in &self.members {
             let before = member.record.received.load(Ordering::Relaxed);
-            let own = account(member.number);
+            let own_jid = account(member.number);
             let line = Line { from: member.number, to: member.number, sequence: 1 };
             member.record.add(history::Event::Sent(line));
-            member.client.send(message(own.into(), line, &self.run)).await.expect("there is a session");
+            member.client.send(message(own_jid.into(), line, &self.run_id)).await.expect("there is a session");
             until("a message to oneself to come back", async || {
                 (member.record.received.load(Ordering::Relaxed) > before).then_some(())
             })
@@ -301,9 +301,9 @@ impl Crew {
     ///
     /// # Panics
     /// A login fails, or an archive can't be read.
-    pub async fn history(mut self, archives: Archives) -> History {
+    pub async fn into_history(mut self, archives: Archives) -> History {
         let mut history = History::default();
-        for number in 0..self.plan.pairs * 2 {
+        for number in 0..self.workload.pairs * 2 {
             let record = &self.members[number as usize].record;
             let events = record.events.lock().expect("nobody panics with it").clone();
             history.0.insert(number, Account { events, ..Account::default() });
@@ -312,66 +312,66 @@ impl Crew {
             within("a member to leave", member.client.close()).await;
         }
         self.tasks.shutdown().await;
-        for number in self.plan.pairs * 2..self.plan.pairs * 2 + self.plan.away {
-            let (mut open, mut refused) = (HashSet::new(), HashSet::new());
+        for number in self.workload.pairs * 2..self.workload.pairs * 2 + self.workload.offline_accounts {
+            let (mut expected, mut bounced) = (HashSet::new(), HashSet::new());
             for event in history.0.values().flat_map(|account| &account.events) {
                 match event {
-                    history::Event::Counted(line) if line.to == number => drop(open.insert(*line)),
-                    history::Event::Refused(line) => drop(refused.insert(*line)),
+                    history::Event::Acked(line) if line.to == number => drop(expected.insert(*line)),
+                    history::Event::Bounced(line) => drop(bounced.insert(*line)),
                     _ => {}
                 }
             }
             // Bounced messages are acknowledged too, but will not arrive.
-            open.retain(|line| !refused.contains(line));
-            let events = self.come_late(number, open).await;
+            expected.retain(|line| !bounced.contains(line));
+            let events = self.receive_offline_messages(number, expected).await;
             history.0.insert(number, Account { events, ..Account::default() });
         }
-        if archives == Archives::Kept {
+        if archives == Archives::Enabled {
             self.read_archives(&mut history).await;
         }
         history
     }
 
     async fn read_archives(&self, history: &mut History) {
-        let turns = Arc::new(Semaphore::new(AUDITORS));
-        let mut auditors = JoinSet::new();
+        let permits = Arc::new(Semaphore::new(CONCURRENT_ARCHIVE_READS));
+        let mut readers = JoinSet::new();
         for number in history.0.keys().copied() {
             let config = Config { resource: Some("auditor".into()), ..self.config(number) };
-            let (run, turns) = (self.run.clone(), turns.clone());
-            auditors.spawn(async move {
-                let _turn = turns.acquire().await.expect("it is never closed");
-                (number, read_archive(config, &run, number).await)
+            let (run_id, permits) = (self.run_id.clone(), permits.clone());
+            readers.spawn(async move {
+                let _permit = permits.acquire().await.expect("it is never closed");
+                (number, read_archive(config, &run_id, number).await)
             });
         }
-        while let Some(read) = auditors.join_next().await {
+        while let Some(read) = readers.join_next().await {
             let (number, (archive, backwards)) = read.expect("an auditor reads to the end");
             let account = history.0.get_mut(&number).expect("it was asked for");
-            (account.archive, account.backwards) = (archive, backwards);
+            (account.archive, account.reverse_ids) = (archive, backwards);
         }
     }
 
     /// Logs in an offline account and records its events until all acknowledged messages and a message to itself have arrived. The checker
     /// reports any that are missing.
-    async fn come_late(&self, number: u32, mut open: HashSet<Line>) -> Vec<history::Event> {
+    async fn receive_offline_messages(&self, number: u32, mut expected: HashSet<Line>) -> Vec<history::Event> {
         let (client, mut events) =
             within("somebody to log in", Client::connect(self.config(number))).await.expect("it is let in");
         client.set_available().await.expect("there is a session");
         let last = Line { from: number, to: number, sequence: 1 };
-        client.send(message(account(number).into(), last, &self.run)).await.expect("there is a session");
+        client.send(message(account(number).into(), last, &self.run_id)).await.expect("there is a session");
         let mut seen = vec![history::Event::Sent(last)];
-        open.insert(last);
+        expected.insert(last);
         let reading = async {
-            while !open.is_empty() {
+            while !expected.is_empty() {
                 let Event::Message(message) = events.next().await.expect("the client goes on") else { continue };
-                let event = received(&message, &self.run);
+                let event = received_event(&message, &self.run_id);
                 if let history::Event::Received(line) = &event {
-                    open.remove(line);
+                    expected.remove(line);
                 }
                 seen.push(event);
             }
         };
         if timeout(WAIT_TIMEOUT, reading).await.is_err() {
-            println!("timed out waiting for {} messages to account {number}", open.len());
+            println!("timed out waiting for {} messages to account {number}", expected.len());
         }
         within("somebody to leave", client.close()).await;
         seen
@@ -379,19 +379,19 @@ impl Crew {
 }
 
 /// Reads the whole archive. For some accounts, also reads its ids in reverse order.
-async fn read_archive(config: Config, run: &str, number: u32) -> (Vec<Row>, Option<Vec<String>>) {
+async fn read_archive(config: Config, run_id: &str, number: u32) -> (Vec<Row>, Option<Vec<String>>) {
     let (client, events) = within("an auditor to log in", Client::connect(config)).await.expect("it is let in");
     let mut rows = Vec::new();
-    let mut walk = client.archive().page_size(100).catch_up(None);
-    while let Some(archived) = within("an archived message", walk.next()).await.expect("an archive") {
-        let line = Line::from_text(run, &stanza::body(&archived.message).unwrap_or_default());
+    let mut pager = client.archive().page_size(100).catch_up(None);
+    while let Some(archived) = within("an archived message", pager.next()).await.expect("an archive") {
+        let line = Line::from_text(run_id, &stanza::body(&archived.message).unwrap_or_default());
         rows.push(Row { id: archived.id, line });
     }
     let mut backwards = None;
-    if number.is_multiple_of(BACKWARDS_EVERY) {
+    if number.is_multiple_of(REVERSE_READ_EVERY) {
         let ids = backwards.insert(Vec::new());
-        let mut walk = client.archive().page_size(33).backwards(None);
-        while let Some(archived) = within("an archived message", walk.next()).await.expect("an archive") {
+        let mut pager = client.archive().page_size(33).backwards(None);
+        while let Some(archived) = within("an archived message", pager.next()).await.expect("an archive") {
             ids.push(archived.id);
         }
     }
@@ -401,127 +401,127 @@ async fn read_archive(config: Config, run: &str, number: u32) -> (Vec<Row>, Opti
 }
 
 /// The recipients of one account's messages.
-struct Targets {
-    own: u32,
-    plan: Plan,
-    deaf: Arc<AtomicU32>,
+struct Recipients {
+    sender: u32,
+    workload: Workload,
+    stalled_account: Arc<AtomicU32>,
 }
 
-impl Targets {
+impl Recipients {
     /// The recipient's account and address for `message_number`, counted from 1. Half of the members write to their contact's bare
     /// JID, and half to its full JID.
-    fn of(&self, turn: usize) -> (u32, Jid) {
-        let deaf = self.deaf.load(Ordering::Relaxed);
-        if deaf != NOBODY && !turn.is_multiple_of(NOT_TO_THE_DEAF_EVERY) {
-            return (deaf, account(deaf).into());
+    fn recipient(&self, message_number: usize) -> (u32, Jid) {
+        let stalled_account = self.stalled_account.load(Ordering::Relaxed);
+        if stalled_account != NO_ACCOUNT && !message_number.is_multiple_of(OTHER_RECIPIENT_EVERY) {
+            return (stalled_account, account(stalled_account).into());
         }
-        if turn.is_multiple_of(AWAY_EVERY) && self.plan.away > 0 {
-            let away = self.plan.pairs * 2 + (self.own + (turn / AWAY_EVERY) as u32) % self.plan.away;
-            return (away, account(away).into());
+        if message_number.is_multiple_of(OFFLINE_RECIPIENT_EVERY) && self.workload.offline_accounts > 0 {
+            let offline = self.workload.pairs * 2 + (self.sender + (message_number / OFFLINE_RECIPIENT_EVERY) as u32) % self.workload.offline_accounts;
+            return (offline, account(offline).into());
         }
-        let contact = self.own ^ 1;
+        let contact = self.sender ^ 1;
         let address = account(contact);
-        match self.own % 4 {
+        match self.sender % 4 {
             0 | 1 => (contact, address.into()),
             _ => (contact, address.with_resource(RESOURCE).expect("a resource").into()),
         }
     }
 }
 
-fn message(to: Jid, line: Line, run: &str) -> Envelope {
-    let mut message = stanza::message(MessageType::Chat, to, &line.text(run));
+fn message(to: Jid, line: Line, run_id: &str) -> Envelope {
+    let mut message = stanza::message(MessageType::Chat, to, &line.text(run_id));
     message.id = Some(line.id().into());
     message
 }
 
-fn received(message: &Envelope, run: &str) -> history::Event {
+fn received_event(message: &Envelope, run_id: &str) -> history::Event {
     let text = stanza::body(message).unwrap_or_default();
-    match Line::from_text(run, &text) {
+    match Line::from_text(run_id, &text) {
         Ok(line) => history::Event::Received(line),
         Err(text) => history::Event::Altered(text),
     }
 }
 
 /// Sends one message per tick until `stop` is cancelled.
-async fn write(
+async fn send_messages(
     client: Client,
-    targets: Targets,
-    run: Arc<str>,
-    (record, post): (Arc<Record>, Arc<Post>),
-    pace: Duration,
+    recipients: Recipients,
+    run_id: Arc<str>,
+    (record, latencies): (Arc<EventRecord>, Arc<LatencyTracker>),
+    message_interval: Duration,
     stop: CancellationToken,
 ) {
-    let mut ticks = interval(pace);
+    let mut ticks = interval(message_interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut sequences = HashMap::<u32, u32>::new();
-    for turn in 1.. {
-        let (to, address) = targets.of(turn);
+    for message_number in 1.. {
+        let (to, address) = recipients.recipient(message_number);
         let sequence = sequences.entry(to).or_insert(0);
         *sequence += 1;
-        let line = Line { from: targets.own, to, sequence: *sequence };
+        let line = Line { from: recipients.sender, to, sequence: *sequence };
         record.add(history::Event::Sent(line));
         loop {
             tokio::select! {
                 _ = ticks.tick() => {}
                 () = stop.cancelled() => return,
             }
-            post.sent(line);
-            match client.send(message(address.clone(), line, &run)).await {
+            latencies.record_send(line);
+            match client.send(message(address.clone(), line, &run_id)).await {
                 Ok(()) => break,
                 // The client is establishing a new session.
                 Err(Error::NotConnected) => {}
-                Err(error) => panic!("{} can't send: {error}", targets.own),
+                Err(error) => panic!("{} can't send: {error}", recipients.sender),
             }
         }
-        record.taken.fetch_add(1, Ordering::Relaxed);
+        record.submitted.fetch_add(1, Ordering::Relaxed);
     }
 }
 
 /// Reads a client's events and records those that the checker needs.
-async fn read(
+async fn record_events(
     client: Client,
     mut events: Events,
     contact: BareJid,
-    run: Arc<str>,
-    (record, post): (Arc<Record>, Arc<Post>),
+    run_id: Arc<str>,
+    (record, latencies): (Arc<EventRecord>, Arc<LatencyTracker>),
 ) {
-    let of_contact = |stanza: &Envelope| stanza.from_bare().is_some_and(|from| from == contact);
+    let is_from_contact = |stanza: &Envelope| stanza.from_bare().is_some_and(|from| from == contact);
     while let Some(event) = events.next().await {
         match event {
             Event::Message(message) if message.kind == StanzaType::Message(MessageType::Error) => {
                 if let Some(line) = message.id.as_deref().and_then(Line::from_id) {
-                    if record.refused.fetch_add(1, Ordering::Relaxed) == 0 {
+                    if record.bounced.fetch_add(1, Ordering::Relaxed) == 0 {
                         let condition = stanza::error(&message).map(|error| error.condition);
                         println!("{} is the first one of its sender that is refused: {condition:?}", line.id());
                     }
-                    record.add(history::Event::Refused(line));
+                    record.add(history::Event::Bounced(line));
                 }
             }
             Event::Message(message) => {
-                let received = received(&message, &run);
+                let received = received_event(&message, &run_id);
                 if let history::Event::Received(line) = received {
-                    post.came(line);
+                    latencies.record_arrival(line);
                 }
                 record.add(received);
                 record.received.fetch_add(1, Ordering::Relaxed);
             }
-            Event::Presence(presence) if of_contact(&presence) => match presence.kind {
+            Event::Presence(presence) if is_from_contact(&presence) => match presence.kind {
                 StanzaType::Presence(PresenceType::Available) => record.sees_contact.store(true, Ordering::Relaxed),
                 StanzaType::Presence(PresenceType::Unavailable) => {
-                    let number = presence.from.as_ref().and_then(number_of).expect("a member");
+                    let number = presence.from.as_ref().and_then(account_number).expect("a member");
                     record.add(history::Event::Unavailable(number));
                 }
                 _ => {}
             },
             Event::Acknowledged(stanza) => {
                 if let Some(line) = stanza.id.as_deref().and_then(Line::from_id) {
-                    record.add(history::Event::Counted(line));
-                    record.counted.fetch_add(1, Ordering::Relaxed);
+                    record.add(history::Event::Acked(line));
+                    record.acked.fetch_add(1, Ordering::Relaxed);
                 }
             }
             Event::Disconnected(error) => {
                 if matches!(error, Error::Miscounted(_)) {
-                    record.add(history::Event::Miscounted);
+                    record.add(history::Event::InvalidAck);
                 }
                 record.add(history::Event::Disconnected);
                 record.disconnections.fetch_add(1, Ordering::Relaxed);

@@ -7,15 +7,15 @@ use vesta_tests::player::{Player, subscribe};
 use vesta_tests::{until, within};
 
 /// The indices of the two connection managers.
-pub const A: usize = 0;
-pub const B: usize = 1;
+pub const MANAGER_A: usize = 0;
+pub const MANAGER_B: usize = 1;
 
 /// Adds the test accounts to a cluster, and makes Romeo and Juliet contacts.
-pub async fn verona(cluster: &Cluster) {
+pub async fn add_test_accounts(cluster: &Cluster) {
     for name in ["romeo", "juliet", "tybalt"] {
         cluster.access.add_user(&address(name)).await;
     }
-    let (romeo, juliet) = (cluster.access.client(&address("romeo"), A), cluster.access.client(&address("juliet"), B));
+    let (romeo, juliet) = (cluster.access.client(&address("romeo"), MANAGER_A), cluster.access.client(&address("juliet"), MANAGER_B));
     subscribe(&romeo, &juliet, true).await;
 }
 
@@ -30,9 +30,9 @@ pub async fn online(cluster: &Cluster, name: &str, resource: &str, manager: usiz
 
 /// Sends messages from `from` to `to` until one arrives, because a message may be bounced during a leader change. A message that is
 /// neither delivered nor bounced is resent after a timeout, as a user would do, and the test's output reports how many were.
-pub async fn message_arrives(from: &mut Player, to: &mut Player) {
+pub async fn send_until_delivered(from: &mut Player, to: &mut Player) {
     let recipient = to.address().to_owned();
-    let asking = within("a message to arrive", async {
+    let delivery = within("a message to arrive", async {
         let mut unanswered = 0;
         loop {
             let id = from.fresh_id();
@@ -42,21 +42,21 @@ pub async fn message_arrives(from: &mut Player, to: &mut Player) {
             tokio::select! {
                 _ = arrived => break,
                 _ = refused => {}
-                () = tokio::time::sleep(ASK_AGAIN) => unanswered += 1,
+                () = tokio::time::sleep(RESEND_TIMEOUT) => unanswered += 1,
             }
         }
         if unanswered > 0 {
-            println!("{unanswered} messages to {recipient} were neither delivered nor answered in {ASK_AGAIN:?}");
+            println!("{unanswered} messages to {recipient} were neither delivered nor answered in {RESEND_TIMEOUT:?}");
         }
     });
-    asking.await;
+    delivery.await;
 }
 
 /// The time to wait before resending an unanswered message.
-pub const ASK_AGAIN: Duration = Duration::from_secs(10);
+pub const RESEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Tries until a login works.
-pub async fn login_works(cluster: &Cluster, name: &str, resource: &str, manager: usize) -> Player {
+pub async fn retry_login(cluster: &Cluster, name: &str, resource: &str, manager: usize) -> Player {
     let config = cluster.access.client(&format!("{}/{resource}", address(name)), manager);
     until(&format!("a login of {name}"), async || {
         let mut player = Player::new(name, config.clone());
@@ -66,7 +66,7 @@ pub async fn login_works(cluster: &Cluster, name: &str, resource: &str, manager:
 }
 
 #[allow(clippy::disallowed_methods)] // The duration is only printed; no assertion depends on it.
-pub fn record(what: &str) -> impl FnOnce() + use<'_> {
-    let begun = Instant::now();
-    move || println!("{what}: {} ms", begun.elapsed().as_millis())
+pub fn start_timer(label: &str) -> impl FnOnce() + use<'_> {
+    let started_at = Instant::now();
+    move || println!("{label}: {} ms", started_at.elapsed().as_millis())
 }

@@ -7,7 +7,7 @@ use base64::prelude::BASE64_STANDARD;
 use vesta_xmpp::{Element, ns};
 
 use super::compare::{Bindings, Comparison};
-use super::parse::{Action, Manner, Step, Transcript};
+use super::parse::{Action, MatchMode, Step, Transcript};
 use crate::deployment::Access;
 use crate::player::{Incoming, Player, subscribe};
 
@@ -15,33 +15,33 @@ use crate::player::{Incoming, Player, subscribe};
 ///
 /// # Panics
 /// The server's behaviour differs from the transcript. The message names the file and the line.
-pub async fn perform(transcript: &Transcript, access: &Access) -> Bindings {
+pub async fn run_transcript(transcript: &Transcript, access: &Access) -> Bindings {
     for account in transcript.accounts() {
         access.add_user(account).await;
     }
-    continue_with(transcript, access, Bindings::default()).await
+    run_with_bindings(transcript, access, Bindings::default()).await
 }
 
 /// Runs a transcript whose accounts already exist, with the placeholder values of an earlier one.
 ///
 /// # Panics
 /// As [`run_transcript`].
-pub async fn continue_with(transcript: &Transcript, access: &Access, bindings: Bindings) -> Bindings {
+pub async fn run_with_bindings(transcript: &Transcript, access: &Access, bindings: Bindings) -> Bindings {
     let players = transcript.actors.iter().enumerate();
     let players = players.map(|(index, actor)| Player::new(&actor.name, access.client(&actor.address, index)));
-    let mut performance = Performance { players: players.collect(), bindings, markers: 0 };
+    let mut runner = Runner { players: players.collect(), bindings, marker_count: 0 };
     for step in &transcript.steps {
-        let place = format!("{}.xmpp:{}", transcript.name, step.line);
-        Place(place).watch(performance.step(step)).await;
+        let location = format!("{}.xmpp:{}", transcript.name, step.line);
+        Location(location).report_on_panic(runner.step(step)).await;
     }
-    performance.bindings
+    runner.bindings
 }
 
 /// The current position in a transcript, printed when a step panics.
-struct Place(String);
+struct Location(String);
 
-impl Place {
-    async fn watch(self, step: impl Future<Output = ()>) {
+impl Location {
+    async fn report_on_panic(self, step: impl Future<Output = ()>) {
         let mut step = std::pin::pin!(step);
         std::future::poll_fn(|context| {
             let polled = std::panic::catch_unwind(AssertUnwindSafe(|| step.as_mut().poll(context)));
@@ -54,48 +54,48 @@ impl Place {
     }
 }
 
-struct Performance {
+struct Runner {
     players: Vec<Player>,
     bindings: Bindings,
     /// How many markers were sent.
-    markers: u32,
+    marker_count: u32,
 }
 
-impl Performance {
+impl Runner {
     async fn step(&mut self, step: &Step) {
         let player = &mut self.players[step.actor];
         match &step.action {
             Action::Connect => player.connect().await,
-            Action::Open => player.open().await,
+            Action::Open => player.open_stream().await,
             Action::Restart => {
                 player.stream().restart();
-                player.open().await;
+                player.open_stream().await;
             }
-            Action::Secure => player.secure().await,
+            Action::StartTls => player.start_tls().await,
             Action::LogIn => player.log_in().await,
             Action::ComeOnline => {
                 player.come_online().await;
-                self.settle(step.actor, |_, _| {}).await;
+                self.drain_pending(step.actor, |_, _| {}).await;
             }
-            Action::AskForRoster => {
-                player.ask("type='get'", &format!("<query xmlns='{}'/>", ns::ROSTER)).await;
+            Action::RequestRoster => {
+                player.send_iq("type='get'", &format!("<query xmlns='{}'/>", ns::ROSTER)).await;
             }
-            Action::Send(xml) => player.send(&expand(&self.bindings.fill(xml))).await,
-            Action::Receive(expected, manner) => self.receive(step.actor, expected, *manner).await,
+            Action::Send(xml) => player.send(&expand(&self.bindings.substitute(xml))).await,
+            Action::Receive(expected, mode) => self.receive(step.actor, expected, *mode).await,
             Action::ReceiveNothing => self.receive_nothing(step.actor).await,
             Action::ReceiveHeader => match player.receive().await {
                 Incoming::Header { .. } => {}
-                other => panic!("{} wanted a stream's header and got {}", player.name, shown(&other)),
+                other => panic!("{} wanted a stream's header and got {}", player.name, describe(&other)),
             },
             Action::ReceiveEnd => {
                 for end in [Incoming::StreamEnd, Incoming::ConnectionEnd] {
                     let incoming = player.receive().await;
-                    assert!(incoming == end, "{} wanted {end:?} and got {}", player.name, shown(&incoming));
+                    assert!(incoming == end, "{} wanted {end:?} and got {}", player.name, describe(&incoming));
                 }
-                player.vanish();
+                player.drop_connection();
             }
-            Action::Leave => player.leave().await,
-            Action::Vanish => player.vanish(),
+            Action::CloseStream => player.close_stream().await,
+            Action::DropConnection => player.drop_connection(),
             Action::Subscribe { other, mutual } => {
                 let (one, other) = (&self.players[step.actor].config, &self.players[*other].config);
                 subscribe(one, other, *mutual).await;
@@ -103,40 +103,40 @@ impl Performance {
         }
     }
 
-    async fn receive(&mut self, actor: usize, expected: &[Element], manner: Manner) {
+    async fn receive(&mut self, actor: usize, expected: &[Element], mode: MatchMode) {
         let player = &mut self.players[actor];
-        let own = player.is_bound().then(|| player.address().to_owned());
-        let comparison = Comparison { at_least: manner == Manner::AtLeast, own: own.as_deref() };
-        let mut left: Vec<_> = expected.iter().collect();
-        while !left.is_empty() {
-            let candidates = if manner == Manner::AnyOrder { &left[..] } else { &left[..1] };
+        let own_jid = player.is_bound().then(|| player.address().to_owned());
+        let comparison = Comparison { allows_extra: mode == MatchMode::AtLeast, own_jid: own_jid.as_deref() };
+        let mut remaining: Vec<_> = expected.iter().collect();
+        while !remaining.is_empty() {
+            let candidates = if mode == MatchMode::AnyOrder { &remaining[..] } else { &remaining[..1] };
             let actual = match player.receive().await {
                 Incoming::Element(element) => element,
                 other => panic!("{} wanted\n  {}\nand got {other:?}", player.name, list(candidates)),
             };
             let found = candidates.iter().position(|it| comparison.matches(it, &actual, &mut self.bindings));
             match found {
-                Some(index) => drop(left.remove(index)),
+                Some(index) => drop(remaining.remove(index)),
                 None => panic!("{} wanted\n  {}\nand got\n  {}", player.name, list(candidates), xml(&actual)),
             }
         }
     }
 
     async fn receive_nothing(&mut self, actor: usize) {
-        let unwanted = |name: &str, incoming: &Incoming| panic!("{name} wanted nothing and got {}", shown(incoming));
-        self.settle(actor, unwanted).await;
+        let unwanted = |name: &str, incoming: &Incoming| panic!("{name} wanted nothing and got {}", describe(incoming));
+        self.drain_pending(actor, unwanted).await;
     }
 
     /// Reads everything that has been sent to an actor so far, and passes each such item to `unwanted`.
     ///
     /// Every online actor sends a marker, and every account, including the actor's own, is sent a request. Order between two addresses is
     /// guaranteed (RFC 6120 §10.1), so all earlier stanzas have arrived once the markers and responses have.
-    async fn settle(&mut self, actor: usize, unwanted: impl Fn(&str, &Incoming)) {
-        self.markers += 1;
+    async fn drain_pending(&mut self, actor: usize, unwanted: impl Fn(&str, &Incoming)) {
+        self.marker_count += 1;
         let address = self.players[actor].address().to_owned();
         let mut wanted = Vec::new();
         for index in 0..self.players.len() {
-            let id = format!("marker-{}-{index}", self.markers);
+            let id = format!("marker-{}-{index}", self.marker_count);
             let player = &mut self.players[index];
             if index != actor && player.is_bound() {
                 let marker = format!("<message type='headline' to='{address}' id='{id}'><body>marker</body></message>");
@@ -145,8 +145,8 @@ impl Performance {
             }
             let account = player.config.account.clone();
             let id = format!("{id}-asked");
-            let question = format!("<iq type='get' to='{account}' id='{id}'><ping xmlns='{}'/></iq>", ns::PING);
-            self.players[actor].send(&question).await;
+            let ping = format!("<iq type='get' to='{account}' id='{id}'><ping xmlns='{}'/></iq>", ns::PING);
+            self.players[actor].send(&ping).await;
             wanted.push(id);
         }
         let player = &mut self.players[actor];
@@ -187,7 +187,7 @@ fn list(elements: &[&Element]) -> String {
     elements.iter().map(|it| xml(it)).collect::<Vec<_>>().join("\n  ")
 }
 
-fn shown(incoming: &Incoming) -> String {
+fn describe(incoming: &Incoming) -> String {
     match incoming {
         Incoming::Element(element) => xml(element),
         other => format!("{other:?}"),

@@ -1,0 +1,69 @@
+//! Checks that no message is altered or invented, and that archives are intact.
+
+use super::HistoryIndex;
+use crate::ledger::history::Event;
+
+/// C8: archived or delivered messages that were altered, or never sent to or by that account.
+pub(super) fn altered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
+    let mut altered = Vec::new();
+    for (owner, account) in index.accounts() {
+        altered.extend(account.archive.iter().filter_map(|row| match &row.line {
+            Ok(line) if index.is_sent_by_or_to(line, owner) => None,
+            Ok(line) => Some(format!("{line:?} in the archive of {owner} was never sent there")),
+            Err(text) => Some(format!("{text:?} in the archive of {owner} was never written")),
+        }));
+        altered.extend(account.events.iter().filter_map(|event| match event {
+            Event::Received(line) if !index.sent.contains(line) || line.to != owner => {
+                Some(format!("{line:?} came to {owner} and was never sent there"))
+            }
+            Event::Altered(text) => Some(format!("{text:?} came to {owner} and was never written")),
+            _ => None,
+        }));
+    }
+    altered
+}
+
+/// C9: no id occurs twice, and paging forwards and backwards finds the same rows.
+pub(super) fn inconsistent_archives(index: &HistoryIndex<'_>) -> Vec<String> {
+    let mut violations = Vec::new();
+    for (owner, account) in index.accounts() {
+        let forwards: Vec<_> = account.archive.iter().map(|row| &row.id).collect();
+        let mut seen = std::collections::HashSet::new();
+        let repeated = forwards.iter().filter(|id| !seen.insert(**id));
+        violations.extend(repeated.map(|id| format!("the id {id} occurs twice in the archive of {owner}")));
+        let backwards = account.reverse_ids.as_ref().map(|ids| ids.iter().rev().collect::<Vec<_>>());
+        if let Some(backwards) = backwards.filter(|backwards| *backwards != forwards) {
+            violations.push(format!("{} rows in the archive of {owner}, backwards {}", forwards.len(), backwards.len()));
+        }
+    }
+    violations
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{violated_rules, line, row, set_archive};
+    use super::*;
+    use crate::ledger::check::Rule;
+    use crate::ledger::history::{Account, Row};
+
+    #[test]
+    fn altered_or_never_sent_messages_are_detected() {
+        let altered = Row { id: "101".into(), line: Err("ledger".into()) };
+        let found = |rules: Vec<Rule>| rules.contains(&Rule::NothingAltered);
+        assert!(found(violated_rules(|_, two| two.archive.push(altered))));
+        assert!(found(violated_rules(|_, two| two.archive.push(row(0x101, 4)))));
+        assert!(found(violated_rules(|_, two| two.events.push(Event::Altered("ledger".into())))));
+        assert!(found(violated_rules(|_, two| two.events.push(Event::Received(line(4))))));
+        // A message is delivered to the wrong account.
+        assert!(found(violated_rules(|one, _| one.events.push(Event::Received(line(3))))));
+    }
+
+    #[test]
+    fn repeated_id_or_paging_mismatch_makes_an_archive_inconsistent() {
+        let same = violated_rules(|_, two| set_archive(two, vec![row(9, 1), row(10, 2), row(10, 3)]));
+        assert_eq!(same, [Rule::ArchivesConsistent]);
+        let one_less = |two: &mut Account| drop(two.reverse_ids.as_mut().and_then(Vec::pop));
+        assert_eq!(violated_rules(|_, two| one_less(two)), [Rule::ArchivesConsistent]);
+        assert_eq!(violated_rules(|_, two| two.reverse_ids = None), []);
+    }
+}
